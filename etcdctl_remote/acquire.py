@@ -344,8 +344,8 @@ def _unreachable(url: str, error: Exception, have: int = 0) -> Problem:
     if isinstance(error, http.client.IncompleteRead):
         seen = f"the archive ended {error.expected} bytes early"
     else:
-        reason = getattr(error, "reason", None) or error
-        seen = str(reason) or type(error).__name__
+        cause = getattr(error, "reason", None) or error
+        seen = str(cause) or type(error).__name__
         odd = isinstance(error, http.client.InvalidURL) or "unknown url type" in seen
         if odd:  # it quotes it, and `url` has been checked
             return UsageError(f"{url}: the address in $https_proxy or $http_proxy cannot be read", PROXY)

@@ -10,74 +10,102 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from typing import TypeVar
+
+_P = TypeVar("_P", bound="Problem")
 
 
 class Problem(Exception):
     """Something the operator must know; ends the task with `exit_code`."""
 
     exit_code = 1
+    code = "failed"
+    """Names the kind of error in the journal. Code tells errors apart by their class, never by their words."""
 
-    def __init__(self, message: str, hint: str = "", hosts: Mapping[str, str] | None = None) -> None:
+    def __init__(
+        self, message: str, hint: str = "", hosts: Mapping[str, str] | None = None, *, rerun: bool = False
+    ) -> None:
         super().__init__(message)
         self.message = message
+        self.what = message
+        """The message without the claim that nothing was changed, for a caller that goes on or has changed things."""
         self.hint = hint
         self.hosts: dict[str, str] = dict(hosts or {})
         self.host = ""
+        self.rerun = rerun
+        """Whether the hint says that the task goes on when it is run again."""
 
     @property
     def by_host(self) -> dict[str, str]:
         """What was seen on each host, also where the message is that of one."""
         return self.hosts or ({self.host: bare(self.host, self)} if self.host else {})
 
+    @property
+    def details(self) -> tuple[str, ...]:
+        """The lines below the message: one for each host, then the hint."""
+        hosts = tuple(f"  {host}: {seen}" for host, seen in self.hosts.items())
+        return (*hosts, f"  → {self.hint}") if self.hint else hosts
+
+    def with_rerun(self, advice: str) -> str:
+        """Return the hint with the advice to run the task again, unless it has such advice."""
+        return self.hint if self.rerun else "; ".join(filter(None, (self.hint, advice)))
+
     def __str__(self) -> str:
         """Render everything known, one line each: message, hosts, hint."""
-        lines = [self.message]
-        lines += [f"  {host}: {seen}" for host, seen in self.hosts.items()]
-        if self.hint:
-            lines.append(f"  → {self.hint}")
-        return "\n".join(lines)
+        return "\n".join((self.message, *self.details))
 
 
 class Failed(Problem):
     """A step was tried and did not work. Exit code 1."""
 
     exit_code = 1
+    code = "failed"
 
 
 class UsageError(Problem):
     """The command line or the inventory is wrong; nothing was touched. Exit code 2."""
 
     exit_code = 2
+    code = "usage"
 
 
 class Unreachable(Problem):
     """A host cannot be reached or logged in to. Exit code 3."""
 
     exit_code = 3
+    code = "unreachable"
 
 
 class Refused(Problem):
     """The task would be unsafe, so nothing was done. Exit code 4."""
 
     exit_code = 4
+    code = "refused"
 
 
 class NotOurs(Refused):
     """The host is another cluster's, or has an etcd of another installation."""
 
+    code = "not-ours"
+
 
 class Locked(Refused):
     """Another run is at work on the cluster."""
 
+    code = "locked"
+
 
 class Overdue(Refused):
     """A command came to its host when what had allowed it was old."""
+
+    code = "overdue"
 
 
 class Interrupted(Problem):
     """The operator pressed Ctrl-C, or something sent SIGTERM. Exit code 130."""
 
     exit_code = 130
+    code = "interrupted"
 
 
 class LeftAtQuestion(KeyboardInterrupt):
@@ -87,17 +115,31 @@ class LeftAtQuestion(KeyboardInterrupt):
 class HostKeyRefused(Unreachable):
     """The host's SSH key is unknown or has changed."""
 
+    code = "host-key"
+
 
 class LoginFailed(Unreachable):
     """The host answers, but does not let us in, or sudo does not."""
+
+    code = "login"
+
+
+class SudoFailed(LoginFailed):
+    """The login works, but sudo is missing, refuses, or lacks its password."""
+
+    code = "sudo"
 
 
 class ConnectionLost(Unreachable):
     """The link broke, or the peer went silent, in the middle of a command."""
 
+    code = "connection-lost"
+
 
 class CommandFailed(Failed):
     """A remote command ended with a non-zero exit code."""
+
+    code = "command-failed"
 
     def __init__(self, host: str, about: str, exit_status: int, stderr: str, hint: str = "") -> None:
         seen = stderr.strip() or "no message"
@@ -107,6 +149,8 @@ class CommandFailed(Failed):
 
 class TimedOut(Failed):
     """A remote command, or something awaited, did not finish by its deadline."""
+
+    code = "timed-out"
 
 
 def refuse_mistakes(found: Iterable[UsageError]) -> None:
@@ -130,12 +174,19 @@ def gather(failures: Mapping[str, Exception], doing: str) -> Problem:
     kinds = (Unreachable, Refused, Failed, UsageError)
     kind = next((k for k in kinds if any(isinstance(p, k) for p in problems.values())), Failed)
     seen = {host: _told(host, problem) for host, problem in problems.items()}
-    return kind(f"{doing} failed on {len(problems)} hosts", _hints(problems), seen)
+    rerun = any(problem.rerun for problem in problems.values())
+    return kind(f"{doing} failed on {len(problems)} hosts", _hints(problems), seen, rerun=rerun)
 
 
 def on(host: str, problem: Problem) -> Problem:
     """The same problem, which then tells whose it is."""
     problem.host = host
+    return problem
+
+
+def unchanged(problem: _P) -> _P:
+    """The same problem, which then also says that nothing was changed."""
+    problem.message = f"{problem.what}; nothing was changed"
     return problem
 
 
@@ -158,6 +209,11 @@ def none_reached(problems: Mapping[str, Problem]) -> Unreachable:
 def bare(host: str, problem: Problem) -> str:
     """Return the message for a place that names the host itself."""
     return problem.message.removeprefix(f"{host}: ")
+
+
+def in_full(host: str, error: BaseException) -> str:
+    """Render any error with its details, for a place that names the host itself."""
+    return "\n".join((bare(host, error), *error.details)) if isinstance(error, Problem) else str(error)
 
 
 _COMMAND = re.compile("`(?:mkdir|ssh)[^`]*`")

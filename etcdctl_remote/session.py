@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Literal
 
 from .desired import inventory, words
 from .desired.model import ClusterSpec, NodeSpec
-from .errors import Failed, Problem, Refused, UsageError, gather
+from .errors import Failed, Interrupted, Problem, Refused, UsageError, gather
 from .operations.session import Session, Ways
 from .pki.keyring import Keyring
 from .plan.journal import Journal, beside, operator
@@ -112,15 +112,15 @@ def _journaled(journal: Journal | None) -> Iterator[None]:
         yield
     except Problem as problem:
         if journal:
-            journal.end(problem.exit_code, str(problem))
+            journal.end(problem.exit_code, str(problem), problem.code)
         raise
     except KeyboardInterrupt:
         if journal:
-            journal.end(130, "interrupted")
+            journal.end(130, "interrupted", Interrupted.code)
         raise
     except BaseException as error:
         if journal:
-            journal.end(1, f"{type(error).__name__}: {error}")
+            journal.end(1, f"{type(error).__name__}: {error}", "bug")
         raise
     if journal:
         journal.end(journal.exit)

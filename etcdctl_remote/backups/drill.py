@@ -129,6 +129,12 @@ class Unrestorable(Failed):
     """etcd does not take it."""
 
 
+class Compacted(CommandFailed):
+    """The member has compacted the revision that it was asked about."""
+
+    code = "compacted"
+
+
 class NoRoom(Failed):
     """It would not fit there; elsewhere it may."""
 
@@ -228,12 +234,17 @@ def _explained(where: str, snapshot: Path, code: int, stderr: str) -> Failed:
 def held(host: Host, etcdctl: tuple[str, ...], revision: int, *, hashed: bool) -> Content:
     """Ask a member what it holds at a revision; its hash is 0 where none is wanted: it takes no write meanwhile.
 
-    CommandFailed where it has compacted that revision, or not reached it.
+    Compacted where it has compacted that revision; CommandFailed where it has not reached it.
     """
     values = (str(revision), "yes" if hashed else "", *etcdctl)
     about = f"ask what it holds at revision {revision}"
     command = Command(_HOLDS + 'holds "$@"', values, about=about, writes=False, timeout=PATIENCE)
-    text = host.run(command).text
+    try:
+        text = host.run(command).text
+    except CommandFailed as error:
+        if "compacted" in error.stderr:
+            raise Compacted(error.host, error.about, error.exit_status, error.stderr, error.hint) from error
+        raise
     with _strict(text, host.name):
         return replace(_content(text.splitlines()), revision=revision)
 

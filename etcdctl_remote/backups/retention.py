@@ -21,7 +21,9 @@ from .order import newest_first
 
 PERIODS = {"hourly": "%Y-%m-%d %H", "daily": "%Y-%m-%d", "weekly": "%G-%V", "monthly": "%Y-%m"}
 """What tells one period of each kind from another."""
-CERTIFICATES = "newest certificates"
+NEWEST, DRILLED, CERTIFICATES = "newest", "newest drilled", "newest certificates"
+ALWAYS = frozenset({NEWEST, DRILLED, CERTIFICATES})
+"""What a backup stays for whatever the policy says."""
 
 
 @dataclass(frozen=True)
@@ -77,8 +79,8 @@ def _staying(
 def _kept(found: list[Manifest], keep: KeepSpec) -> dict[str, list[Manifest]]:
     """List what stays, by the reason why."""
     return {
-        "newest": found[:1],
-        "newest drilled": [each for each in found if each.drilled][:1],
+        NEWEST: found[:1],
+        DRILLED: [each for each in found if each.drilled][:1],
         CERTIFICATES: [each for each in found if each.pki][:1],
         "last": found[: keep.last],
         **{period: list(_of_each(period, found, getattr(keep, period))) for period in PERIODS},

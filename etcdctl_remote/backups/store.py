@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Protocol
 
+from ..errors import unchanged
 from ..plan.snapshot import Damaged
 from ..quantities import size
 
@@ -28,9 +29,11 @@ def at_most(most: int, name: str, sent: Sent) -> Sent:
         nonlocal came
         came += count
         if came > most:
-            raise Damaged(
-                f"{name} is larger than it should be: more than {size(most)} came; nothing was changed",
-                "take another backup: `backup.list`",
+            raise unchanged(
+                Damaged(
+                    f"{name} is larger than it should be: more than {size(most)} came",
+                    "take another backup: `backup.list`",
+                )
             )
         sent(count)
 

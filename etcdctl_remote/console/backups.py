@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from ..backups.manifest import Manifest
-from ..backups.retention import Verdict
+from ..backups.retention import ALWAYS, Verdict
 from ..operations.backup_list import Place, Report
 from ..operations.backup_prune import Pruned
 from ..quantities import age, size
@@ -53,7 +53,7 @@ def _facts(verdict: Verdict, now: datetime) -> tuple[Cell | str, ...]:
 
 def _kept(verdict: Verdict) -> Cell:
     """Say what of the policy keeps it; of what stays in any case only where nothing else does."""
-    policy = [why for why in verdict.why if not why.startswith("newest")]
+    policy = [rule for rule in verdict.why if rule not in ALWAYS]
     if not verdict.why:
         return Cell("nothing: `backup.prune` deletes it", "yellow")
     return Cell(", ".join(policy or verdict.why))
@@ -63,7 +63,7 @@ def _drilled(found: Manifest) -> Cell:
     if found.drilled:
         return Cell("yes", "green")
     if found.drills:
-        return Cell(f"failed: {found.drills[-1].said}".removesuffix(": "), "red")
+        return Cell(": ".join(filter(None, ("failed", found.drills[-1].said))), "red")
     return Cell("no", "yellow")
 
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from ..errors import UsageError
 from ..plan.entries import Entry, Tell, entries, quiet
+from ..plan.format1 import without_facts
 from ..quantities import seconds, size
 from .tables import Cell, Table
 
@@ -155,8 +156,10 @@ def runs_document(found: Iterable[Run]) -> dict[str, object]:
 
 
 def run_document(run: Run) -> dict[str, object]:
-    """Return the JSON shape of `audit --run ID`: the summary and every entry as written."""
-    entries = [{key: value for key, value in entry.items() if key != "run"} for entry in run.entries]
+    """Return the JSON shape of `audit --run ID`: the summary and every entry, in format 1."""
+    entries = [
+        {key: value for key, value in without_facts(entry).items() if key != "run"} for entry in run.entries
+    ]
     return {**_summary(run), "entries": entries}
 
 
@@ -209,7 +212,7 @@ def _row(entry: Entry) -> tuple[Cell | str, ...]:
             return when, "", f"the cluster is at revision {entry.get('revision')}"
         case "end":
             message = f": {entry['message']}" if entry.get("message") else ""
-            return when, "", _coloured(_outcome(entry) + message)
+            return when, "", _coloured(_outcome(entry), message)
         case other:
             return when, host, str(other)
 
@@ -235,6 +238,6 @@ def _when(at: str) -> str:
     return f"{day}T{rest[:8]}Z" if rest.endswith(("+00:00", "Z")) else at
 
 
-def _coloured(outcome: str) -> Cell:
-    style = "green" if outcome == "done" else "yellow" if outcome.startswith(UNFINISHED) else "red"
-    return Cell(outcome, style)
+def _coloured(outcome: str, message: str = "") -> Cell:
+    style = "green" if outcome == "done" else "yellow" if outcome == UNFINISHED else "red"
+    return Cell(outcome + message, style)

@@ -25,6 +25,8 @@ class Finding:
     message: str
     lines: tuple[str, ...] = ()
     """What to paste into the inventory."""
+    tls: bool = False
+    """Whether a TLS handshake failed: other certificates may help."""
 
 
 _GRAVITY = {Result.PASS: 0, Result.WARN: 1, Result.FAIL: 2}

@@ -31,7 +31,6 @@ from .verdicts import (
     Verdict,
     gravest_first,
 )
-from .wire import CLOSED
 
 _OPEN = 0o007
 
@@ -161,8 +160,8 @@ def _refused(sight: Sight, node: str, kind: Kind) -> Iterator[Fault]:
     if wire is None or kind is Kind.SERVER:
         return
     port, served = fitness.port(sight, kind), wire.client if kind is Kind.CLIENT else wire.peer
-    if served.certificate and not served.accepted and ("alert" in served.error or served.error == CLOSED):
-        do = f"`plan`; `logs --node {node}`" if served.error == CLOSED else f"`logs --node {node}`"
+    if served.certificate and not served.accepted and ("alert" in served.error or served.closed):
+        do = f"`plan`; `logs --node {node}`" if served.closed else f"`logs --node {node}`"
         yield Fault(Verdict.REFUSED, f"{node} refuses it on {port}: {served.error}", do)
 
 
@@ -243,7 +242,7 @@ def _unseen(seen: NodeCertificates, served: Served, disk: Row) -> Fault:
         if not seen.files:
             return Fault(Verdict.NOT_SEEN, f"etcd is not installed on {seen.node}", "`deploy`")
         return Fault(Verdict.NOT_SEEN, "etcd does not run", f"`logs --node {seen.node}`, then `start`")
-    error = served.error.removeprefix(f"{seen.node}: ") or "it shows none"
+    error = served.error or "it shows none"
     return Fault(Verdict.NOT_SEEN, error, disk.faults[0].do if disk.faults else f"`logs --node {seen.node}`")
 
 

@@ -236,6 +236,8 @@ class Served:
     error: str = ""
     carried: bytes | None = None
     """PEM of what it showed behind the leaf; None where that cannot be told."""
+    closed: bool = False
+    """Whether it closed the connection without a word."""
 
     @property
     def refused(self) -> bool:

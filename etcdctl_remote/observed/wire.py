@@ -70,7 +70,7 @@ def shown(
     A server that refuses `own`, or that it is given none, shows its certificate all the same in TLS
     1.3, where it comes first; in TLS 1.2 its refusal is all that is seen.
     """
-    pem, carried, text, error = b"", None, "", ""
+    pem, carried, text, error, closed = b"", None, "", "", False
     seconds = seconds or DIAL_SECONDS
     try:
         tunnel = reached(host, address, port, seconds)
@@ -86,17 +86,17 @@ def shown(
     except ssl.SSLError as failure:
         error = (failure.reason or str(failure)).lower().replace("_", " ")
     except http.client.RemoteDisconnected:
-        error = CLOSED
+        error, closed = CLOSED, True
     except http.client.HTTPException:
         error = "it answers, but not in HTTP"
     except TimeoutError:
         error = f"no answer in {seconds:g} s"
     except (OSError, EOFError) as failure:
-        error = str(failure) or CLOSED
+        error, closed = str(failure) or CLOSED, not str(failure)
     finally:
         with suppress(OSError, EOFError):
             tunnel.close()
-    return Served(pem, not error, error, carried), text
+    return Served(pem, not error, error, carried, closed), text
 
 
 def _behind(chain: Sequence[bytes] | None) -> bytes | None:

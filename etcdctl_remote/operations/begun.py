@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..errors import Refused
+from ..observed.rows import StatusRow
 from ..plan.entries import Entry
 from ..plan.journal import boot
 from .session import Session
@@ -111,11 +112,10 @@ def advised(name: str, what: str, found: Sequence[Begun]) -> str:
     return f"{mine[-1]}. Otherwise: {what}" if mine else what
 
 
-def first(advice: Sequence[str], found: Sequence[Begun]) -> tuple[str, ...]:
-    """Put what is advised about the nodes of such runs before all else, and finishing them before that."""
-    told = [(line, advised(line.partition(" ")[0], line, found)) for line in advice]
-    theirs = [new for line, new in told if new != line]
-    return (*theirs, *(line for line, new in told if new == line))
+def first(members: Iterable[StatusRow], found: Sequence[Begun]) -> tuple[str, ...]:
+    """Advise to finish the runs about nodes that are not well."""
+    unwell = {row.node for row in members if row.error or row.role not in ("leader", "voter")}
+    return tuple(str(each) for each in found if each.names & unwell)
 
 
 @contextmanager

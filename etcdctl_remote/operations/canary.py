@@ -20,7 +20,7 @@ from typing import Any, Literal
 
 from ..desired.hostspec import client_addresses
 from ..desired.model import ClusterSpec
-from ..errors import ConnectionLost
+from ..errors import ConnectionLost, in_full
 from ..observed.gateway import STATUS, TROUBLE, Gateway, decoded, encoded
 from ..observed.state import clock
 from ..plan.canary import Report, Tally
@@ -87,8 +87,8 @@ class Member:
 
     def failed(self, error: Exception) -> None:
         """Remember what was wrong."""
-        said = (error.strerror if isinstance(error, OSError) else None) or str(error) or type(error).__name__
-        self.error = f"{self.name}: {said.removeprefix(f'{self.name}: ')}"
+        said = (error.strerror if isinstance(error, OSError) else None) or in_full(self.name, error)
+        self.error = f"{self.name}: {said or type(error).__name__}"
 
     def close(self) -> None:
         """Close what is open."""
@@ -109,7 +109,7 @@ class Canary:
         self._over, self._done = threading.Event(), threading.Event()
         self._lease, self._kept = str(secrets.randbits(62) | 1), 0.0
         self._lost: int | None = None
-        self._why = ""
+        self._why, self._expired = "", False
         self._writer = threading.Thread(target=self._write, daemon=True, name="canary-write")
         self.report: Report | None = None
         """What it saw, once it has ended; None where there was none."""
@@ -150,7 +150,7 @@ class Canary:
         if not self._tally.acknowledged:
             why = self.trouble or "no write was acknowledged"
         report = self._tally.report(self._lost, election_timeout(self._session.cluster), why)
-        self.report = replace(report, stale=0) if self._why == EXPIRED else report
+        self.report = replace(report, stale=0) if self._expired else report
 
     # -- threads -------------------------------------------------------------------------------
 
@@ -170,7 +170,7 @@ class Canary:
                     self._why = str(error)
                     break
                 if GONE in str(error):
-                    self._why = EXPIRED
+                    self._why, self._expired = EXPIRED, True
                     return
                 self._tally.refused()
                 self._over.wait(PAUSE / 5)
@@ -262,7 +262,7 @@ class Canary:
             else:
                 break
         if self._lost and clock() - self._kept > TTL / 2:
-            self._lost, self._why = None, EXPIRED
+            self._lost, self._why, self._expired = None, EXPIRED, True
 
     def _found(self, number: int) -> set[int]:
         """Read all keys of this run by linearizable reads; return which have the value that was written."""

@@ -116,9 +116,8 @@ def _refuse_unfit(cluster: ClusterSpec, restored: Store, source: Path, *, moving
     try:
         held = restored.load()
     except UsageError as error:
-        what = error.message.replace(str(restored.root), "it")
         raise UsageError(
-            f"{source} holds a damaged store: {what}; nothing was changed", error.hint
+            f"{source} holds a damaged store: {error.message}; nothing was changed", error.hint
         ) from error
     if held is None:
         raise UsageError(f"{source} holds no certificates; nothing was changed")

@@ -19,7 +19,7 @@ from ..backups.shelf import known, look, newest_pki, papers
 from ..backups.store import Store
 from ..backups.witness import Witness
 from ..desired.places import copying, is_address
-from ..errors import Failed, Problem, Refused, UsageError, bare
+from ..errors import Failed, Problem, Refused, UsageError, bare, unchanged
 from ..plan.snapshot import Damaged
 
 CHANGED = "nothing was changed"
@@ -291,9 +291,11 @@ def _larger(found: Manifest, size: int) -> Damaged | None:
     """Say that a file is larger than the one that was stored: there may be no end to it."""
     if size <= found.stored_size:
         return None
-    return Damaged(
-        f"{found.name} is not what was stored: it has {size} bytes, and had {found.stored_size}; {CHANGED}",
-        "take another backup: `backup.list`",
+    return unchanged(
+        Damaged(
+            f"{found.name} is not what was stored: it has {size} bytes, and had {found.stored_size}",
+            "take another backup: `backup.list`",
+        )
     )
 
 
@@ -305,16 +307,20 @@ def _manifest(store: Store, there: Collection[str], name: str, by: Witness) -> M
     except NoManifest as problem:
         url = store.url
         way = copying(url, name) if is_address(url) else shlex.join(("cp", f"{url}/{name}", "."))
-        raise Refused(
-            f"{problem.message}; {CHANGED}",
-            f"the file may be whole: `{way}`, then `restore --from ./{name}` tries it without a manifest",
+        raise unchanged(
+            Refused(
+                f"{problem.message}",
+                f"the file may be whole: `{way}`, then `restore --from ./{name}` tries it without a manifest",
+            )
         ) from problem
     except Failed as problem:
-        raise Refused(f"{problem.message}; {CHANGED}", problem.hint) from problem
+        raise unchanged(Refused(f"{problem.message}", problem.hint)) from problem
     if found and found.name != name:
-        raise Refused(
-            f"{names[-1]} is the manifest of {found.name}; {CHANGED}",
-            f"where both were renamed, give them back their names: {found.name}, {found.name}.json",
+        raise unchanged(
+            Refused(
+                f"{names[-1]} is the manifest of {found.name}",
+                f"where both were renamed, give them back their names: {found.name}, {found.name}.json",
+            )
         )
     return found
 

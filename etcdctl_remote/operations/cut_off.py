@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
 
-from ..errors import Refused
+from ..errors import Refused, unchanged
 from ..observed.findings import Finding
 from ..observed.lost import silent
 from ..observed.state import ClusterState
@@ -52,12 +52,14 @@ def refuse_cutting_off(
         return
     found = checks.cut_off(session.cluster, generation, session.fleet, restarting, serving, leaves=leaves)
     if found:
-        raise Refused(
-            f"members of {session.cluster.name} speak by connections that they could not make anew: a restart would "
-            "cut them off; nothing was changed",
-            f"mend what each line names{RENEW if any('TLS failed' in each.message for each in found) else ''}, then run the "
-            "task again",
-            _told(found),
+        raise unchanged(
+            Refused(
+                f"members of {session.cluster.name} speak by connections that they could not make anew: a restart would "
+                "cut them off",
+                f"mend what each line names{RENEW if any(each.tls for each in found) else ''}, then run the "
+                "task again",
+                _told(found),
+            )
         )
 
 
@@ -71,11 +73,13 @@ def judge(before: ClusterState, found: Iterable[Finding], after: ClusterState) -
     if not names:
         return None
     one = len(names) == 1
-    return Refused(
-        f"{', '.join(names)} {'runs and does' if one else 'run and do'} not serve: cut off from "
-        f"{'its' if one else 'their'} peers, and a restart would not mend that; nothing was changed",
-        "open the ports between them, then run the task again",
-        _told(found),
+    return unchanged(
+        Refused(
+            f"{', '.join(names)} {'runs and does' if one else 'run and do'} not serve: cut off from "
+            f"{'its' if one else 'their'} peers, and a restart would not mend that",
+            "open the ports between them, then run the task again",
+            _told(found),
+        )
     )
 
 

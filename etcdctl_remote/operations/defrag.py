@@ -106,7 +106,7 @@ def _silent(now: ClusterState, name: str) -> str:
     host = now.hosts.get(name)
     if host and host.learns:
         return "it is a learner, and etcd defragments none"
-    return (gates.why_silent(now, name) or "").removeprefix(f"{name}: ")
+    return gates.silence(now, name)
 
 
 def _due(cluster: ClusterSpec, at: Sight, worth: Worth) -> list[str]:

@@ -125,7 +125,7 @@ def all_archives(
         try:
             there = archives(session, version, now, dry_run)
         except UsageError as error:
-            about = f"stop-over {version}, because {why[version]}: " if why and version in why else ""
+            about = f"stop-over {version}, because {why[version]}: " if why and why.get(version) else ""
             absent.append(UsageError(f"{about}{error.message}", error.hint))
         else:
             found |= {(arch, version): archive for arch, archive in there.items()}

@@ -108,12 +108,12 @@ def asked(session: Session, source: HostState, mine: Content, whole: int) -> tup
     small = whole <= LARGEST
     try:
         found = drill.held(session.fleet.hosts[source.node], source.told.argv, mine.revision, hashed=small)
+    except drill.Compacted:
+        return (
+            None,
+            f"{source.node} has compacted revision {mine.revision} meanwhile: nothing to compare with",
+        )
     except (Failed, Unreachable) as problem:
-        if "compacted" in problem.message:
-            return (
-                None,
-                f"{source.node} has compacted revision {mine.revision} meanwhile: nothing to compare with",
-            )
         return None, f"it was not compared with what {source.node} holds: {problem.message}"
     if small:
         return found, ""

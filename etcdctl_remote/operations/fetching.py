@@ -22,7 +22,7 @@ from ..backups.store import Sent, Store, at_most
 from ..backups.witness import witness
 from ..desired.model import ClusterSpec
 from ..desired.places import is_address
-from ..errors import Problem, Refused, UsageError, bare
+from ..errors import Problem, Refused, UsageError, bare, unchanged
 from ..pki.archive import LARGEST
 from ..pki.keyring import decrypt
 from ..plan import snapshot
@@ -136,8 +136,8 @@ class Fetching:
         store.get(name, path, at_most(LARGEST, name, self.sent))
         content = path.read_bytes()
         if found.pki_sha256 and hashlib.sha256(content).hexdigest() != found.pki_sha256:
-            raise snapshot.Damaged(
-                f"{name} is not what was stored; {CHANGED}", "take another backup: `backup.list`"
+            raise unchanged(
+                snapshot.Damaged(f"{name} is not what was stored", "take another backup: `backup.list`")
             )
         if self.cluster.backup.identity:
             decrypt(content, name, self.cluster.backup.identity)
@@ -188,16 +188,16 @@ def _none_sound(name: str, bad: Mapping[str, Problem]) -> Problem:
 
 
 def _why(url: str, problem: Problem) -> str:
-    """Say in one line what is wrong with a copy, for a place that names its store."""
-    return bare(url, problem).partition("\n")[0].removesuffix(f"; {CHANGED}")
+    """Say what is wrong with a copy, for a place that names its store. The restore may go on with another."""
+    return bare(url, Problem(problem.what))
 
 
 def _refuse_changed(path: Path, found: Manifest | None) -> None:
     """Refuse an encrypted file that is not the one that was stored: that it does not open may have other reasons."""
     with path.open("rb") as file:
         if found and hashlib.file_digest(file, "sha256").hexdigest() != found.stored_sha256:
-            raise snapshot.Damaged(
-                f"{path.name} is not what was stored; {CHANGED}", "take another backup: `backup.list`"
+            raise unchanged(
+                snapshot.Damaged(f"{path.name} is not what was stored", "take another backup: `backup.list`")
             )
 
 
@@ -205,8 +205,10 @@ def refuse_damaged(path: Path, found: Manifest | None) -> None:
     """Refuse a snapshot that is not whole, or not the one of which the manifest speaks."""
     sums = snapshot.read(path)
     if found and (sums.size, sums.sha256) != (found.size, found.sha256):
-        raise snapshot.Damaged(
-            f"{path.name} is not the snapshot of its manifest; {CHANGED}\n  manifest {found.sha256} ({found.size} bytes)\n"
-            f"  seen     {sums.sha256} ({sums.size} bytes)",
-            "take another backup: `backup.list`",
+        raise unchanged(
+            snapshot.Damaged(
+                f"{path.name} is not the snapshot of its manifest: it has {sums.sha256} ({sums.size} bytes), "
+                f"not {found.sha256} ({found.size} bytes)",
+                "take another backup: `backup.list`",
+            )
         )

@@ -22,8 +22,6 @@ from .clocks import refuse_wrong_clock
 from .session import Session
 from .wish import Wish
 
-_OWN_PORT = "its own client port"
-
 
 def refuse_misfit(
     session: Session,
@@ -115,7 +113,7 @@ def _tried(want: Wish, held: Generation | None, now: ClusterState, host: Host) -
         if served.accepted:
             continue
         if not served.refused:
-            if who == _OWN_PORT:
+            if kind is Kind.CLIENT:
                 wrong.append(f"what it shows to new connections cannot be seen: {served.error}")
             continue
         present = held.credentials.get((host.name, kind)) if held else None
@@ -147,6 +145,6 @@ def _ways(want: Wish, now: ClusterState, name: str) -> Iterator[tuple[str, int, 
         node, ports = there.node(other), there.ports
         if other == name:
             yield node.bind, ports.client, Kind.SERVER, "its own gateway"
-            yield node.bind, ports.client, Kind.CLIENT, _OWN_PORT
+            yield node.bind, ports.client, Kind.CLIENT, "its own client port"
         else:
             yield node.advertised, ports.peer, Kind.PEER, other

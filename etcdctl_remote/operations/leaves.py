@@ -18,15 +18,12 @@ from ..pki import crl
 from ..pki.profiles import Kind
 from ..plan import gates
 from ..plan.reconcile import files
-from ..plan.step import Gate, Plan, Stage
+from ..plan.step import Gate, Plan, Stage, StageKind
 from ..plan.steps import WriteFiles
 from .wish import Wish
 
 DEADLINE = 60.0
 """Seconds until a member shows what lies on its disk: it does so at the next connection."""
-
-SWITCH = "Switch"
-"""How the title of a stage begins that changes a running member's leaves."""
 
 BUNDLES = ("ca.crt", "peer-ca.crt")
 
@@ -60,12 +57,13 @@ def writing(want: Wish, spec: HostSpec, host: HostState) -> tuple[WriteFiles, ..
 def switch(want: Wish, node: NodeSpec, steps: tuple[WriteFiles, ...], serve: Collection[str]) -> Stage:
     """Change one member's leaves while all of `serve` serve; done once it shows the new ones."""
     return Stage(
-        f"{SWITCH} {node.name} to its new certificates",
+        f"Switch {node.name} to its new certificates",
         steps,
         gate=gates.all_serve(serve),
         until=gates.every(shows(want, node.name), gates.all_serve([node.name])),
         deadline=DEADLINE,
         dials=(node.name,),
+        kind=StageKind.SWITCH_CERTIFICATES,
     )
 
 
@@ -74,8 +72,8 @@ def relisted(todo: Plan) -> Plan:
     return replace(
         todo,
         stages=tuple(
-            replace(stage, title=f"{SWITCH} {stage.hosts[0]} to its new list of revoked certificates")
-            if stage.title.startswith(SWITCH)
+            replace(stage, title=f"Switch {stage.hosts[0]} to its new list of revoked certificates")
+            if stage.kind is StageKind.SWITCH_CERTIFICATES
             else stage
             for stage in todo.stages
         ),
@@ -84,18 +82,34 @@ def relisted(todo: Plan) -> Plan:
 
 def turning(todo: Plan) -> tuple[str, ...]:
     """Name the members whose leaves a plan changes while they run."""
-    return tuple(host for stage in todo.stages if stage.title.startswith(SWITCH) for host in stage.hosts)
+    return tuple(
+        host for stage in todo.stages if stage.kind is StageKind.SWITCH_CERTIFICATES for host in stage.hosts
+    )
 
 
 def restarting(todo: Plan) -> tuple[str, ...]:
     """Name the members that a plan restarts one by one: what they were given shows in a new connection."""
-    return tuple(name for stage in todo.stages if not stage.title.startswith(SWITCH) for name in stage.dials)
+    return tuple(
+        name
+        for stage in todo.stages
+        if stage.kind is not StageKind.SWITCH_CERTIFICATES
+        for name in stage.dials
+    )
 
 
 def shows(want: Wish, node: str) -> Gate:
     """The gate for a member that shows the wanted leaves."""
+    return gates.shows(node, *_fingerprints(want, node))
+
+
+def not_shown(want: Wish, now: ClusterState, node: str) -> str:
+    """Say why a member does not pass that gate; empty if it does."""
+    return gates.not_shown(now, node, *_fingerprints(want, node))
+
+
+def _fingerprints(want: Wish, node: str) -> tuple[str, str]:
     server, peer = (want.generation.leaf(node, kind).fingerprint for kind in (Kind.SERVER, Kind.PEER))
-    return gates.shows(node, server, peer)
+    return server, peer
 
 
 def linked_to(want: Wish, spec: HostSpec, host: HostState) -> bool:

@@ -244,7 +244,7 @@ def refuse_no_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
             name: host.endpoint_error or host.members_error or f"etcd is {host.unit.active}"
             for name, host in now.hosts.items()
         }
-        why |= {name: reason.removeprefix(f"{name}: ") for name, reason in now.unreachable.items()}
+        why |= now.unreachable
         raise Refused(
             f"{cluster.name}: no member answers a linearizable read, so nobody can tell who is a member; "
             "nothing was changed",

@@ -16,7 +16,7 @@ from typing import NoReturn
 from ..desired import versions
 from ..desired.model import ClusterSpec, Version
 from ..desired.spec import HostSpec
-from ..errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable
+from ..errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, UsageError
 from ..observed.state import ClusterState, HostState
 from ..plan import agreed, gates
 from ..plan.may import Risk
@@ -303,12 +303,16 @@ def under_way(session: Session, cluster: ClusterSpec, before: ClusterState) -> I
         if all(old[name] == new[name] for name in new) and back == agreed.going_back(before):
             raise
         kind = Unreachable if isinstance(problem, Unreachable) else Failed
+        # Where a refusal claims that nothing was changed, that is true only of its own step.
+        refused = isinstance(problem, Refused | UsageError)
+        said = f"a later step was refused ({problem.what})" if refused else problem.message
         raise kind(
-            f"{problem.message.replace('; nothing was changed', '')}; by now it is "
+            f"{said}; by now it is "
             + told(installed(cluster, now), now.unreachable)
             + (f", and a downgrade to {back} is under way" if back else ""),
-            problem.hint if "again" in problem.hint else "; ".join(filter(None, (problem.hint, GO_ON))),
+            problem.with_rerun(GO_ON),
             problem.hosts,
+            rerun=True,
         ) from problem
 
 

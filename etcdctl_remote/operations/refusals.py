@@ -209,7 +209,7 @@ def _refuse(
 def refuse_unseen(now: ClusterState) -> None:
     """Go no further when a host was lost since we connected: nothing is known of it."""
     if now.unreachable:
-        lost = {host: why.removeprefix(f"{host}: ") for host, why in sorted(now.unreachable.items())}
+        lost = dict(sorted(now.unreachable.items()))
         ways = "; ".join(dict.fromkeys(now.ways_out.values())) or "run the task again"
         raise Unreachable("not every host could be observed; nothing was changed", ways, lost)
 
@@ -467,8 +467,7 @@ def denied(want: Wish, now: ClusterState) -> Refused:
 
 def lost_quorum(want: Wish, now: ClusterState) -> Refused:
     """Say who is silent and why, and whose task that is; what cannot be told is said to be so."""
-    silent = {name: gates.why_silent(now, name) for name in sorted(now.hosts)}
-    reasons = {name: reason.removeprefix(f"{name}: ") for name, reason in silent.items() if reason}
+    reasons = {name: why for name in sorted(now.hosts) if (why := gates.silence(now, name))}
     if now.uncertain:
         hint = "`health` and `logs` tell more; a client certificate, a permission or time may be missing"
         if now.denied:

@@ -26,14 +26,14 @@ from ..plan import gates
 from ..plan.may import Act, Intent
 from ..plan.membership import RemoveMember
 from ..plan.permit import permit, planned
-from ..plan.step import Fact, Gate, Plan, Stage, Step
+from ..plan.step import Fact, Gate, Plan, Stage, StageKind, Step
 from ..plan.steps import StopEtcd
 from . import certs_way, membership, mistakes
 from .consent import Consent
 from .destroy import installed, logged, taking
 from .membership import Target
 from .ownership import ours, refuse_other_store
-from .removed import removed, stopping_of, taking_from
+from .removed import removed
 from .session import Session
 from .settle import settled
 from .turn import led_by_another
@@ -186,9 +186,10 @@ def off_the_host(
         return
     yield from stopping(host, target.member)
     yield Stage(
-        f"{taking_from(host.node)} of {cluster.name}",
+        f"Take away what {host.node} had of {cluster.name}",
         tuple(taking(cluster, host, f"{at:%Y%m%dT%H%M%S}", delete_data=False)),
         gate=gates.every(gates.nobody_runs([host.node]), off(target.member, host.node)),
+        kind=StageKind.UNINSTALL_REMOVED,
     )
 
 
@@ -196,9 +197,10 @@ def stopping(host: HostState, member: Member | None) -> Iterator[Stage]:
     """Stop a process whose member is off the list."""
     if host.unit.active not in ("inactive", "failed"):
         yield Stage(
-            stopping_of(host.node),
+            f"Stop {host.node}",
             (StopEtcd(host.node),),
             gate=permit(Intent(Act.STOP, host.node), also=off(member, host.node)),
+            kind=StageKind.STOP_REMOVED,
         )
 
 

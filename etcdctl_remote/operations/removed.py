@@ -8,20 +8,8 @@ from typing import Any
 
 from ..errors import UsageError
 from ..plan.entries import Entry
+from ..plan.step import StageKind
 from .session import Session
-
-OFF_THE_LIST = "from the member list"
-"""How the step ends that takes a member off the list."""
-
-
-def stopping_of(name: str) -> str:
-    """Title the stage that stops whoever is off the list."""
-    return f"Stop {name}"
-
-
-def taking_from(name: str) -> str:
-    """Begin the title of the stage that takes away what a host had."""
-    return f"Take away what {name} had"
 
 
 @dataclass
@@ -71,7 +59,7 @@ def _further(found: Removal, key: str, run: _Run, entry: Mapping[str, Any], name
             run.idle = run.idle and not entry.get("changes")
         case "step":
             run.stepped = True
-            if str(entry.get("step")).endswith(OFF_THE_LIST):
+            if entry.get("removes"):
                 return Removal(off=key)
         case "done":
             run.done.add((str(entry.get("host")), str(entry.get("step"))))
@@ -87,9 +75,9 @@ def _cleaning(planned: Mapping[str, Any], name: str) -> set[tuple[str, str]]:
     return {
         (str(step.get("host")), str(step.get("step")))
         for stage in planned.get("stages") or ()
-        if str(stage.get("title")) == stopping_of(name)
-        or str(stage.get("title")).startswith(taking_from(name))
+        if stage["kind"] in (StageKind.STOP_REMOVED, StageKind.UNINSTALL_REMOVED)
         for step in stage.get("steps") or ()
+        if step.get("host") == name
     }
 
 

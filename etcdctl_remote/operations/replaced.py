@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
@@ -15,8 +14,6 @@ from ..plan.entries import Entry
 from .begun import Begun, of_start, settled
 from .membership import Target
 from .session import Session
-
-_REMOVED = re.compile(r"^remove (?:\S+ \()?([0-9a-f]+)\)? from the member list$")
 
 
 @dataclass(frozen=True)
@@ -46,8 +43,8 @@ def past(noted: Iterable[Entry], mine: str, name: str, by: str) -> Past:
             runs |= {run} if begins and replace(begins, at="") == asked else set()
         elif event == "step" and run in runs:
             known = True
-            going = _REMOVED.match(str(entry.get("step")))
-            removed.setdefault(run, set()).update([int(going[1], 16)] if going else [])
+            going = entry.get("removes")
+            removed.setdefault(run, set()).update([int(going, 16)] if going else [])
         elif event == "end" and entry.get("exit") == 0 and settled(asked, starts.get(run, {})):
             removed.clear()
     return Past(known, bool(removed), frozenset(itertools.chain.from_iterable(removed.values())))

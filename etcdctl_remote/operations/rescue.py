@@ -93,11 +93,11 @@ def plan(want: Wish, now: ClusterState) -> Plan:
     return Plan(
         f"replace the expired CA of {want.cluster.name}",
         tuple(stage for stage in stages if stage.steps),
-        (*want.generation.issued, COST, *(_left_out(name, why) for name, why in now.unreachable.items())),
+        (*want.generation.news, COST, *(_left_out(name, why) for name, why in now.unreachable.items())),
         left_out=tuple(now.unreachable),
         incomplete=bool(now.unreachable),
     )
 
 
 def _left_out(name: str, why: str) -> str:
-    return f"{name} is left out: {why.removeprefix(f'{name}: ')}; run it again when it is back"
+    return f"{name} is left out: {why}; run it again when it is back"

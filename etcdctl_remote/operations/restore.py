@@ -24,7 +24,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from ..backups.drill import Restored, held
+from ..backups.drill import Compacted, Restored, held
 from ..backups.manifest import Content
 from ..desired.hostspec import Membership, host_spec
 from ..desired.identity import Marker, cluster_id, member_id
@@ -450,9 +450,7 @@ def prove(session: Session, now: ClusterState, known: Content | None, words: tup
 
     try:  # one after the other: a member takes no write while it hashes
         found = {name: ask(session.fleet.hosts[name]) for name in serving}
-    except Failed as problem:
-        if "compacted" not in str(problem):
-            raise
+    except Compacted:
         session.ways.tell(f"revision {revision} is compacted by now: what the members hold was not compared")
         return
     if len(set(found.values())) > 1 or (known and any(one.keys != known.keys for one in found.values())):

@@ -11,7 +11,7 @@ from ..acquire import Archive
 from ..desired import hostspec
 from ..desired.model import ClusterSpec, Version
 from ..desired.translate import Written
-from ..errors import Refused
+from ..errors import Refused, unchanged
 from ..observed import rows
 from ..observed.state import ClusterState, HostState
 from ..pki.generation import Generation
@@ -62,31 +62,33 @@ def certificates(session: Session) -> Generation:
         raise Refused(
             f"certificates of {session.cluster.name} are to be issued first; nothing was changed",
             "`deploy` or `rotate-certs`, then run the task again",
-            dict.fromkeys(found.issued, "to be issued"),
+            dict.fromkeys(found.news, "to be issued"),
         )
     return found
 
 
 def releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
     """Name what each member runs; Refused where one does not serve, or does not tell."""
-    silent = {name: why for name in sorted(now.hosts) if (why := gates.why_silent(now, name))}
-    if silent:
-        hosts = {name: why.removeprefix(f"{name}: ") for name, why in silent.items()}
-        raise Refused(
-            f"not every member of {cluster.name} serves; nothing was changed",
-            "`health` and `logs` say more; `start` starts who is down; what the inventory has wrong, mend there. "
-            "Then run the task again",
-            hosts,
+    if hosts := {name: why for name in sorted(now.hosts) if (why := gates.silence(now, name))}:
+        raise unchanged(
+            Refused(
+                f"not every member of {cluster.name} serves",
+                "`health` and `logs` say more; `start` starts who is down; what the inventory has wrong, mend there. "
+                "Then run the task again",
+                hosts,
+            )
         )
     if learners := [name for name, host in now.hosts.items() if host.learns]:
         ways = ", ".join(f"`add-node --name {name}` goes on with it" for name in learners)
-        raise Refused(
-            f"{', '.join(learners)} is a learner still; nothing was changed",
-            f"{ways}, `remove-node` gives it up; then run the task again",
+        raise unchanged(
+            Refused(
+                f"{', '.join(learners)} is a learner still",
+                f"{ways}, `remove-node` gives it up; then run the task again",
+            )
         )
     found = installed(cluster, now)
     if unknown := {name: "its release cannot be told" for name in now.hosts if name not in found}:
-        raise Refused(f"what {cluster.name} runs is not known; nothing was changed", "`status`", unknown)
+        raise unchanged(Refused(f"what {cluster.name} runs is not known", "`status`", unknown))
     return found
 
 

@@ -6,7 +6,6 @@ restarts, and none for leaves), and the next one begins only when nothing is lef
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
@@ -17,6 +16,7 @@ from ..errors import Failed, Refused, UsageError
 from ..observed.state import ClusterState
 from ..pki import rotation
 from ..pki.generation import Generation, State, renewed
+from ..pki.reasons import Change, Renewal
 from ..pki.rotation import Which
 from ..plan.may import Risk
 from ..plan.permit import UNNAMED, risks, within
@@ -39,7 +39,6 @@ from .session import Session, resolved
 from .wish import Wish
 
 Pause = Literal["", "before-leaves", "before-drop"]
-_LEAF = re.compile(r"(\w+) certificate for (\S+) (\(.*\))")
 PAUSES: dict[State, Pause] = {State.TRUST_BOTH: "before-leaves", State.NEW_LEAVES: "before-drop"}
 
 
@@ -220,20 +219,20 @@ def notes(states: tuple[Generation, ...]) -> Iterator[str]:
     yield "who leads, and so restarts last, is looked at anew in each state"
 
 
-def _folded(lines: Iterable[str]) -> Iterator[str]:
+def _folded(changes: Iterable[Change]) -> Iterator[str]:
     """Tell in one line of leaves that are issued for one reason, where each of those nodes gets each of them."""
-    found: dict[str, list[tuple[str, str]]] = {}
-    for line in lines:
-        if leaf := _LEAF.fullmatch(line):
-            found.setdefault(leaf[3], []).append((leaf[1], leaf[2]))
+    found: dict[str, list[Renewal]] = {}
+    for change in changes:
+        if isinstance(change, Renewal):
+            found.setdefault(change.why, []).append(change)
         else:
-            yield line
+            yield str(change)
     for why, same in found.items():
-        kinds, nodes = (dict.fromkeys(names) for names in zip(*same, strict=True))
+        kinds, nodes = dict.fromkeys(one.kind.value for one in same), dict.fromkeys(one.node for one in same)
         if len(same) == len(kinds) * len(nodes):
-            yield f"{' and '.join(kinds)} certificates for {', '.join(nodes)} {why}"
+            yield f"{' and '.join(kinds)} certificates for {', '.join(nodes)} ({why})"
         else:
-            yield from (f"{kind} certificate for {node} {why}" for kind, node in same)
+            yield from map(str, same)
 
 
 def _plan(want: Wish, now: ClusterState) -> Plan:
@@ -258,7 +257,6 @@ def _bring(session: Session, want: Wish, agreed: Collection[Risk]) -> None:
         session.execute(within(todo, (*agreed, *UNNAMED)))
     refuse_silent(prove(want, session, agreed))
     shown = session.observe(dials=tuple(session.fleet.hosts))
-    wrong = {name: reason for name in shown.hosts if (reason := leaves.shows(want, name)(shown))}
+    wrong = {name: reason for name in shown.hosts if (reason := leaves.not_shown(want, shown, name))}
     if wrong:
-        hosts = {name: reason.removeprefix(f"{name}: ") for name, reason in wrong.items()}
-        raise Failed("not every member shows what it was given", "`certs`; then run it again", hosts)
+        raise Failed("not every member shows what it was given", "`certs`; then run it again", wrong)

@@ -17,7 +17,7 @@ from ..observed.state import ClusterState, HostState
 from ..pki import chain, rotation
 from ..pki.authority import plain_name
 from ..pki.generation import Due, Generation, State
-from ..pki.store import BACK
+from ..pki.reasons import Reversal
 from ..plan import gates
 from ..plan.permit import risks
 from ..plan.step import Plan, Stage
@@ -194,12 +194,8 @@ def _refuse_sick(want: Wish, now: ClusterState, others: list[str], todo: Collect
 
     Where some have expired they may be why, also of a member whose own are new.
     """
-    expired = any("expired on" in line for line in want.generation.issued)
-    sick = {
-        name: (gates.why_silent(now, name) or "").removeprefix(f"{name}: ")
-        for name in others
-        if now.hosts[name].unit.running
-    }
+    expired = any(renewal.expired for renewal in want.generation.renewals)
+    sick = {name: gates.silence(now, name) for name in others if now.hosts[name].unit.running}
     if sick and now.has_quorum and todo and not expired:
         raise Refused(
             f"{', '.join(sick)} runs and does not serve, and its certificates are right: no other member is touched "
@@ -245,10 +241,11 @@ def _resting(host: HostState) -> bool:
 
 def _notes(want: Wish, now: ClusterState, mend: list[str], clock: datetime) -> Iterator[str]:
     """Say why each certificate is renewed or put right, and what is done differently from usual."""
-    yield from want.generation.issued
+    yield from want.generation.news
+    back = any(isinstance(change, Reversal) for change in want.generation.issued)
     for name, host in now.hosts.items():
         spec = want.spec(want.cluster.node(name), host, formed=True)
-        issued = any(line.startswith(BACK) or f"for {name} " in line for line in want.generation.issued)
+        issued = back or any(renewal.node == name for renewal in want.generation.renewals)
         if bad := list(leaves.damaged(want, spec, host)):
             yield f"{name}: {', '.join(bad)}"
         elif not issued and not leaves.linked_to(want, spec, host):
@@ -263,7 +260,7 @@ def _notes(want: Wish, now: ClusterState, mend: list[str], clock: datetime) -> I
         if _resting(now.hosts[name]):
             yield f"{name} was stopped: it gets its certificates and is not started"
     for name, why in now.unreachable.items():
-        yield f"{name} is left out: {why.removeprefix(f'{name}: ')}"
+        yield f"{name} is left out: {why}"
     yield from _cas(want.generation, clock)
 
 
@@ -291,9 +288,9 @@ def _prove(session: Session, want: Wish, clock: datetime) -> None:
     now = session.observe(asked, dials=tuple(session.fleet.hosts))
     left = plan(replace(want, generation=session.prepare()), now, clock)
     wrong = {
-        name: reason.removeprefix(f"{name}: ")
+        name: reason
         for name, host in now.hosts.items()
-        if host.unit.running and (reason := leaves.shows(want, name)(now))
+        if host.unit.running and (reason := leaves.not_shown(want, now, name))
     }
     if left or wrong:
         steps = {step.host: str(step) for stage in left.stages for step in stage.steps}

@@ -174,9 +174,7 @@ def _installing(cluster: ClusterSpec, wish: Schedule, host: HostState, has: OnNo
 
 def _left_out(names: tuple[str, ...], now: ClusterState) -> Iterator[str]:
     for name in names:
-        why = now.unreachable.get(
-            name, "it has no member of this cluster; run this again once it has"
-        ).removeprefix(f"{name}: ")
+        why = now.unreachable.get(name, "it has no member of this cluster; run this again once it has")
         yield f"{name} is left out: {why}"
 
 

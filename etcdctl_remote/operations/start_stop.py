@@ -92,7 +92,7 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
         if (why := _unsafe(cluster, host, token, listed=name in known) or another(now, host))
     }
     able = {name: host for name, host in now.hosts.items() if name not in unsafe}
-    unseen = {name: why.removeprefix(f"{name}: ") for name, why in now.unreachable.items()}
+    unseen = dict(now.unreachable)
     left_out = unsafe | unseen
     voting = {
         name for name in unsafe if hollow(cluster, now.hosts[name]) and ours(cluster, now.hosts[name], token)

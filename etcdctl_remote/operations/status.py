@@ -47,7 +47,7 @@ def status(session: Session) -> Status:
     if theirs := [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]:
         # with nothing of ours there yet, what brings a cluster up would come in the place of theirs
         advice = advice if now.formed else tuple(" ".join(line.split()) for line in theirs)
-    advice = begun.first(advice, begun.of(session)) if advice else ()
+    advice = (*begun.first(found.members, begun.of(session)), *advice) if advice else ()
     return replace(
         found, advice=(*_first(session, now), *_apart(session, now), *advice, *beside, *_waiting(session))
     )

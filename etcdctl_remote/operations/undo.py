@@ -180,8 +180,7 @@ def _going_on() -> Iterator[None]:
     try:
         yield
     except Problem as problem:
-        if "goes on" not in problem.hint:
-            problem.hint = f"{problem.hint}; {way}" if problem.hint else way
+        problem.hint, problem.rerun = problem.with_rerun(way), True
         raise
     except KeyboardInterrupt as pressed:
         raise KeyboardInterrupt(way) from pressed

@@ -20,10 +20,13 @@ from .crl import Revocations
 from .csr import Request
 from .inspect import Leaf, read_leaf, why_renew
 from .profiles import Kind, Profile, node_profiles, split_names
+from .reasons import Cause, Change, Reason, Renewal
 from .standin import StandIns
 
 Slot = tuple[str, Kind]
 """A node's name, and which of its leaves."""
+
+_NEW, _ASKED = Reason(Cause.NEW, "new"), Reason(Cause.ASKED, "asked for")
 
 
 @dataclass(frozen=True)
@@ -105,8 +108,8 @@ class Generation:
     """PEM of all CAs that peers trust."""
     credentials: Mapping[Slot, Credential]
     leaves: Mapping[Slot, Leaf]
-    issued: tuple[str, ...] = ()
-    """What is new against the disk, a line each with the reason; empty: nothing to save."""
+    issued: tuple[Change, ...] = ()
+    """What is new against the disk, each with its reason; empty: nothing to save."""
     new_authorities: bool = False
     """Whether these CAs were made for an empty store: no member trusts them."""
     rotation: Rotation | None = None
@@ -121,6 +124,16 @@ class Generation:
     """What the stand-ins will replace: running members take no other until then."""
     stand_in_trust: bytes = b""
     """PEM of what those are signed by: for handshakes of a preflight."""
+
+    @property
+    def renewals(self) -> tuple[Renewal, ...]:
+        """The leaves that are new against the disk."""
+        return tuple(change for change in self.issued if isinstance(change, Renewal))
+
+    @property
+    def news(self) -> tuple[str, ...]:
+        """What is new against the disk, a line each for the operator."""
+        return tuple(map(str, self.issued))
 
     def credential(self, node: str, kind: Kind) -> Credential:
         """A node's certificate and key; Refused if it was never issued."""
@@ -202,14 +215,14 @@ def renewed(
     _refuse_other_peer_ca(held, cluster)
     if not moving:
         refuse_other_nodes(held, cluster)
-    credentials, leaves, lines = dict(held.credentials), dict(held.leaves), list(held.issued)
+    credentials, leaves, changes = dict(held.credentials), dict(held.leaves), list(held.issued)
     pending, stand_ins = dict(held.pending), StandIns(now)
     for slot, profile in _slots(cluster, due):
         signer = held.authorities.signer(slot[1])
         if slot in pending and pending[slot].authority == signer:
             continue
         leaf = held.leaves.get(slot)
-        reasons = why_renew(leaf, profile, signer, now, due.within) if leaf else ["new"]
+        reasons = why_renew(leaf, profile, signer, now, due.within) if leaf else [_NEW]
         if reasons or due.force:
             if signer.waits:
                 pending[slot] = Request(slot[0], slot[1].value, profile, signer)
@@ -218,8 +231,8 @@ def renewed(
                 credentials[slot] = signer.issue(profile, now)
             leaves[slot] = read_leaf(credentials[slot].certificate_pem)
             cut = _cut_short(leaves[slot], signer, profile, now)
-            lines.append(_line(slot, reasons or ["asked for"], cut))
-    if lines:
+            changes.append(Renewal(*slot, tuple(reasons or [_ASKED]), cut))
+    if changes:
         stay = {node.name for node in cluster.nodes}
         credentials = {slot: value for slot, value in credentials.items() if slot[0] in stay}
         leaves = {slot: leaves[slot] for slot in credentials}
@@ -227,7 +240,7 @@ def renewed(
         held,
         credentials=credentials,
         leaves=leaves,
-        issued=tuple(lines),
+        issued=tuple(changes),
         pending=pending,
         present={slot: held.credentials[slot] for slot in pending if slot in held.credentials}
         | dict(held.present),
@@ -255,16 +268,12 @@ def _slots(cluster: ClusterSpec, due: Due) -> Iterator[tuple[Slot, Profile]]:
             yield from (((node.name, kind), profiles[kind]) for kind in Kind if kind in due.kinds)
 
 
-def _line(slot: Slot, reasons: list[str], note: str) -> str:
-    return f"{slot[1].value} certificate for {slot[0]} ({'; '.join(reasons)}{note})"
-
-
 def _cut_short(leaf: Leaf, signer: Authority, profile: Profile, now: datetime) -> str:
     if signer.outside:
-        return "; to be signed elsewhere"
+        return "to be signed elsewhere"
     if leaf.not_after < signer.not_after or now + timedelta(days=profile.days) <= signer.not_after:
         return ""
-    return f"; cut to {leaf.not_after:%Y-%m-%d}, the end of its CA"
+    return f"cut to {leaf.not_after:%Y-%m-%d}, the end of its CA"
 
 
 def _refuse_other_peer_ca(held: Generation, cluster: ClusterSpec) -> None:

@@ -15,6 +15,7 @@ from ..secret import Secret
 from . import chain
 from .authority import USAGES, Authority, load_key, plain_name
 from .profiles import Profile, Usage
+from .reasons import Cause, Reason
 
 _ECDSA: Mapping[str, str] = {"secp256r1": "ecdsa-p256", "secp384r1": "ecdsa-p384"}
 
@@ -76,22 +77,25 @@ def _read(pem: bytes) -> Leaf:
 
 def why_renew(
     leaf: Leaf, profile: Profile, ca: Authority, now: datetime, within: timedelta | None = timedelta(0)
-) -> list[str]:
+) -> list[Reason]:
     """Say each reason to replace `leaf`, or nothing. `within` None: the last third of its life.
 
     A leaf cut short by the end of its CA is not renewed before it expires: the next one would
     end on the same day. Common name and lifetime are no reasons, or a new default of
     ours would renew everybody's certificates.
     """
-    reasons = [
-        _ending(leaf, ca, now, within),
-        _changed("names", _compared(leaf.names, profile.names, ca), profile.names),
-        _changed("usages", frozenset(leaf.usages), frozenset(profile.usages)),
-        "" if _whole(leaf, ca) else f"issuer changed: {leaf.issuer} → {ca.common_name}",
-        "" if leaf.key_type == profile.key else f"key type changed: {leaf.key_type} → {profile.key}",
-        "its key belongs to another certificate" if leaf.key_matches is False else "",
-    ]
-    return [reason for reason in reasons if reason]
+    texts = {
+        Cause.EXPIRED: (expired := _expired(leaf, now)),
+        Cause.EXPIRING: "" if expired else _expiring(leaf, ca, now, within),
+        Cause.NAMES: _changed("names", _compared(leaf.names, profile.names, ca), profile.names),
+        Cause.USAGES: _changed("usages", frozenset(leaf.usages), frozenset(profile.usages)),
+        Cause.ISSUER: "" if _whole(leaf, ca) else f"issuer changed: {leaf.issuer} → {ca.common_name}",
+        Cause.KEY_TYPE: ""
+        if leaf.key_type == profile.key
+        else f"key type changed: {leaf.key_type} → {profile.key}",
+        Cause.KEY_MISMATCH: "its key belongs to another certificate" if leaf.key_matches is False else "",
+    }
+    return [Reason(cause, text) for cause, text in texts.items() if text]
 
 
 def _compared(has: frozenset[str], wants: frozenset[str], ca: Authority) -> frozenset[str]:
@@ -106,13 +110,17 @@ def _whole(leaf: Leaf, ca: Authority) -> bool:
     )
 
 
-def _ending(leaf: Leaf, ca: Authority, now: datetime, within: timedelta | None) -> str:
-    if within is None:
-        within = (leaf.not_after - leaf.not_before) / 3
+def _expired(leaf: Leaf, now: datetime) -> str:
     if leaf.not_after <= now:
         return f"expired on {leaf.not_after:%Y-%m-%d}"
     if ended := [one for one in leaf.carried if one.not_valid_after_utc <= now]:
         return f"{plain_name(ended[0].subject)} above it expired on {ended[0].not_valid_after_utc:%Y-%m-%d}"
+    return ""
+
+
+def _expiring(leaf: Leaf, ca: Authority, now: datetime, within: timedelta | None) -> str:
+    if within is None:
+        within = (leaf.not_after - leaf.not_before) / 3
     if leaf.not_after - now <= within and leaf.not_after < ca.not_after:
         return f"expires in {leaf.days_left(now)} days, on {leaf.not_after:%Y-%m-%d}"
     return ""

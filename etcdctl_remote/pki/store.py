@@ -46,6 +46,7 @@ from .generation import (
     renewed,
 )
 from .keyring import Keyring, by_passphrase
+from .reasons import Reversal
 from .sealed import Sealed
 
 _ELSEWHERE = b"The key of this CA is not on this computer: see pki.external in the inventory.\n"
@@ -56,7 +57,6 @@ KEPT = 4
 A destroy, the deploy after it and the destroy of that one are three: the first can still be undone.
 """
 
-BACK = "all certificates (back to generation"
 """How the line begins that says what `former` took."""
 
 
@@ -122,7 +122,7 @@ class Store:
                 "there is nothing to go back to; `rotate-certs --force` issues anew",
             )
         # Members refuse everybody without the list they were started with.
-        return replace(former, revocations=held.revocations, issued=(f"{BACK} {name})",))
+        return replace(former, revocations=held.revocations, issued=(Reversal(name),))
 
     def signed(self, generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
         """Have really signed what only was stood in for: by keys that are opened now, or elsewhere.

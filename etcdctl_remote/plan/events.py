@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from .canary import Report
+from .step import StageKind
 
 
 @dataclass(frozen=True)
@@ -16,6 +17,7 @@ class StageStarted:
     total: int
     title: str
     hosts: tuple[str, ...]
+    kind: StageKind = StageKind.OTHER
 
 
 @dataclass(frozen=True)
@@ -26,6 +28,8 @@ class StepStarted:
     step: str
     stops: bool = False
     """Whether it takes that host's etcd away, for a moment or for good."""
+    removes: int | None = None
+    """The id of the member that it takes off the list, if it does."""
 
 
 @dataclass(frozen=True)

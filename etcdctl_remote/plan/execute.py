@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from functools import partial
 
-from ..errors import Overdue, Problem, Refused, TimedOut, Unreachable
+from ..errors import Overdue, Problem, Refused, TimedOut, Unreachable, in_full
 from ..observed.state import ClusterState, UnitState, clock
 from ..remote.fence import Due, Fenced
 from ..remote.fleet import Fleet
@@ -20,6 +20,7 @@ from ..remote.host import Host
 from .events import Listener, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
 from .keys import refuse_recorded
 from .leadership import MoveLeader
+from .membership import RemoveMember
 from .permit import Permit, disturbance, refuse_unpermitted, stops
 from .step import Gate, Passing, Plan, Stage, Step
 
@@ -92,7 +93,7 @@ class Executor:
         following = [*(isinstance(stage.gate, Permit) for stage in plan.stages[1:]), False]
         for number, (stage, permit) in enumerate(zip(plan.stages, following, strict=False), 1):
             self.still_ours()
-            self.tell(StageStarted(number, len(plan.stages), stage.title, stage.hosts))
+            self.tell(StageStarted(number, len(plan.stages), stage.title, stage.hosts, stage.kind))
             opened = self._check(stage, last)
             self._run(stage, opened)
             disturbed = any(self.disturbs(step) for step in stage.steps)
@@ -123,6 +124,7 @@ class Executor:
                 raise Refused(
                     f"{stage.title}: {reason}",
                     "mend that first, then run the task again: it goes on from here",
+                    rerun=True,
                 )
             self._pause(reason, began, now)
 
@@ -159,13 +161,14 @@ class Executor:
     def _steps(self, host: Host, steps: list[Step], stage: Stage, seen: ClusterState | None) -> None:
         """Run one host's steps. The journal, or a step before, may have kept us waiting: the gate is asked again then."""
         for step in steps:
-            self.tell(StepStarted(step.host, str(step), stops(step)))
+            removes = step.member_id if isinstance(step, RemoveMember) else None
+            self.tell(StepStarted(step.host, str(step), stops(step), removes))
             began = self.clock()
             try:
                 gated = step is steps[0] or bool(self.disturbs(step))
                 said, seen = self._step(step, host, stage, seen, gated=gated)
             except BaseException as error:
-                why = str(error).removeprefix(f"{step.host}: ")
+                why = in_full(step.host, error)
                 self.tell(
                     StepFailed(step.host, str(step), "interrupted" if self.fleet.stopping.is_set() else why)
                 )
@@ -219,7 +222,10 @@ class Executor:
             crashed = any(now.taken_at - since > PATIENCE for since in gone.values())
             if crashed and lost:
                 raise Unreachable(
-                    f"{stage.title}: {reason}", "mend the link, then run the task again: it goes on", lost
+                    f"{stage.title}: {reason}",
+                    "mend the link, then run the task again: it goes on",
+                    lost,
+                    rerun=True,
                 )
             if crashed or self.clock() > end:
                 raise self.explain(now, f"{stage.title}: {reason}")

@@ -15,7 +15,7 @@ from ..remote import units
 from ..remote.as_owner import as_owner
 from ..remote.host import Command
 from .causes import KNOWN, Cause
-from .gates import why_silent
+from .gates import silence
 
 LINES = 400
 """How far back the journal is read: etcd says some 60 lines until it is ready, a panic 60 more."""
@@ -85,7 +85,7 @@ def explain(now: ClusterState, reason: str, journals: Mapping[str, Sequence[str]
         told, fix = (
             (room, "each line names what to do") if room else explain_node(node, journals.get(node, ()))
         )
-        hosts[node] = told or (why_silent(now, node) or "it serves").removeprefix(f"{node}: ")
+        hosts[node] = told or silence(now, node) or "it serves"
         if fix:
             fixes[fix] = None
     failed = any(host.unit.active == "failed" for host in now.hosts.values())

@@ -98,18 +98,16 @@ def linked(node: str) -> Gate:
 
     A member that has lost the way to one of its peers stays healthy while it has one to another.
     """
+    return lambda now: _about(node, _unlinked(now, node))
 
-    def gate(now: ClusterState) -> str | None:
-        host = now.hosts.get(node)
-        if host is None or host.wire is None or host.wire.links is None:
-            return None
-        others = {
-            name: other.member_id for name, other in now.hosts.items() if other.serving and name != node
-        }
-        cut = [name for name, id in sorted(others.items()) if id is not None and id not in host.wire.links]
-        return f"{node}: it has no link to {', '.join(cut)} (etcd_network_active_peers)" if cut else None
 
-    return gate
+def _unlinked(now: ClusterState, node: str) -> str:
+    host = now.hosts.get(node)
+    if host is None or host.wire is None or host.wire.links is None:
+        return ""
+    others = {name: other.member_id for name, other in now.hosts.items() if other.serving and name != node}
+    cut = [name for name, id in sorted(others.items()) if id is not None and id not in host.wire.links]
+    return f"it has no link to {', '.join(cut)} (etcd_network_active_peers)" if cut else ""
 
 
 SEASONED = 7.0
@@ -132,23 +130,22 @@ def shows(node: str, client: str, peer: str) -> Gate:
 
     `client` and `peer` are fingerprints. Nothing that was not seen passes.
     """
-    ports, links = {"client": client, "peer": peer}, linked(node)
+    return lambda now: _about(node, not_shown(now, node, client, peer))
 
-    def gate(now: ClusterState) -> str | None:
-        host = now.hosts.get(node)
-        if host is None or host.wire is None:
-            return f"{node}: {now.unreachable.get(node, 'nobody has dialled it')}"
-        for port, wanted in ports.items():
-            served = host.wire.client if port == "client" else host.wire.peer
-            if not served.certificate:
-                return f"{node}: what its {port} port shows was not seen: {served.error}"
-            if served.fingerprint != wanted:
-                return f"{node}: its {port} port still shows another certificate"
-            if not served.accepted:
-                return f"{node}: its {port} port does not take our certificate: {served.error}"
-        return links(now)
 
-    return gate
+def not_shown(now: ClusterState, node: str, client: str, peer: str) -> str:
+    """Say why `node` does not pass `shows`; empty if it does."""
+    host = now.hosts.get(node)
+    if host is None or host.wire is None:
+        return now.unreachable.get(node) or "nobody has dialled it"
+    for port, served, wanted in (("client", host.wire.client, client), ("peer", host.wire.peer, peer)):
+        if not served.certificate:
+            return f"what its {port} port shows was not seen: {served.error}"
+        if served.fingerprint != wanted:
+            return f"its {port} port still shows another certificate"
+        if not served.accepted:
+            return f"its {port} port does not take our certificate: {served.error}"
+    return _unlinked(now, node)
 
 
 def every(*gates: Gate) -> Gate:
@@ -161,14 +158,23 @@ def _denials(now: ClusterState) -> str:
 
 
 def why_silent(now: ClusterState, node: str) -> str | None:
-    """Say why a node does not serve, or None if it does."""
+    """Name a node that does not serve and say why, or return None if it serves."""
+    return _about(node, silence(now, node))
+
+
+def silence(now: ClusterState, node: str) -> str:
+    """Say why a node does not serve; empty if it does."""
     host = now.hosts.get(node)
     if host is None:
-        return f"{node}: {now.unreachable.get(node, 'not observed')}"
+        return now.unreachable.get(node) or "not observed"
     if host.well:
-        return None
+        return ""
     if not host.unit.running:
-        return f"{node}: etcd is {host.unit.active} ({host.unit.sub}, {host.unit.result})"
+        return f"etcd is {host.unit.active} ({host.unit.sub}, {host.unit.result})"
     if host.denied:
-        return f"{node}: {denial(node, host)}"
-    return f"{node}: {host.endpoint_error or host.members_error or 'etcd does not answer yet'}"
+        return denial(node, host)
+    return host.endpoint_error or host.members_error or "etcd does not answer yet"
+
+
+def _about(node: str, why: str) -> str | None:
+    return f"{node}: {why}" if why else None

@@ -2,6 +2,9 @@
 
 One JSON object a line, flushed to disk before the step it announces touches its host. No
 secrets: steps are titles, errors are messages, and file contents never enter.
+
+Texts are for people. Later runs go by the facts beside them: the `kind` of a stage, the member that a step
+`removes`, the `code` of an error. `format1` supplies them for entries that were written without.
 """
 
 from __future__ import annotations
@@ -123,7 +126,11 @@ class Journal:
             return
         self._shown = plan
         stages = [
-            {"title": stage.title, "steps": [{"host": s.host, "step": str(s)} for s in stage.steps]}
+            {
+                "title": stage.title,
+                "kind": stage.kind.value,
+                "steps": [{"host": s.host, "step": str(s)} for s in stage.steps],
+            }
             for stage in plan.stages
         ]
         self._write("plan", title=plan.title, changes=plan.changes, stages=stages)
@@ -131,10 +138,10 @@ class Journal:
     def __call__(self, event: Event) -> None:
         """Record what a listener is told, but for the passing: bytes and waiting."""
         match event:
-            case StageStarted(number, total, title, hosts):
-                self._write("stage", number=number, total=total, title=title, hosts=hosts)
-            case StepStarted(host, step):
-                self._write("step", host=host, step=step)
+            case StageStarted(number, total, title, hosts, kind):
+                self._write("stage", number=number, total=total, title=title, hosts=hosts, kind=kind.value)
+            case StepStarted(host, step, removes=member):
+                self._write("step", host=host, step=step, removes=None if member is None else f"{member:x}")
             case StepDone(host, step, seconds):
                 self._write("done", host=host, step=step, seconds=round(seconds, 3))
             case Said(host, text):
@@ -154,9 +161,10 @@ class Journal:
             case _:
                 pass
 
-    def end(self, code: int, message: str = "") -> None:
-        """Record how the run ended; a run without this line was killed."""
-        self._write("end", exit=code, **({"message": message} if message else {}))
+    def end(self, status: int, message: str = "", code: str = "") -> None:
+        """Record how the run ended, with the message and code of its error; a run without this line was killed."""
+        error = {"message": message, "code": code}
+        self._write("end", exit=status, **{name: value for name, value in error.items() if value})
 
     def _write(self, event: str, **fields: Any) -> None:
         """Append an entry. A disk that is full by now makes no step a failed one: it is said once."""

@@ -19,7 +19,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from ..errors import Failed, Refused
+from ..errors import Failed, Refused, unchanged
 from ..quantities import size
 from ..remote.exchange import Ending
 from ..remote.host import Command, Host
@@ -185,10 +185,11 @@ def read(path: Path, sent: Callable[[int], None] = lambda size: None) -> Sums:
     except OSError as error:
         raise Refused(f"{path}: cannot be read: {error.strerror}", "name a snapshot that is yours") from error
     if not trailed.sound:
-        raise Damaged(
-            f"{path.name} is no whole snapshot: what stands at its end is not the sum of its {trailed.size} bytes; "
-            "nothing was changed",
-            "it is damaged, or cut short; take another backup (`backup.list`)",
+        raise unchanged(
+            Damaged(
+                f"{path.name} is no whole snapshot: what stands at its end is not the sum of its {trailed.size} bytes",
+                "it is damaged, or cut short; take another backup (`backup.list`)",
+            )
         )
     return Sums(trailed.size, trailed.whole)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import enum
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
@@ -48,6 +49,18 @@ class Step(Protocol):
         ...
 
 
+class StageKind(enum.StrEnum):
+    """What a stage does, for code that has to know. The journal stores the values: never change one."""
+
+    OTHER = "other"
+    SWITCH_CERTIFICATES = "switch-certificates"
+    """Gives a running member other leaves or revocation lists, without a restart."""
+    STOP_REMOVED = "stop-removed"
+    """Stops the etcd of a member that is off the list."""
+    UNINSTALL_REMOVED = "uninstall-removed"
+    """Takes etcd off the host of a member that is off the list."""
+
+
 @dataclass(frozen=True)
 class Stage:
     """Steps done side by side on several hosts; one host's steps in their order."""
@@ -62,6 +75,7 @@ class Stage:
     """Seconds to wait for `until`."""
     dials: tuple[str, ...] = ()
     """Nodes whose ports are dialled anew for `until`: it says what they show on the wire."""
+    kind: StageKind = StageKind.OTHER
 
     @property
     def hosts(self) -> tuple[str, ...]:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from ..desired.model import ClusterSpec
-from ..errors import CommandFailed, Problem, Refused, bare
+from ..errors import CommandFailed, Problem, Refused, SudoFailed, bare
 from ..observed.findings import Finding, Result
 from ..pki.generation import Generation
 from ..remote.fleet import HOSTS, Fleet
@@ -205,5 +205,7 @@ def _failure(node: str, error: Exception) -> Finding:
     if not isinstance(error, Problem):
         said = str(error) if isinstance(error, ValueError) else f"{type(error).__name__}: {error}"
         return Finding(node, "facts", Result.FAIL, said)
-    check = "facts" if isinstance(error, CommandFailed) else "sudo" if "sudo" in error.message else "ssh"
+    check = (
+        "facts" if isinstance(error, CommandFailed) else "sudo" if isinstance(error, SudoFailed) else "ssh"
+    )
     return Finding(node, check, Result.FAIL, bare(node, error) + (f" → {error.hint}" if error.hint else ""))

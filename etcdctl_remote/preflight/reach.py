@@ -162,7 +162,7 @@ def mistaken(trials: Iterable[Trial]) -> Iterator[Finding]:
                 f"{trial.way}: TLS failed: {trial.seen}. Another machine or process answers there, or an etcd with "
                 f"other certificates: see nodes.{trial.way.target} in the inventory, and `ss -ltnp` on that host"
             )
-            yield Finding(trial.way.source, CHECK, Result.FAIL, text)
+            yield Finding(trial.way.source, CHECK, Result.FAIL, text, tls=True)
         elif trial.outcome == "broken":
             text = (
                 f"{trial.way}: connected, but {trial.seen}: something in between takes connections "

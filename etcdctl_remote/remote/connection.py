@@ -170,7 +170,7 @@ class Link:
                 "direct-tcpip", (address, port), ("127.0.0.1", 0), timeout=timeout
             )
         except paramiko.ChannelException as error:
-            where = f"{self.host}: to {address} port {port}"
+            where = f"to {address} port {port}"
             if error.code == 1:
                 raise PermissionError(
                     errno.EPERM, f"{where}: sshd forbids forwarding (AllowTcpForwarding or PermitOpen)"
@@ -179,7 +179,7 @@ class Link:
         except (OSError, EOFError, paramiko.SSHException) as error:
             if not self.alive:
                 raise self.broken(str(error)) from error
-            raise TimeoutError(errno.ETIMEDOUT, f"{self.host}: to {address} port {port}: {error}") from error
+            raise TimeoutError(errno.ETIMEDOUT, f"to {address} port {port}: {error}") from error
 
     def listen(self, address: str, handler: Callable[[paramiko.Channel], None]) -> int:
         """Have the host listen for us; the port it chose."""

@@ -260,6 +260,7 @@ def refused(host: str, about: str, code: int, said: str) -> Problem | None:
         return Overdue(
             f"{host}: {about} came to its host too late: what had allowed it was old by then",
             "the link stalls, or the host is overloaded: run the task again, it goes on from here",
+            rerun=True,
         )
     return None
 

@@ -26,7 +26,7 @@ from .login import Keyring, Login, has_passphrase, unlock
 from .openssh import DROPPED, logged_in, shared
 from .ssh_config import Endpoint
 from .transport import NothingInCommon, Shared, transport
-from .wire import ENDLESS, Patience, Pulse, Unanswered, dial, mute, not_connected
+from .wire import Patience, Pulse, Unanswered, dial, endless, mute, not_connected
 
 LONGEST_PAUSE = 1.0
 """Seconds between two tries to connect, at most, while sshd drops connections at random (MaxStartups)."""
@@ -115,7 +115,7 @@ def _by_ourselves(login: Login, patience: Patience, via: Link | None) -> Link:
             raise
         except paramiko.SSHException as error:
             seen = error
-            if "banner" not in str(error) or ENDLESS in str(error):
+            if "banner" not in str(error) or endless(error):
                 break
         except OSError as error:
             seen = error

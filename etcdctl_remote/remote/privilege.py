@@ -14,7 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Literal
 
-from ..errors import LoginFailed
+from ..errors import SudoFailed
 from ..secret import Secret
 from .host import Command
 
@@ -112,7 +112,7 @@ def piece(data: bytes) -> bytes:
 
 def no_password() -> Secret:
     """Refuse to ask: there is nobody to answer."""
-    raise LoginFailed(
+    raise SudoFailed(
         "sudo asks for a password and nobody can be asked", "allow NOPASSWD, or run in a terminal"
     )
 
@@ -137,7 +137,7 @@ class SudoPassword:
     def get(self) -> Secret:
         """The password; asks for it the first time."""
         if self.rejected:
-            raise LoginFailed(self.rejected, RETYPE)
+            raise SudoFailed(self.rejected, RETYPE)
         if self._secret is None:
             self._secret = self.ask()
         return self._secret
@@ -145,25 +145,24 @@ class SudoPassword:
     def accept(self) -> None:
         self.accepted = True
 
-    def reject(self, seen: str) -> LoginFailed:
+    def reject(self, host: str, said: str) -> SudoFailed:
         """Note that the password is wrong; it is not tried anywhere else, unless it worked before.
 
-        `seen` is `<host>: <what sudo did>`; the other hosts' errors say which host it was.
+        `said` is what sudo did; the other hosts' errors say which host it was.
         """
-        host, _, said = seen.partition(": ")
         if not self.accepted:
             self.rejected = f"{said} on {host}, so it was not tried here"
-        return LoginFailed(seen, RETYPE)
+        return SudoFailed(f"{host}: {said}", RETYPE)
 
 
-def refused(host: str, user: str, seen: str, missing: bool) -> LoginFailed:
+def refused(host: str, user: str, seen: str, missing: bool) -> SudoFailed:
     """Say why sudo did not run anything, and the two usual ways out."""
     if missing:
-        return LoginFailed(
+        return SudoFailed(
             f"{host}: {user} is not root, and there is no sudo",
             "install sudo on the host, or log in as root with `ssh: {user: root}`",
         )
-    return LoginFailed(
+    return SudoFailed(
         f"{host}: sudo does not let {user} run commands as root: {seen or 'it said nothing'}",
         f"on the host: echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/{user} "
         f"(and `Defaults:{user} !requiretty` if it wants a terminal), or `ssh: {{user: root}}`",

@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, BinaryIO
 
-from ..errors import CommandFailed, ConnectionLost, Failed, LoginFailed, Refused, TimedOut
+from ..errors import CommandFailed, ConnectionLost, Failed, LoginFailed, Refused, SudoFailed, TimedOut
 from .exchange import Channel, Feed, Late, feed, hang_up
 from .host import Command, Held, Listener, Result, Tunnel
 from .privilege import NO_MORE, Mode, SudoPassword, line, piece, refused, script, streaming
@@ -222,7 +222,7 @@ class SshHost:
         try:
             secret = self.password.get()
         except LoginFailed as problem:
-            raise LoginFailed(f"{self.name}: {problem.message}", problem.hint) from problem
+            raise SudoFailed(f"{self.name}: {problem.message}", problem.hint) from problem
         talk.deadline = time.monotonic() + talk.command.timeout + GRACE
         with suppress(OSError):
             talk.channel.sendall(secret.reveal + b"\n")
@@ -231,7 +231,7 @@ class SshHost:
             self.password.accept()
             return
         user = self.link.server.user
-        wrong = self.password.reject(f"{self.name}: sudo does not take the password of {user}")
+        wrong = self.password.reject(self.name, f"sudo does not take the password of {user}")
         if talk.asked == 1:
             self._status(talk)
             raise refused(self.name, user, talk.said, missing=False)

@@ -13,7 +13,7 @@ from paramiko.packet import Packetizer
 
 from .host_keys import known_kinds
 from .ssh_config import Endpoint
-from .wire import ENDLESS, Patience
+from .wire import Endless, Patience
 
 CURVE = "curve25519-sha256"
 """RFC 8731 calls so what paramiko knows as `curve25519-sha256@libssh.org` only. Hardened servers may offer no other."""
@@ -94,7 +94,7 @@ class Bounded(Packetizer):
         data: bytes = super()._read_timeout(timeout)  # type: ignore[misc]
         self._greeting += len(data)
         if self._greeting > GREETING:
-            raise paramiko.SSHException(ENDLESS)
+            raise Endless
         return data
 
 

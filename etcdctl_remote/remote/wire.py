@@ -14,9 +14,6 @@ from typing import Any
 from ..errors import Unreachable
 from .ssh_config import Endpoint
 
-ENDLESS = "it greets without an end"
-"""What is said of a server whose first line never ends."""
-
 
 @dataclass(frozen=True)
 class Patience:
@@ -33,6 +30,15 @@ class Patience:
 
 class Unanswered(Unreachable):
     """Nobody there speaks SSH with us: nor would he with another program."""
+
+
+class Endless(Exception):
+    """The server's first line never ends."""
+
+
+def endless(error: BaseException) -> bool:
+    """Whether that is why a connection failed; paramiko wraps what is raised while it reads the greeting."""
+    return isinstance(error.__context__, Endless)
 
 
 class Pulse:
@@ -113,18 +119,18 @@ def not_connected(error: Exception, server: Endpoint, host: str) -> Unreachable:
         PermissionError: "the jump host does not forward: see AllowTcpForwarding there",
     }
     hint = next((text for kind, text in hints.items() if isinstance(error, kind)), "see that the host is up")
-    reason = (error.strerror if isinstance(error, OSError) else None) or str(error) or type(error).__name__
+    said = (error.strerror if isinstance(error, OSError) else None) or str(error) or type(error).__name__
     if server.proxy_command:
-        ended = isinstance(error, EOFError | ConnectionError) or "protocol banner" in reason
-        reason = f"ProxyCommand gave no connection ({'it ended before sshd greets' if ended else reason})"
+        ended = isinstance(error, EOFError | ConnectionError) or "protocol banner" in said
+        said = f"ProxyCommand gave no connection ({'it ended before sshd greets' if ended else said})"
         hint = f"see what it says: `{server.by_hand}`"
-    elif "protocol banner" in reason or isinstance(error, (EOFError, ConnectionResetError)):
-        reason = "TCP is accepted, and then closed before sshd greets"
+    elif "protocol banner" in said or isinstance(error, (EOFError, ConnectionResetError)):
+        said = "TCP is accepted, and then closed before sshd greets"
         hint = "see `journalctl -u ssh -u sshd` there (MaxStartups, PerSourcePenalties), and `ssh.port`"
-    if ENDLESS in str(error):
-        reason = ENDLESS
-    if ENDLESS in reason or "protocol version" in reason:
+    if endless(error):
+        said = "it greets without an end"
+    if endless(error) or "protocol version" in said:
         hint = "what listens there is no sshd: see `ssh.port`"
-    silent = isinstance(error, OSError | EOFError) or "banner" in str(error) or ENDLESS in str(error)
+    silent = isinstance(error, OSError | EOFError) or "banner" in str(error) or endless(error)
     kind = Unanswered if silent and not server.proxy_command else Unreachable
-    return kind(f"{host}: cannot connect to {server}: {reason}", hint)
+    return kind(f"{host}: cannot connect to {server}: {said}", hint)

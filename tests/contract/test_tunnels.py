@@ -66,7 +66,7 @@ def test_dial_carries_bytes_both_ways(host: SshHost, echo: int) -> None:
 def test_dial_to_a_closed_port(host: SshHost) -> None:
     """Nobody listens: ConnectionRefusedError with host and port."""
     port = free_port()
-    with pytest.raises(ConnectionRefusedError, match=f"n1: to 127.0.0.1 port {port}"):
+    with pytest.raises(ConnectionRefusedError, match=f"to 127.0.0.1 port {port}"):
         host.dial("127.0.0.1", port, PATIENCE)
 
 
@@ -118,7 +118,7 @@ def test_nobody_comes(host: SshHost) -> None:
 def test_forbidden_forwarding_is_named(start: Start, connect: Connect) -> None:
     """AllowTcpForwarding no: both ways raise an OSError that says so, and commands still work."""
     host = connect(start("strict", "AllowTcpForwarding no")).hosts["n1"]
-    with pytest.raises(PermissionError, match=r"n1: .*sshd forbids forwarding"):
+    with pytest.raises(PermissionError, match=r"to .*sshd forbids forwarding"):
         host.dial("127.0.0.1", 22, PATIENCE)
     with pytest.raises(PermissionError, match="n1: sshd forbids remote forwarding"):
         host.listen_back()

@@ -24,6 +24,7 @@ from etcdctl_remote.errors import (
     gather,
     none_reached,
     on,
+    unchanged,
 )
 from etcdctl_remote.secret import Secret
 
@@ -171,3 +172,16 @@ def test_secret() -> None:
     assert "key" not in repr([secret]) + repr({"a": secret})
     assert secret == Secret(b"key material") != Secret(b"other")
     assert secret.reveal == b"key material"
+
+
+def test_the_claim_that_nothing_was_changed_can_be_left_out() -> None:
+    """A caller that has changed something tells the rest."""
+    problem = unchanged(Refused("n1 does not serve"))
+    assert (problem.message, problem.what) == ("n1 does not serve; nothing was changed", "n1 does not serve")
+
+
+def test_running_again_is_advised_once() -> None:
+    """Also where the errors of several hosts were folded into one."""
+    late = {name: Refused("late", "run the task again", rerun=True) for name in ("n1", "n2")}
+    assert gather(late, "restart").with_rerun("run the same again") == "run the task again"
+    assert Failed("full", "free space").with_rerun("run the same again") == "free space; run the same again"

@@ -41,8 +41,8 @@ def test_a_removal(lab3: Lab) -> None:
 
     assert killed(lab3, MOVED_ASIDE, "after", *removal).code == KILLED
     advice = drive.document(lab3, "status")["advice"]
-    assert "Otherwise" in advice[0]
-    assert "`replace-node --name n3` adds it" in advice[0]
+    assert advice[0].startswith("`remove-node --name n3` was begun")
+    assert any("`replace-node --name n3` adds it" in line for line in advice[1:])
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
     assert obedient.obey(lab3) == []
     assert {drive.get(node, "precious") for node in lab3.nodes} == {"kept"}

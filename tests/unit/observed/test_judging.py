@@ -218,12 +218,14 @@ def test_a_host_where_nothing_is_installed() -> None:
         assert "etcd is not installed on n1 → `deploy`" in said(found["n1", role, place])
 
 
-@pytest.mark.parametrize("error", ["tlsv1 alert unknown ca", "it closed the connection"])
-def test_a_certificate_that_is_refused(error: str) -> None:
+@pytest.mark.parametrize(
+    ("error", "closed"), [("tlsv1 alert unknown ca", False), ("it closed the connection", True)]
+)
+def test_a_certificate_that_is_refused(error: str, closed: bool) -> None:
     """It is told of the one that was shown, not of the port's; without its list etcd sends no alert."""
     wire = healthy().nodes["n1"].wire
     assert wire
-    refusing = replace(wire.client, accepted=False, error=error)
+    refusing = replace(wire.client, accepted=False, error=error, closed=closed)
     sight = changed(healthy(), "n1", wire=replace(wire, client=refusing))
     assert bad(sight) == {("n1", "client", "laptop"): "refused"}
     assert f"n1 refuses it on 2379: {error}" in said(rows(sight)["n1", "client", "laptop"])

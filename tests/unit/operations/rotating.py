@@ -10,6 +10,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
+from etcdctl_remote import errors
 from etcdctl_remote.acquire import Archive
 from etcdctl_remote.desired import inventory
 from etcdctl_remote.desired.model import ClusterSpec
@@ -81,7 +82,9 @@ class Worldly(Session):
     ) -> ClusterState:
         now = self.world.observe(paths or {}, dials)
         hosts = {name: host for name, host in now.hosts.items() if name not in self.unreachable}
-        return replace(now, hosts=hosts, unreachable={name: str(e) for name, e in self.unreachable.items()})
+        return replace(
+            now, hosts=hosts, unreachable={name: errors.bare(name, e) for name, e in self.unreachable.items()}
+        )
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> None:
         run(plan, self.world, observe=lambda dials: self.observe({}, dials))

@@ -194,8 +194,8 @@ def test_status_says_the_same_first(tmp_path: Path, past: Past, monkeypatch: pyt
     world.stop("n1")
     other = "n1 is in the inventory but not in the member list: `replace-node --name n1` adds it"
     first, *rest = status(looking).advice
-    assert first == f"{REMOVAL}. Otherwise: {other}"
-    assert other not in rest
+    assert first == REMOVAL
+    assert other in rest
 
 
 def test_who_was_removed_is_not_unknown(past: Past) -> None:
@@ -255,7 +255,7 @@ def test_who_is_only_off_the_list_is_not_removed(
     journal.plan(todo)
     steps = [step for stage in todo.stages[: None if cleaned else -2] for step in stage.steps]
     for step in steps:
-        journal(StepStarted(step.host, str(step)))
+        journal(StepStarted(step.host, str(step), removes=getattr(step, "member_id", None)))
         journal(StepDone(step.host, str(step), 0.1))
     journal.end(1)
     del world.roster[world.who.pop("n1")]

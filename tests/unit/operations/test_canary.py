@@ -284,7 +284,7 @@ def test_a_read_that_misses_a_write_is_stale(
 @pytest.mark.usefixtures("impatient")
 def test_an_sshd_that_forwards_nothing_is_asked_once(store: Store, session: Callable[..., Session]) -> None:
     """What it said is the reason that there was none."""
-    said = "n1: to 10.0.0.1 port 2379: sshd forbids forwarding"
+    said = "to 10.0.0.1 port 2379: sshd forbids forwarding"
     store.away = dict.fromkeys(("n1", "n2", "n3"), PermissionError(1, said))
     with watched(session([]), RESTARTS) as canary:
         until(lambda: len(store.dialled) == 3 and canary.trouble)

@@ -157,7 +157,7 @@ def test_whatever_is_wrong_changes_nothing(
         (out, other, r"other\.txt is wrong"),
         (outside, identity, "is no file of a store"),
         (linked, identity, "neither a file nor the link"),
-        (damaged, identity, r"holds a damaged store: it/ca/0001/ca\.crt is missing"),
+        (damaged, identity, r"holds a damaged store: \S+/ca/0001/ca\.crt is missing"),
         (empty, identity, "holds no certificates"),
     ):
         for place in (store, replace(store, root=tmp_path / "certs" / "nothing-yet")):

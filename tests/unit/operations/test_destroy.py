@@ -270,7 +270,7 @@ def test_a_host_lost_on_the_way_ends_it(tmp_path: Path) -> None:
     with pytest.raises(Unreachable) as caught:
         plan(
             want.cluster,
-            replace(now, hosts=left, unreachable={"n3": "n3: timed out"}),
+            replace(now, hosts=left, unreachable={"n3": "timed out"}),
             AT,
             token=want.generation.token,
             delete_data=False,

@@ -31,7 +31,7 @@ def test_a_host_lost_since_we_connected(tmp_path: Path, fresh: bool) -> None:
     now = (bare(want) if fresh else deployed(want)).observe()
     left = {name: host for name, host in now.hosts.items() if name != "n2"}
     with pytest.raises(Unreachable) as caught:
-        plan(want, replace(now, hosts=left, unreachable={"n2": "n2: the link broke"}))
+        plan(want, replace(now, hosts=left, unreachable={"n2": "the link broke"}))
     assert caught.value.hosts == {"n2": "the link broke"}
 
 
@@ -39,7 +39,7 @@ def test_only_who_is_missing_is_a_refusal() -> None:
     """With everybody seen there is nothing to say; one host less, and it is named."""
     refuse_unseen(ClusterState({}))
     with pytest.raises(Unreachable) as caught:
-        refuse_unseen(ClusterState({}, unreachable={"n2": "n2: no route to host"}))
+        refuse_unseen(ClusterState({}, unreachable={"n2": "no route to host"}))
     assert caught.value.hosts == {"n2": "no route to host"}
     barred = {"n1": "sudo asks", "n2": "sudo asks"}
     with pytest.raises(Unreachable) as caught:

@@ -104,7 +104,7 @@ def test_a_dead_one_goes_from_afar(tmp_path: Path) -> None:
     world.stop("n3")
     now = world.observe()
     hosts = {name: host for name, host in now.hosts.items() if name != "n3"}
-    lost = replace(now, hosts=hosts, unreachable={"n3": "n3: no route to host"})
+    lost = replace(now, hosts=hosts, unreachable={"n3": "no route to host"})
     todo = planned(want, lost, "n3")
     assert todo.hosts == ("n1", "n2")
     assert any("n3 cannot be reached" in note for note in todo.notes)

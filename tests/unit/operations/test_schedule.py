@@ -164,7 +164,7 @@ def test_who_is_out_of_reach_keeps_its_turn_if_it_has_one(tmp_path: Path) -> Non
     def without_n3(world: World) -> Plan:
         found = seen(want, world)
         hosts = {name: host for name, host in found.now.hosts.items() if name != "n3"}
-        now = replace(found.now, hosts=hosts, unreachable={"n3": "n3: timed out"})
+        now = replace(found.now, hosts=hosts, unreachable={"n3": "timed out"})
         kept = {name: each for name, each in found.kept.items() if name != "n3"}
         return plan(want.cluster, replace(found, now=now, kept=kept), Wanted())
 

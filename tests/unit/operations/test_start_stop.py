@@ -175,7 +175,7 @@ def test_where_a_quorum_answers_whoever_is_down_is_started(tmp_path: Path) -> No
     now = seen(want, world)
     few = replace(want.cluster, nodes=want.cluster.nodes[:3])
     two = {name: now.hosts[name] for name in ("n1", "n2")}
-    todo = plan_start(few, replace(now, hosts=two, unreachable={"n3": "n3: timed out"}))
+    todo = plan_start(few, replace(now, hosts=two, unreachable={"n3": "timed out"}))
     assert hosts(todo) == ["n1"]
 
 
@@ -185,7 +185,7 @@ def test_a_host_of_somebody_else_is_no_lost_one(tmp_path: Path) -> None:
     world.stop("n1")
     now = seen(want, world)
     two = {name: now.hosts[name] for name in ("n1", "n2")}
-    why = {"n3": "n3: etcd 3.5.30 of another installation runs here"}
+    why = {"n3": "etcd 3.5.30 of another installation runs here"}
     todo = plan_start(want.cluster, replace(now, hosts=two, unreachable=why, theirs=frozenset(why)))
     assert (hosts(todo), todo.incomplete) == (["n1"], True)
     assert "n3 is not started: etcd 3.5.30 of another installation runs here" in todo.notes
@@ -285,7 +285,7 @@ def test_an_unreachable_host_does_not_prevent_a_start(tmp_path: Path) -> None:
     world.stop_all()
     now = seen(want, world)
     two = {name: host for name, host in now.hosts.items() if name != "n3"}
-    todo = plan_start(want.cluster, replace(now, hosts=two, unreachable={"n3": "n3: no route to host"}))
+    todo = plan_start(want.cluster, replace(now, hosts=two, unreachable={"n3": "no route to host"}))
     assert [step.host for stage in todo.stages for step in stage.steps] == ["n1", "n2"]
     assert todo.notes == (
         "n3 is not started: no route to host; whether it runs is not known: "
@@ -376,7 +376,7 @@ def test_too_few_to_elect_are_not_started(tmp_path: Path) -> None:
     world = deployed(want)
     world.stop_all()
     now = seen(want, world)
-    lost = {"n2": "n2: no route to host", "n3": "n3: no route to host"}
+    lost = {"n2": "no route to host", "n3": "no route to host"}
     with pytest.raises(Refused, match="only 1 of 3 members") as caught:
         plan_start(want.cluster, replace(now, hosts={"n1": now.hosts["n1"]}, unreachable=lost))
     assert caught.value.hosts == {"n2": "no route to host", "n3": "no route to host"}

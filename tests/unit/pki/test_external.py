@@ -30,7 +30,7 @@ ALL = Due(force=True)
 def test_a_command_signs(commanded: ClusterSpec, tmp_path: Path) -> None:
     """It is told whose, what for and how long; the plan before runs nothing."""
     plan = planned(commanded)
-    assert plan.issued[2].startswith("server certificate for n1 (new; to be signed elsewhere)")
+    assert plan.news[2].startswith("server certificate for n1 (new; to be signed elsewhere)")
     assert not (tmp_path / "log").exists()
     assert not Store.beside(commanded).root.exists()
     fine(deploy(commanded), commanded, tmp_path)
@@ -57,7 +57,7 @@ def test_what_outlives_its_intermediate_is_renewed_once_that_has_ended(
     assert store.prepare(spec, now + timedelta(days=1)).issued == ()
     (held,) = {leaf.not_after.date() for leaf in planned(spec).leaves.values()}
     assert held > (now + timedelta(days=300)).date()
-    lines = store.prepare(spec, now + timedelta(days=3)).issued
+    lines = store.prepare(spec, now + timedelta(days=3)).news
     assert [line.partition(" (")[0] for line in lines] == [
         f"{kind} certificate for {node}" for node in ("n1", "n2", "n3") for kind in ("server", "client")
     ]

@@ -11,6 +11,7 @@ import pytest
 from etcdctl_remote.pki.authority import Authority, key_pem, new_key
 from etcdctl_remote.pki.inspect import Leaf, is_ca, key_matches, read_leaf, why_renew
 from etcdctl_remote.pki.profiles import Profile
+from etcdctl_remote.pki.reasons import Cause
 from etcdctl_remote.secret import Secret
 
 NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
@@ -21,6 +22,10 @@ CA = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
 def _leaf(profile: Profile = PROFILE, ca: Authority = CA) -> Leaf:
     credential = ca.issue(profile, NOW)
     return read_leaf(credential.certificate_pem, credential.key_pem)
+
+
+def _told(*asked) -> list[str]:
+    return [reason.text for reason in why_renew(*asked)]
 
 
 def test_a_leaf_tells_what_its_profile_said() -> None:
@@ -46,8 +51,8 @@ def test_days_left_turn_negative_after_the_end() -> None:
 
 def test_a_good_leaf_has_no_reason() -> None:
     """Nothing changed, nothing is renewed; common name and lifetime alone are no reason."""
-    assert why_renew(_leaf(), PROFILE, CA, NOW) == []
-    assert why_renew(_leaf(), replace(PROFILE, common_name="x", days=10), CA, NOW) == []
+    assert _told(_leaf(), PROFILE, CA, NOW) == []
+    assert _told(_leaf(), replace(PROFILE, common_name="x", days=10), CA, NOW) == []
 
 
 @pytest.mark.parametrize(
@@ -61,33 +66,33 @@ def test_a_good_leaf_has_no_reason() -> None:
 )
 def test_a_changed_wish_is_a_reason(profile: Profile, reason: str) -> None:
     """The reason says what differs."""
-    assert why_renew(_leaf(), profile, CA, NOW) == [reason]
+    assert _told(_leaf(), profile, CA, NOW) == [reason]
 
 
 def test_another_ca_is_a_reason() -> None:
     """Even one of the same subject; both names are said."""
     new = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
-    assert why_renew(_leaf(), PROFILE, new, NOW) == [f"issuer changed: {CA.common_name} → {new.common_name}"]
+    assert _told(_leaf(), PROFILE, new, NOW) == [f"issuer changed: {CA.common_name} → {new.common_name}"]
 
 
 def test_an_expired_leaf_is_due_and_an_ending_one_within_the_window() -> None:
     """Without a window only the end itself counts."""
     leaf, later = _leaf(), NOW + timedelta(days=80)
-    assert why_renew(leaf, PROFILE, CA, later) == []
-    assert why_renew(leaf, PROFILE, CA, later, timedelta(days=30)) == ["expires in 10 days, on 2030-08-15"]
-    assert why_renew(leaf, PROFILE, CA, NOW + timedelta(days=90)) == ["expired on 2030-08-15"]
+    assert _told(leaf, PROFILE, CA, later) == []
+    assert _told(leaf, PROFILE, CA, later, timedelta(days=30)) == ["expires in 10 days, on 2030-08-15"]
+    assert _told(leaf, PROFILE, CA, NOW + timedelta(days=90)) == ["expired on 2030-08-15"]
 
 
 def test_a_leaf_that_ends_with_its_ca_is_not_renewed_in_vain() -> None:
     """The next one would end on the same day: every run would issue one more."""
     ca = Authority.create("short", "ecdsa-p256", 20, NOW)
-    assert why_renew(_leaf(ca=ca), PROFILE, ca, NOW, timedelta(days=30)) == []
+    assert _told(_leaf(ca=ca), PROFILE, ca, NOW, timedelta(days=30)) == []
 
 
 def test_a_foreign_key_is_a_reason() -> None:
     """A certificate beside another one's key cannot serve."""
     leaf = read_leaf(CA.issue(PROFILE, NOW).certificate_pem, key_pem(new_key("ecdsa-p256")))
-    assert why_renew(leaf, PROFILE, CA, NOW) == ["its key belongs to another certificate"]
+    assert _told(leaf, PROFILE, CA, NOW) == ["its key belongs to another certificate"]
 
 
 def test_all_reasons_are_said_at_once() -> None:
@@ -110,3 +115,11 @@ def test_a_leaf_is_no_ca() -> None:
     """Only basic constraints make one."""
     assert is_ca(CA.parsed)
     assert not is_ca(_leaf().certificate)
+
+
+def test_a_reason_has_its_cause() -> None:
+    """Code asks for that: what has expired is not expiring as well."""
+    wish = replace(PROFILE, key="ecdsa-p384")
+    soon, late = (why_renew(_leaf(), wish, CA, NOW + timedelta(days=days), None) for days in (80, 90))
+    assert [reason.cause for reason in soon] == [Cause.EXPIRING, Cause.KEY_TYPE]
+    assert [reason.cause for reason in late] == [Cause.EXPIRED, Cause.KEY_TYPE]

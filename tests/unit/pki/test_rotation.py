@@ -115,14 +115,14 @@ def test_one_of_two(cluster: ClusterSpec, store: Store, which: Which) -> None:
 def test_every_state_says_what_is_new(cluster: ClusterSpec, store: Store) -> None:
     """In the words that a plan shows."""
     both = rotation.trust_both(held(store), cluster, NOW)
-    assert sum("(new, trusted beside the old one)" in line for line in both.issued) == len(both.issued) == 2
+    assert sum("(new, trusted beside the old one)" in line for line in both.news) == len(both.news) == 2
     new = renewed(rotation.advanced(replace(both, issued=())), cluster, NOW)
-    assert sum("(signs from now on)" in line for line in new.issued) == 2
-    assert sum("issuer changed: " in line for line in new.issued) == 9
+    assert sum("(signs from now on)" in line for line in new.news) == 2
+    assert sum("issuer changed: " in line for line in new.news) == 9
     after = renewed(rotation.advanced(replace(new, issued=())), cluster, NOW)
-    assert all("(no longer trusted)" in line for line in after.issued)
-    assert len(after.issued) == 2
-    assert rotation.advanced(replace(after, issued=())).issued == ("the replacement of the CA is done",)
+    assert all("(no longer trusted)" in line for line in after.news)
+    assert len(after.news) == 2
+    assert rotation.advanced(replace(after, issued=())).news == ("the replacement of the CA is done",)
 
 
 def test_there_is_no_state_after_the_last(store: Store) -> None:
@@ -193,7 +193,7 @@ def test_a_ca_that_lives_is_not_replaced_with_the_other(
     after = rotation.at_once(before, cluster, late)
     assert (after.authorities.client == before.authorities.client) is (which == "client")
     assert (after.authorities.peer == before.authorities.peer) is (which == "peer")
-    assert sum("(new, at once" in line for line in after.issued) == 1
+    assert sum("(new, at once" in line for line in after.news) == 1
 
 
 def test_a_state_on_disk_is_what_it_was(cluster: ClusterSpec, store: Store) -> None:
@@ -210,7 +210,7 @@ def test_a_state_on_disk_is_what_it_was(cluster: ClusterSpec, store: Store) -> N
     store.save(renewed(rotation.advanced(again), cluster, NOW))
     meta = json.loads((store.root / "current" / "generation.json").read_text())
     assert (meta["signs"], meta["rotation"]) == ("0002", {"state": "new-leaves", "other": "0001"})
-    assert not store.prepare(cluster, NOW).issued
+    assert not store.prepare(cluster, NOW).news
 
 
 def rewrite(store: Store, change: Callable[[dict[str, object]], None]) -> None:
@@ -252,7 +252,7 @@ def test_the_state_before(cluster: ClusterSpec, store: Store) -> None:
         store.former()
     first, both, new, *_ = states(store, cluster)
     back = store.former()
-    assert back.issued == ("all certificates (back to generation 0003)",)
+    assert back.news == ("all certificates (back to generation 0003)",)
     assert (back.rotation, dict(back.leaves)) == (new.rotation, dict(new.leaves))
     store.save(back)
     assert (store.root / "current").readlink() == Path("generations/0006")
@@ -299,7 +299,7 @@ def test_a_state_that_is_killed_while_it_is_saved(cluster: ClusterSpec, store: S
         status = _save_dying(store, before, change)
         found = held(store)
         assert trusted(found, found)
-        assert not store.prepare(cluster, NOW).issued
+        assert not store.prepare(cluster, NOW).news
         outcomes.add(found.rotation.state if found.rotation else None)
         if found.rotation is None and begun < 2:
             found = rotation.trust_both(found, cluster, NOW)

@@ -28,14 +28,14 @@ from .stores import NODES, NOW, contents
 def test_the_first_time_everything_is_issued_and_said(cluster: ClusterSpec) -> None:
     """Two CAs and three leaves a node, a line each, and nothing on the disk before `save`."""
     generation = Store.beside(cluster).prepare(cluster, NOW)
-    assert re.fullmatch(r"CA 'demo etcd CA \w{8}' \(new, until 2040-05-14\)", generation.issued[0])
-    assert re.fullmatch(r"CA 'demo etcd peer CA \w{8}' \(new, until 2040-05-14\)", generation.issued[1])
-    assert generation.issued[2:5] == (
+    assert re.fullmatch(r"CA 'demo etcd CA \w{8}' \(new, until 2040-05-14\)", generation.news[0])
+    assert re.fullmatch(r"CA 'demo etcd peer CA \w{8}' \(new, until 2040-05-14\)", generation.news[1])
+    assert generation.news[2:5] == (
         "server certificate for n1 (new)",
         "peer certificate for n1 (new)",
         "client certificate for n1 (new)",
     )
-    assert len(generation.issued) == 11
+    assert len(generation.news) == 11
     assert list(cluster.source.parent.iterdir()) == []
 
 
@@ -70,7 +70,7 @@ def test_preparing_touches_nothing(store: Store, cluster: ClusterSpec) -> None:
         return {path: path.lstat().st_mtime_ns for path in (store.root, *store.root.rglob("*"))}
 
     before = stamps()
-    assert store.prepare(replace(cluster, pki=PkiSpec(key="ecdsa-p384")), NOW).issued
+    assert store.prepare(replace(cluster, pki=PkiSpec(key="ecdsa-p384")), NOW).news
     assert stamps() == before
 
 
@@ -109,7 +109,7 @@ def test_changed_names_renew_exactly_the_leaves_concerned(store: Store, cluster:
     changed = replace(NODES[1], names=("n2.example",))
     later = replace(cluster, nodes=(NODES[0], changed, NODES[2]))
     before, after = store.prepare(cluster, NOW), store.prepare(later, NOW)
-    assert after.issued == (
+    assert after.news == (
         "server certificate for n2 (names changed: +n2.example)",
         "peer certificate for n2 (names changed: +n2.example)",
     )
@@ -125,7 +125,7 @@ def test_a_new_node_is_signed_by_the_ca_that_is_there(store: Store, cluster: Clu
     bigger = replace(cluster, nodes=(*NODES, NodeSpec("n4", "n4", address="10.0.0.4")))
     after = store.prepare(bigger, NOW)
     assert before is not None
-    assert [line.split(" (")[0] for line in after.issued] == [
+    assert [line.split(" (")[0] for line in after.news] == [
         f"{kind.value} certificate for n4" for kind in Kind
     ]
     assert (after.token, after.ca_bundle) == (before.token, before.ca_bundle)
@@ -144,7 +144,7 @@ def test_only_what_was_asked_for_is_renewed(store: Store, cluster: ClusterSpec) 
     """Kinds and nodes narrow what is looked at; the rest stays and is still shipped."""
     later = replace(cluster, pki=PkiSpec(names=("x.example",)))
     after = store.prepare(later, NOW, Due(kinds=(Kind.PEER,), only=["n3"]))
-    assert after.issued == ("peer certificate for n3 (names changed: +x.example)",)
+    assert after.news == ("peer certificate for n3 (names changed: +x.example)",)
     assert set(after.credentials) == {(node.name, kind) for node in NODES for kind in Kind}
 
 
@@ -159,14 +159,14 @@ def test_expired_leaves_are_replaced_and_ending_ones_on_demand(store: Store, clu
     """deploy leaves an ending certificate alone; a window takes it in."""
     late = NOW + timedelta(days=360)
     assert store.prepare(cluster, late).issued == ()
-    assert len(store.prepare(cluster, late, Due(within=timedelta(days=30))).issued) == 9
-    expired = store.prepare(cluster, NOW + timedelta(days=366)).issued
+    assert len(store.prepare(cluster, late, Due(within=timedelta(days=30))).news) == 9
+    expired = store.prepare(cluster, NOW + timedelta(days=366)).news
     assert expired[0] == "server certificate for n1 (expired on 2031-05-17)"
 
 
 def test_a_leaf_cut_short_by_its_ca_says_so(store: Store, cluster: ClusterSpec) -> None:
     """A CA of ten years signs no full year in its tenth."""
-    line = store.prepare(cluster, NOW + timedelta(days=3500)).issued[0]
+    line = store.prepare(cluster, NOW + timedelta(days=3500)).news[0]
     assert line.endswith("(expired on 2031-05-17; cut to 2040-05-14, the end of its CA)")
 
 
@@ -196,7 +196,7 @@ def test_a_new_token_is_a_change_and_keeps_the_cas(store: Store, cluster: Cluste
     assert (held.credentials, held.leaves) == ({}, {})
     assert held.token == after.token != before.token
     assert after.node_files("n1")["peer-ca.crt"] == before.node_files("n1")["peer-ca.crt"]
-    assert len(after.issued) == 9
+    assert len(after.news) == 9
 
 
 def test_the_generations_before_stay_and_older_ones_go(store: Store, cluster: ClusterSpec) -> None:

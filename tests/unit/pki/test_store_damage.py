@@ -125,7 +125,7 @@ def test_a_lost_generation_is_issued_by_the_old_ca(store: Store, cluster: Cluste
     after = store.prepare(cluster, NOW)
     assert before is not None
     assert after.ca_bundle == before.ca_bundle
-    assert len(after.issued) == 9
+    assert len(after.news) == 9
 
 
 def test_a_store_copied_without_its_link_is_read(store: Store, cluster: ClusterSpec) -> None:
@@ -143,7 +143,7 @@ def test_both_files_of_a_leaf_gone_means_a_new_one(store: Store, cluster: Cluste
     """It is what the hint for a broken pair tells the operator to do."""
     for path in store.root.glob("generations/0001/n1/peer.*"):
         path.unlink()
-    assert store.prepare(cluster, NOW).issued == ("peer certificate for n1 (new)",)
+    assert store.prepare(cluster, NOW).news == ("peer certificate for n1 (new)",)
 
 
 def test_a_file_in_the_way_is_said(cluster: ClusterSpec) -> None:

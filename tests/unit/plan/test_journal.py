@@ -54,22 +54,24 @@ def test_one_run_line_by_line(tmp_path: Path) -> None:
     journal(StepFailed("n2", "write /b", "disk full"))
     journal(Waiting("not passing into history"))
     journal(Transferred("n1", 1, 2))
-    journal.end(1, "write failed")
+    journal.end(1, "write failed", "failed")
     common = {"run": journal.run, "at": "2026-11-21T05:12:33.123+00:00"}
     stage = {
         "title": "Write",
+        "kind": "other",
         "steps": [{"host": "n1", "step": "write /a"}, {"host": "n2", "step": "write /b"}],
     }
     assert entries(path) == [
         {**common, "event": "start", "task": "deploy", "cluster": "demo", "who": operator(), "pid": os.getpid(),
          "arguments": {"yes": True}, "clock": entries(path)[0]["clock"], "boot": boot()},
         {**common, "event": "plan", "title": "deploy demo", "changes": 2, "stages": [stage]},
-        {**common, "event": "stage", "number": 1, "total": 1, "title": "Write", "hosts": ["n1", "n2"]},
-        {**common, "event": "step", "host": "n1", "step": "write /a"},
+        {**common, "event": "stage", "number": 1, "total": 1, "title": "Write", "hosts": ["n1", "n2"],
+         "kind": "other"},
+        {**common, "event": "step", "host": "n1", "step": "write /a", "removes": None},
         {**common, "event": "done", "host": "n1", "step": "write /a", "seconds": 0.123},
         {**common, "event": "said", "host": "n1", "text": "not quite"},
         {**common, "event": "failed", "host": "n2", "step": "write /b", "error": "disk full"},
-        {**common, "event": "end", "exit": 1, "message": "write failed"},
+        {**common, "event": "end", "exit": 1, "message": "write failed", "code": "failed"},
     ]  # fmt: skip
     assert journal.run.startswith("20261121T051233-")
 

@@ -72,13 +72,13 @@ def test_rejected_password_is_not_tried_elsewhere() -> None:
     """Unless it worked before: then only one host differs."""
     password = SudoPassword(lambda: Secret(b"x"))
     password.get()
-    assert "n1: no" in str(password.reject("n1: no"))
+    assert "n1: no" in str(password.reject("n1", "no"))
     with pytest.raises(LoginFailed, match=r"^no on n1, so it was not tried here\n"):
         password.get()
 
     other = SudoPassword(lambda: Secret(b"x"))
     other.accept()
-    other.reject("n2: no")
+    other.reject("n2", "no")
     assert other.get() == Secret(b"x")
 
 
