@@ -1,0 +1,188 @@
+"""Find the places where source code depends on the wording of a text that is written for people.
+
+A text is recognised by where it comes from: a field such as `title` or `hint`, the `str()` of a step or of one of our
+errors, a journal entry's text, a constant that is also part of a message, or a local name that was given one of these.
+What other programs print is none of them.
+
+Asking whether two whole texts are the same, so as to say nothing twice, is allowed: rewording changes both alike.
+"""
+
+from __future__ import annotations
+
+import ast
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+
+FIELDS = {"title", "message", "what", "hint", "notes", "advice", "news", "issued", "unreachable", "details"}
+COLLECTIONS = {"notes", "advice", "news", "issued", "unreachable", "details"}
+"""The fields that hold several texts: to take some of them, or to ask for a key, cuts and searches no text."""
+NAMES = {"title", "hint", "note", "advice", "reason", "why"}
+TOLD = {"step", "stage", "problem", "refusal", "change", "renewal"}
+"""What `str()` turns into a text of ours."""
+KEYS = {"title", "step", "message"}
+FUNCTIONS = {"bare", "in_full", "why_silent", "silence", "not_shown", "gate"}
+METHODS = {
+    "startswith", "endswith", "find", "rfind", "index", "rindex", "count", "replace", "removeprefix", "removesuffix",
+    "split", "rsplit", "splitlines", "partition", "rpartition",
+}  # fmt: skip
+PATTERNS = {"search", "match", "fullmatch", "findall", "finditer", "sub", "subn", "split"}
+SAME_TEXT = {"lower", "upper", "casefold", "strip", "lstrip", "rstrip", "values", "items"}
+
+
+@dataclass(frozen=True)
+class Use:
+    """One place that depends on a wording."""
+
+    module: str
+    function: str
+    line: int
+    code: str
+
+
+def uses(sources: Mapping[str, str]) -> list[Use]:
+    """Search the modules of one program, given by their names."""
+    trees = {name: ast.parse(source) for name, source in sources.items()}
+    errors = _errors(trees.values())
+    sentences = {name: _sentences(tree) for name, tree in trees.items()}
+    others = {name for module, tree in trees.items() for name in _constants(tree) - sentences[module]}
+    everywhere = set().union(*sentences.values()) - others
+    found = []
+    for module, tree in trees.items():
+        for name, code in _definitions(tree):
+            scope = Scope(code, errors, sentences[module] | everywhere)
+            found += [Use(module, name, n.lineno, ast.unparse(n)) for n in ast.walk(code) if scope.reads(n)]
+    return found
+
+
+class Scope:
+    """One function, with the names in it that hold texts."""
+
+    def __init__(self, code: ast.AST, errors: set[str], sentences: set[str]) -> None:
+        self.sentences, self.texts = sentences, set(NAMES)
+        self.told = TOLD | set(_caught(code, errors))
+        bound = list(_bindings(code))
+        while more := {name for name, value in bound if name not in self.texts and self.is_text(value)}:
+            self.texts |= more
+
+    def is_text(self, node: ast.AST) -> bool:
+        match node:
+            case ast.Name(name):
+                return name in self.texts or name in self.sentences
+            case ast.Attribute(attr=name):
+                return name in FIELDS or name in self.sentences
+            case ast.Subscript(slice=ast.Constant(str(key))) | ast.Call(
+                ast.Attribute(attr="get"), [ast.Constant(str(key)), *_]
+            ):
+                return key in KEYS
+            case ast.Call(ast.Name("str"), [value]) | ast.FormattedValue(value):
+                return _name(value) in self.told or self.is_text(value)
+            case ast.Call(ast.Attribute(value, method)) if method in (*SAME_TEXT, "get"):
+                return self.is_text(value)
+            case ast.Call(function):
+                return _name(function) in FUNCTIONS
+            case ast.Subscript(value) | ast.NamedExpr(value=value):
+                return self.is_text(value)
+            case ast.BoolOp(values=parts) | ast.JoinedStr(parts):
+                return any(map(self.is_text, parts))
+            case ast.IfExp(body=one, orelse=other) | ast.BinOp(one, ast.Add(), other):
+                return self.is_text(one) or self.is_text(other)
+        return False
+
+    def reads(self, node: ast.AST) -> bool:
+        """Whether this compares, searches or cuts a text."""
+        match node:
+            case ast.Compare(left, [ast.In() | ast.NotIn()], [right]):
+                return self._one_text(right) or self._against_words(left, right)
+            case ast.Compare(left, [ast.Eq() | ast.NotEq()], [right]):
+                return self._against_words(left, right)
+            case ast.Call(ast.Attribute(value, method), arguments) if method in METHODS | PATTERNS:
+                return self._one_text(value) or any(map(self._one_text, arguments))
+            case ast.Subscript(value, ast.Slice()):
+                return self._one_text(value)
+            case ast.Match(subject, cases):
+                return self.is_text(subject) and any(isinstance(c.pattern, ast.MatchValue) for c in cases)
+        return False
+
+    def _one_text(self, node: ast.AST) -> bool:
+        return self.is_text(node) and _name(node) not in COLLECTIONS
+
+    def _against_words(self, left: ast.AST, right: ast.AST) -> bool:
+        if any(_name(side) in self.sentences for side in (left, right)):
+            return True
+        return (self.is_text(left) and _words(right)) or (self.is_text(right) and _words(left))
+
+
+def _words(node: ast.AST) -> bool:
+    """Whether it spells words out, or has them spelled out by a constant or a function."""
+    match node:
+        case ast.Constant(str(text)):
+            return bool(text)
+        case ast.Tuple(parts) | ast.List(parts) | ast.Set(parts):
+            return any(map(_words, parts))
+    return isinstance(node, ast.JoinedStr | ast.Call) or _name(node).isupper()
+
+
+def _name(node: ast.AST) -> str:
+    return node.id if isinstance(node, ast.Name) else node.attr if isinstance(node, ast.Attribute) else ""
+
+
+def _definitions(tree: ast.Module | ast.ClassDef) -> Iterator[tuple[str, ast.AST]]:
+    for node in tree.body:
+        if isinstance(node, ast.ClassDef):
+            yield from _definitions(node)
+        else:
+            yield getattr(node, "name", ""), node
+
+
+def _bindings(code: ast.AST) -> Iterator[tuple[str, ast.AST]]:
+    """List each local name with what it is given. A text is never the key of a mapping, and so the last of a pair."""
+    for node in ast.walk(code):
+        match node:
+            case ast.Assign([ast.Name(name)], value) | ast.NamedExpr(ast.Name(name), value):
+                if _name(value) not in COLLECTIONS:
+                    yield name, value
+            case ast.For(target, value) | ast.comprehension(target, value):
+                last = target.elts[-1] if isinstance(target, ast.Tuple) else target
+                if isinstance(last, ast.Name) and _name(value) != "unreachable":
+                    yield last.id, value
+
+
+def _caught(code: ast.AST, errors: set[str]) -> Iterator[str]:
+    for node in ast.walk(code):
+        caught = isinstance(node, ast.ExceptHandler) and node.name and node.type
+        if caught and errors & set(map(_name, ast.walk(node.type))):
+            yield node.name
+
+
+def _errors(trees: Iterable[ast.Module]) -> set[str]:
+    """Name `Problem` and all classes below it."""
+    classes = [node for tree in trees for node in ast.walk(tree) if isinstance(node, ast.ClassDef)]
+    found = {"Problem"}
+    while more := {each.name for each in classes if found & set(map(_name, each.bases))} - found:
+        found |= more
+    return found
+
+
+def _constants(tree: ast.Module) -> set[str]:
+    targets = (node.targets[0] for node in tree.body if isinstance(node, ast.Assign))
+    return {name for target in targets for name in map(_name, ast.walk(target)) if name.isupper()}
+
+
+def _sentences(tree: ast.Module) -> set[str]:
+    """Name the constants of words that the module puts into a text, returns, yields or assigns."""
+    said: set[str] = set()
+    for node in ast.walk(tree):
+        match node:
+            case (
+                ast.FormattedValue(value) | ast.Return(value) | ast.Yield(value) | ast.Assign(value=value)
+            ) if value:
+                said.add(_name(value))
+    plain = (
+        node for node in tree.body if isinstance(node, ast.Assign) and isinstance(node.value, ast.Constant)
+    )
+    return said & {_name(node.targets[0]) for node in plain if _prose(node.value.value)}
+
+
+def _prose(text: object) -> bool:
+    """Whether it is several words, and no shell or format."""
+    return isinstance(text, str) and " " in text.strip() and not set(text) & set("\n$=\\")

@@ -1,0 +1,73 @@
+"""No decision depends on a text that a person reads, so any message can be reworded."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+import etcdctl_remote
+from tests.unit.prose import uses
+
+ALLOWED = {
+    "format1": "reads the frozen texts of journals that were written without facts",
+    "bare": "leaves out the host's name where the host is named beside the message; it looks for no word of ours",
+    "_hints": "folds hints that differ only in a command for their host; it looks for no word of ours",
+}
+"""Modules and functions, by their own name: where they lie does not matter."""
+
+
+def test_no_text_is_compared_searched_or_cut() -> None:
+    """Give the stage a kind, the error a class, or the record a field, and ask for that."""
+    package = Path(etcdctl_remote.__file__).parent
+    found = uses({str(path.relative_to(package)): path.read_text() for path in package.rglob("*.py")})
+    places = {use: {Path(use.module).stem, use.function} & ALLOWED.keys() for use in found}
+    assert [f"{use.module}:{use.line}: {use.code}" for use, allowed in places.items() if not allowed] == []
+    assert set().union(*places.values()) == ALLOWED.keys(), "an exception is no longer needed"
+
+
+@pytest.mark.parametrize(
+    "planted",
+    [
+        'stage.title.startswith("Switch")',
+        'stage.title == f"Stop {name}"',
+        "stage.title == stopping_of(name)",
+        'plan.title in ("deploy", "restart")',
+        '"again" in problem.hint',
+        '"sudo" not in error.message.lower()',
+        'error.message.replace("; nothing was changed", "")',
+        'str(step).endswith("from the member list")',
+        're.match("remove (.*)", str(entry.get("step")))',
+        'PATTERN.search(entry["title"])',
+        'any("expired on" in line for line in generation.issued)',
+        '"it is down" in plan.notes',
+        '[line.partition(" ")[0] for line in status.advice]',
+        '(gates.why_silent(now, name) or "").removeprefix(name)',
+        "[seen[4:] for name, seen in now.unreachable.items()]",
+        'def head(error):\n    said = error.message\n    first = said\n    return first.split(":")',
+        'try: run()\nexcept Failed as error: "compacted" in str(error)',
+        'match stage.title:\n    case "Stop": pass',
+        'CLOSED = "it closed the connection"\ndef dial(): return CLOSED\ndef judge(served): served.error == CLOSED',
+    ],
+)
+def test_a_planted_use_is_found(planted: str) -> None:
+    """Each kind of text, and each way to depend on one."""
+    assert len(uses({"errors": "class Failed(Problem): pass", "planted": planted})) == 1
+
+
+@pytest.mark.parametrize(
+    "harmless",
+    [
+        '"required revision has been compacted" in error.stderr',
+        'try: run()\nexcept OSError as error: "banner" in str(error)',
+        'result.text.split("\\n")',
+        "stage.kind is StageKind.SWITCH_CERTIFICATES",
+        'problem.hint == ""',
+        "name in now.unreachable",
+        "risk.value not in plan.notes",
+        "plan.notes[1:]",
+    ],
+)
+def test_facts_and_the_words_of_other_programs_are_free(harmless: str) -> None:
+    """etcd, systemd and ssh often say things in words alone."""
+    assert uses({"harmless": harmless}) == []
