@@ -13,8 +13,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from etcdctl_remote.desired.model import ClusterSpec
-from etcdctl_remote.desired.spec import HostSpec
+from etcdctl_remote.desired.host.spec import HostSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.lab.model import Lab, Node
 from etcdctl_remote.observed import etcdctl
 

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from etcdctl_remote.backups.open import opened
 from etcdctl_remote.backups.shelf import look
-from etcdctl_remote.desired import inventory
+from etcdctl_remote.desired.inventory import reader as inventory
 from etcdctl_remote.plan.journal import beside
 
 START_STAGE = "Start all members together"

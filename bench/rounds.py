@@ -12,14 +12,14 @@ from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from etcdctl_remote.desired import inventory
+from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab import access, faults, releases, writer
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.operations import leaves
-from etcdctl_remote.operations.wish import Wish
+from etcdctl_remote.operations.rollout import switch_certificates
+from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.board import JUST_BOOTED
 
@@ -177,11 +177,11 @@ def _numbers(sample: Sample) -> tuple[float, float, float]:
 
 def floor_of(watch: Stopwatch, archive: Path) -> Floor:
     """Make the floor's scripts, with certificates like the ones that a deploy issues."""
-    cluster = inventory.load(watch.lab.inventory)
+    cluster = reader.load(watch.lab.inventory)
     generation = Store(watch.folder / "certs").prepare(cluster, datetime.now(UTC))
     want = Wish(cluster, generation, {})
     for node in cluster.nodes:
         spec = want.spec(node, HostState(node.name), formed=False)
         pack(spec, watch.folder / f"{node.name}.tar")
-        pack(leaves.parted(want, spec)[0], watch.folder / f"{node.name}.pki.tar")
+        pack(switch_certificates.parted(want, spec)[0], watch.folder / f"{node.name}.pki.tar")
     return Floor(watch.lab, cluster, archive, watch.folder)

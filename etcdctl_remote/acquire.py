@@ -20,9 +20,9 @@ from pathlib import Path
 from typing import BinaryIO
 
 from . import mirror
-from .desired import release as names
-from .desired.encoded import as_ascii
-from .desired.model import ReleaseSpec, Version
+from .desired.etcd import release as names
+from .desired.inventory.encoding import as_ascii
+from .desired.inventory.model import ReleaseSpec, Version
 from .errors import Failed, Problem, UsageError
 from .secret import Login
 

@@ -6,7 +6,7 @@ import re
 
 from invoke.exceptions import ParseError
 
-from .desired.suggest import nearest
+from .desired.inventory.suggest import nearest
 from .tasks import namespace
 
 _FLAG = re.compile(r"<Argument: (\w+)[^>]*>")

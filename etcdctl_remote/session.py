@@ -8,8 +8,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
-from .desired import inventory, words
-from .desired.model import ClusterSpec, NodeSpec
+from .desired.inventory import reader, words
+from .desired.inventory.model import ClusterSpec, NodeSpec
 from .errors import Failed, Interrupted, Problem, Refused, UsageError, gather
 from .operations.session import Session, Ways
 from .pki.keyring import Keyring
@@ -55,15 +55,15 @@ def session(
     Who is `regaining` the certificates knows the hosts by the cluster's name alone: what is here may be another's.
     """
     ways = ways or Ways()
-    cluster = inventory.load(path)
+    cluster = reader.load(path)
     keys = Keyring(cluster.pki.ca_key, ways.password)
     journal = Journal(beside(path), warn=ways.tell) if mode != "read" else None
     with _journaled(journal), ExitStack() as stack:
         if journal:
             journal.start(task, cluster.name, dict(arguments or {}))
         from .observed.answers import Lines
-        from .operations import unreached
-        from .operations.whose import refuse_others
+        from .operations.rollout import unreachable_hosts
+        from .operations.rollout.ownership_checks import refuse_others
         from .remote.fleet import Fleet
 
         fleet, unreachable = Fleet.connect(
@@ -72,7 +72,7 @@ def session(
         stack.callback(fleet.close)
         session = Session(cluster, fleet, journal, ways, unreachable, keys=keys)
         if unreachable and not partial:
-            raise unreached.problem(session)
+            raise unreachable_hosts.problem(session)
         session = refuse_others(session, partial=partial, by_name=regaining)
         session = replace(session, unedited=lambda: _refuse_edited(path, cluster), lines=Lines(session.shown))
         if mode == "change":
@@ -83,7 +83,7 @@ def session(
 
 def _refuse_edited(path: Path, cluster: ClusterSpec) -> None:
     """Refuse to act by an inventory that another run, or a person, changed while we waited for lock or answer."""
-    if inventory.load(path) != cluster:
+    if reader.load(path) != cluster:
         raise Refused(
             f"{path} was changed while this run waited; nothing was changed",
             "look at it, and run the task again",
@@ -240,7 +240,7 @@ def recorded(
     path: Path, task: str, arguments: Mapping[str, object], ways: Ways
 ) -> Iterator[tuple[ClusterSpec, Journal]]:
     """Work with what an inventory says, and write into its journal; no host is asked."""
-    cluster = inventory.load(path)
+    cluster = reader.load(path)
     journal = Journal(beside(path), warn=ways.tell)
     with _journaled(journal):
         journal.start(task, cluster.name, dict(arguments))

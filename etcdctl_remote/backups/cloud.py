@@ -17,8 +17,8 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
 
-from ..desired.encoded import whole
-from ..desired.places import Place
+from ..desired.inventory.encoding import whole
+from ..desired.inventory.places import Place
 from ..errors import Failed, Problem, UsageError
 from ..installed import adding
 from ..remote.fleet import Fleet

@@ -11,7 +11,7 @@ import os
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from ..desired.places import Place
+from ..desired.inventory.places import Place
 from ..errors import UsageError
 
 _AMAZON = (

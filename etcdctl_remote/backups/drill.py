@@ -21,8 +21,8 @@ from pathlib import Path
 from .. import untrusted
 from ..errors import CommandFailed, Failed
 from ..observed import etcdctl
-from ..plan.snapshot import FELL, said
-from ..plan.steps_restore import MARGIN, patience
+from ..plan.steps.restore import MARGIN, patience
+from ..plan.steps.snapshot import FELL, said
 from ..remote.as_owner import OWN
 from ..remote.host import Command, Host
 from ..secret import Secret

@@ -18,7 +18,7 @@ from dataclasses import asdict, dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from ..desired.words import NAME
+from ..desired.inventory.words import NAME
 from ..errors import Failed
 from ..untrusted import MEMBER, RELEASE, SIGNED, line, number
 from . import fields

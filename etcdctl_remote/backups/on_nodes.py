@@ -11,9 +11,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from ..desired import schedule
-from ..desired.model import ClusterSpec
-from ..desired.schedule import SERVICE, TIMER, Schedule
+from ..desired.host import schedule
+from ..desired.host.schedule import SERVICE, TIMER, Schedule
+from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed
 from ..observed.observe import sections
 from ..remote.as_owner import AS_OWNER

@@ -6,8 +6,8 @@ import os
 from collections.abc import Callable
 from pathlib import Path
 
-from ..desired import places
-from ..desired.model import ClusterSpec
+from ..desired.inventory import places
+from ..desired.inventory.model import ClusterSpec
 from ..errors import UsageError, refuse_mistakes
 from ..secret import Secret
 from .store import Store

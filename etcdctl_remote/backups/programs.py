@@ -10,8 +10,8 @@ import tempfile
 from pathlib import Path
 
 from ..acquire import at_hand
-from ..desired.hostspec import programs
-from ..desired.model import ReleaseSpec, Version
+from ..desired.host.hostspec import programs
+from ..desired.inventory.model import ReleaseSpec, Version
 from ..errors import Failed
 
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}

@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from ..desired.model import KeepSpec
+from ..desired.inventory.model import KeepSpec
 from .manifest import Manifest
 from .order import newest_first
 

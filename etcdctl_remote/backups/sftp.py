@@ -17,8 +17,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, TypeVar
 
-from ..desired.model import SshSpec
-from ..desired.places import Place
+from ..desired.inventory.model import SshSpec
+from ..desired.inventory.places import Place
 from ..errors import Failed, HostKeyRefused, LoginFailed, Unreachable
 from ..remote.ssh_config import route
 from ..secret import Secret

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from ..errors import Failed, Problem, Refused, Unreachable
-from ..plan.snapshot import Damaged
+from ..plan.steps.snapshot import Damaged
 from ..remote.fleet import Fleet
 from .manifest import LARGEST, PKI, STAMP, SUFFIX, Manifest, NoManifest, name_of
 from .store import Store, at_most

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Protocol
 
 from ..errors import unchanged
-from ..plan.snapshot import Damaged
+from ..plan.steps.snapshot import Damaged
 from ..quantities import size
 
 Sent = Callable[[int], None]

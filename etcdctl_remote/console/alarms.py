@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..operations.alarms import Alarms
+from ..operations.status.alarms import Alarms
 from .tables import Cell, Table
 
 HEADINGS = ("NODE", "MEMBER ID", "ALARM", "WHAT TO DO")

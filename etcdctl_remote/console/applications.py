@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ..desired.model import ClusterSpec
-from ..operations.certs_handing import OPERATOR
-from ..operations.certs_issue import Handed
+from ..desired.inventory.model import ClusterSpec
+from ..operations.certificates.application_files import OPERATOR
+from ..operations.certificates.issue import Handed
 from ..pki.csr import told
 from .sections import etcdctl, kubeadm, sections
 

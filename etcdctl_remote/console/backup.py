@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 
 from ..backups.manifest import Manifest
-from ..operations.backup import Saved
-from ..operations.drilling import told
-from ..operations.verify import Verification, Verified
+from ..operations.backups.drill import told
+from ..operations.backups.save import Saved
+from ..operations.backups.verify import Verification, Verified
 from ..quantities import seconds, size
 from .tables import Cell, Table
 

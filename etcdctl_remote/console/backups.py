@@ -8,8 +8,8 @@ from datetime import datetime
 
 from ..backups.manifest import Manifest
 from ..backups.retention import ALWAYS, Verdict
-from ..operations.backup_list import Place, Report
-from ..operations.backup_prune import Pruned
+from ..operations.backups.list import Place, Report
+from ..operations.backups.prune import Pruned
 from ..quantities import age, size
 from .style import Paint
 from .tables import Cell, Table

@@ -6,8 +6,18 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import timedelta
 
-from ..desired.durations import duration
-from ..observed.verdicts import APPLICATION, LAPTOP, MILD, OWNERS, Fault, Report, Row, Verdict, gravest_first
+from ..desired.inventory.durations import duration
+from ..observed.certificates.verdicts import (
+    APPLICATION,
+    LAPTOP,
+    MILD,
+    OWNERS,
+    Fault,
+    Report,
+    Row,
+    Verdict,
+    gravest_first,
+)
 from .style import Paint
 from .tables import Cell, Table
 

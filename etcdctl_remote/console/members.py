@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..operations.members import Members, Row
+from ..operations.status.members import Members, Row
 from .tables import Cell, Table
 
 HEADINGS = ("NODE", "MEMBER ID", "NAME", "ROLE", "PEER URL", "WHAT TO DO")

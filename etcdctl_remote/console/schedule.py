@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from datetime import datetime, timedelta
 
 from ..backups.on_nodes import OnNode
-from ..operations.schedule import LATE, Shown, told
+from ..operations.backups.schedule import LATE, Shown, told
 from ..quantities import size
 from .tables import Cell, Table
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import yaml
 
-from ..desired.model import ClusterSpec, NodeSpec, url
-from ..operations.certs_issue import Handed
+from ..desired.inventory.model import ClusterSpec, NodeSpec, url
+from ..operations.certificates.issue import Handed
 from ..pki.applications import stem
 from ..pki.bundle import CA
 from ..pki.issued import Issued

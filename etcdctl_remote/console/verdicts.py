@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..operations.may import Asked
+from ..operations.status.gate import Asked
 from ..plan.board import Standing
 from .tables import Cell, Table
 

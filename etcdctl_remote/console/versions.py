@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..operations.versions import Versions
+from ..operations.status.versions import Versions
 from .tables import Cell, Table
 
 

@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from ..desired.model import ReleaseSpec, Version
+from ..desired.inventory.model import ReleaseSpec, Version
 from ..errors import Failed
 from .machine import Say, arch, debian_mirror, need, quiet, sh
 

@@ -4,13 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
 
-from ..desired.model import ClusterSpec, Version
+from ..desired.inventory.model import ClusterSpec, Version
 from . import auth
 from .alarms import standing
 from .clusters import another, others
-from .disk import full, unmounted
-from .instead import places
-from .lost import (
+from .data_loss import (
     BLANK,
     CHECK,
     bare,
@@ -28,7 +26,9 @@ from .lost import (
     way_back,
     way_out,
 )
+from .disk import full, unmounted
 from .quota import NEARLY, quota_of
+from .replacement import places
 from .rows import StatusRow, endpoints
 from .state import ClusterState, Data, HostState, quorum
 

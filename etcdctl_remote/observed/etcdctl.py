@@ -16,7 +16,7 @@ from dataclasses import replace
 from typing import Any
 
 from .. import untrusted
-from ..desired.model import ClusterSpec, NodeSpec, url
+from ..desired.inventory.model import ClusterSpec, NodeSpec, url
 from ..untrusted import SIGNED
 from .state import Endpoint, Member
 

@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from .. import untrusted
-from ..desired.model import ClusterSpec
+from ..desired.inventory.model import ClusterSpec
 from ..quantities import size
 from ..remote.as_owner import OWN
 

@@ -13,9 +13,9 @@ from typing import Any
 
 from ..errors import Problem
 from ..remote.host import Host, Tunnel
+from .certificates.tls import Stream
+from .certificates.wire import CLOSED, DIAL_SECONDS, LIMIT, Incoming, begun
 from .state import DENIAL
-from .tls import Stream
-from .wire import CLOSED, DIAL_SECONDS, LIMIT, Incoming, begun
 
 TROUBLE = (OSError, EOFError, http.client.HTTPException, ValueError, Problem)
 """All that can come of a request. PermissionError: this will not be answered by asking again."""

@@ -17,9 +17,9 @@ from ..pki.generation import Generation
 from ..pki.profiles import Kind
 from ..remote.fleet import Fleet
 from ..remote.host import Host
+from .certificates.tls import call, peer
+from .certificates.wire import LINK_SECONDS, own
 from .state import ClusterState, HostState, clock
-from .tls import call, peer
-from .wire import LINK_SECONDS, own
 
 CONNECTED = 5.0
 """Seconds after its start in which a member connects to all peers that it reaches: it tries ten times a second."""

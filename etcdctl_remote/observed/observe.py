@@ -16,19 +16,20 @@ from itertools import dropwhile
 from typing import TypeVar
 
 from .. import untrusted
-from ..desired import identity, words
-from ..desired.model import ClusterSpec, NodeSpec, url
+from ..desired.host import identity
+from ..desired.inventory import words
+from ..desired.inventory.model import ClusterSpec, NodeSpec, url
 from ..errors import Failed
 from ..remote.as_owner import AS_OWNER
 from ..remote.host import Command, Host
 from . import etcdctl
+from .data_directory import HOLDS, holding, whose
+from .data_location import PLACES, Place, former, found, places
 from .disk import DISK, disk, mounts
 from .foreign import OTHERS, foreign
-from .holding import HOLDS, holding, whose
-from .places import PLACES, Place, former, found, places
+from .host_activity import AROUND, around, since
+from .release_files import UNPACKED
 from .state import HostState, Marker, PathState, Told, UnitState
-from .surroundings import AROUND, around, since
-from .unpacked import UNPACKED
 
 T = TypeVar("T")
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from urllib.parse import urlsplit
 
 from .. import untrusted
-from ..desired.model import ClusterSpec, PortsSpec
+from ..desired.inventory.model import ClusterSpec, PortsSpec
 from .state import HostState
 
 _PORT = re.compile(r":([0-9]{1,5})$")

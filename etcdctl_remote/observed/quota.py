@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from ..desired.model import NodeSpec
+from ..desired.inventory.model import NodeSpec
 from .state import HostState
 
 FLAG = "quota-backend-bytes"

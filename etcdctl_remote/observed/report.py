@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from ..desired.model import ClusterSpec
+from ..desired.inventory.model import ClusterSpec
 from .advice import advise, order
 from .rows import StatusRow, endpoints, rows
 from .state import ClusterState, quorum

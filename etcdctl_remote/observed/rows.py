@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal
 
-from ..desired.model import ClusterSpec, NodeSpec
+from ..desired.inventory.model import ClusterSpec, NodeSpec
 from .auth import denial
 from .state import ClusterState, Endpoint, HostState, Member
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ..desired.identity import Marker, member_id
-from ..desired.model import ClusterSpec
+from ..desired.host.identity import Marker, member_id
+from ..desired.inventory.model import ClusterSpec
 from ..observed import state
+from ..observed.data_loss import HOLDS, data_paths
 from ..observed.foreign import STAYS
-from ..observed.lost import HOLDS, data_paths
 from ..observed.state import ClusterState, Data, HostState
 from ..pki.generation import Generation, refuse_other_nodes
 

@@ -13,8 +13,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..desired.logs import unheard
-from ..desired.model import ClusterSpec, url
+from ..desired.etcd.logs import unheard
+from ..desired.inventory.model import ClusterSpec, url
 from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, UsageError, bare, gather
 from ..observed.clusters import inventorys
 from ..observed.observe import Question, observe
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from ssl import SSLContext
 
     from ..observed.answers import Lines
-    from ..observed.closed import Tried
+    from ..observed.closed_links import Tried
     from ..observed.links import Link
     from ..pki.generation import Due, Generation
     from ..pki.keyring import Keyring
@@ -131,7 +131,7 @@ class Session:
 
     def shown(self, node: str) -> SSLContext:
         """Return what a node's member is asked with: the certificates that this laptop holds just now."""
-        from ..observed.tls import client
+        from ..observed.certificates.tls import client
 
         held = self.held()
         if held is None:
@@ -146,7 +146,7 @@ class Session:
         store.tidy(self.cluster, tuple(generation.credentials.values()))
 
     def _refuse_undated(self, generation: Generation) -> None:
-        from .clocks import refuse_undated
+        from .laptop_clock import refuse_undated
 
         if generation.issued:
             refuse_undated(generation, self.listening)
@@ -186,7 +186,7 @@ class Session:
         def ask(host: Host) -> HostState:
             if held is None or host.name not in dials:
                 return look_at(host)
-            from ..observed.wire import links, look
+            from ..observed.certificates.wire import links, look
 
             shown = dials.shown if isinstance(dials, Everybody) else dials
             dial = look if host.name in shown else links
@@ -224,7 +224,7 @@ class Session:
 
     def _proven(self, held: Generation, now: ClusterState) -> ClusterState:
         """Have links tried: those that metrics deny, and those whose port may be closed by now."""
-        from ..observed.closed import Doubter
+        from ..observed.closed_links import Doubter
         from ..observed.links import Prover
 
         return Doubter(self.fleet, self.reached).doubted(Prover(self.fleet, self.unproven).proven(held, now))

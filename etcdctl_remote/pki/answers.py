@@ -14,7 +14,7 @@ from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.serialization import pkcs7
 
-from ..desired.encoded import as_ascii
+from ..desired.inventory.encoding import as_ascii
 
 SUFFIXES = (".crt", ".cer", ".pem", ".der", ".p7b", ".p7c")
 """What such files are called."""

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from urllib.parse import quote
 
-from ..desired.model import ClusterSpec
-from ..desired.suggest import meant
+from ..desired.inventory.model import ClusterSpec
+from ..desired.inventory.suggest import meant
 from ..errors import UsageError
 from .profiles import Profile, Usage, split_names
 

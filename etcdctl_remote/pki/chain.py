@@ -9,7 +9,7 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives import serialization
 
-from ..desired.encoded import as_ascii
+from ..desired.inventory.encoding import as_ascii
 
 
 def load(pem: bytes) -> tuple[x509.Certificate, ...]:

@@ -20,8 +20,8 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 
-from ..desired.encoded import whole
-from ..desired.model import ExternalSpec
+from ..desired.inventory.encoding import whole
+from ..desired.inventory.model import ExternalSpec
 from ..errors import Failed, Refused, UsageError
 from ..secret import Secret
 from . import answers

@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
-from ..desired.model import ClusterSpec
+from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused
 from ..secret import Secret
 from . import trust

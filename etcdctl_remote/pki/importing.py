@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from ..desired.encoded import as_ascii, whole
+from ..desired.inventory.encoding import as_ascii, whole
 from ..errors import UsageError
 from ..secret import Secret
 from . import answers, chain

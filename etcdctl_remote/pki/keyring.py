@@ -13,8 +13,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from ..desired.encoded import whole
-from ..desired.model import CaKeySpec
+from ..desired.inventory.encoding import whole
+from ..desired.inventory.model import CaKeySpec
 from ..errors import UsageError
 from ..secret import Secret
 

@@ -12,7 +12,7 @@ from datetime import datetime
 
 from cryptography import x509
 
-from ..desired.model import ClusterSpec
+from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed
 from ..secret import Secret
 from . import chain, crl, trust

@@ -11,7 +11,7 @@ from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
-from ..desired.encoded import as_ascii
+from ..desired.inventory.encoding import as_ascii
 from ..errors import UsageError
 from .authority import PublicKey
 from .profiles import Usage

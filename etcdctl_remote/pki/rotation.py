@@ -12,7 +12,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import Literal
 
-from ..desired.model import ClusterSpec
+from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused
 from .authority import Authority
 from .generation import Authorities, Generation, Rotation, State, new_authorities

@@ -5,8 +5,8 @@ from __future__ import annotations
 import shlex
 from pathlib import Path
 
-from ..desired.encoded import whole
-from ..desired.model import ExternalSpec
+from ..desired.inventory.encoding import whole
+from ..desired.inventory.model import ExternalSpec
 from ..errors import UsageError
 from . import answers, chain
 from .authority import Authority, plain_name

@@ -19,10 +19,10 @@ from ..remote.fleet import Fleet
 from ..remote.host import Host
 from .events import Listener, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
 from .keys import refuse_recorded
-from .leadership import MoveLeader
-from .membership import RemoveMember
 from .permit import Permit, disturbance, refuse_unpermitted, stops
 from .step import Gate, Passing, Plan, Stage, Step
+from .steps.leadership import MoveLeader
+from .steps.membership import RemoveMember
 
 FRESH = 2.0
 """Seconds: an observation older than this decides nothing."""

@@ -6,7 +6,7 @@ from ..errors import Refused
 from ..remote.fleet import Fleet
 from ..remote.recording import HARMLESS
 from .step import Plan
-from .steps import WriteFiles
+from .steps.node import WriteFiles
 
 
 def refuse_recorded(fleet: Fleet, plan: Plan) -> None:

@@ -12,12 +12,12 @@ from dataclasses import dataclass, replace
 from ..errors import Refused
 from ..observed.state import ClusterState
 from .board import Board, Standing, board
-from .leadership import MoveLeader
 from .may import ABSENT, Act, Intent, Risk, judge, may
-from .membership import MoveMember, PromoteMember, RemoveMember
 from .step import Gate, Passing, Plan, Step
-from .steps import RestartEtcd, StopEtcd
-from .steps_upkeep import Defragment
+from .steps.leadership import MoveLeader
+from .steps.membership import MoveMember, PromoteMember, RemoveMember
+from .steps.node import RestartEtcd, StopEtcd
+from .steps.upkeep import Defragment
 
 
 def disturbance(step: Step) -> Intent | None:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import difflib
 from collections.abc import Iterable, Iterator, Sequence
 
-from ..desired.hostspec import UNIT_PATH
-from ..desired.spec import DirSpec, FileSpec, HostSpec, LinkSpec
+from ..desired.host.hostspec import UNIT_PATH
+from ..desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ..observed.state import HostState, PathState
 from .step import Step
-from .steps import InstallUnit, LoadUnit, WriteFiles, titles
-from .steps_timer import InstallTimer
+from .steps.node import InstallUnit, LoadUnit, WriteFiles, titles
+from .steps.timer import InstallTimer
 
 
 def files(want: HostSpec, now: HostState) -> list[Step]:

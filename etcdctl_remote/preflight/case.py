@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from ..desired.model import ClusterSpec, NodeSpec
+from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.findings import Finding, Result
 from ..pki.generation import Generation
 from .facts import Facts

@@ -8,7 +8,7 @@ from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from ..desired.model import ClusterSpec
+from ..desired.inventory.model import ClusterSpec
 from ..errors import CommandFailed, Problem, Refused, SudoFailed, bare
 from ..observed.findings import Finding, Result
 from ..pki.generation import Generation

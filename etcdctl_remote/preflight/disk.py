@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from ..desired.model import ClusterSpec
+from ..desired.inventory.model import ClusterSpec
 from ..errors import CommandFailed, Problem, TimedOut
 from ..observed.findings import Finding, Result
 from ..remote.as_owner import AS_OWNER, inside

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 
 from .. import untrusted
 from ..errors import Problem
-from ..observed.tls import Contexts, answer
+from ..observed.certificates.tls import Contexts, answer
 from ..remote.host import Command, Held, Host, Listener, Tunnel
 from .facts import Facts
 

@@ -8,9 +8,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 from .. import untrusted
-from ..desired.hostspec import INSTALL_ROOT
-from ..desired.model import ClusterSpec, NodeSpec
-from ..observed.holding import holding, whose
+from ..desired.host.hostspec import INSTALL_ROOT
+from ..desired.inventory.model import ClusterSpec, NodeSpec
+from ..observed.data_directory import holding, whose
 from ..observed.observe import sections
 from ..observed.state import Data, PathState
 from ..remote.host import Host

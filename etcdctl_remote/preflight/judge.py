@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from statistics import median
 
-from ..desired.hostspec import UNIT_PATH
-from ..desired.model import ClusterSpec
+from ..desired.host.hostspec import UNIT_PATH
+from ..desired.inventory.model import ClusterSpec
 from ..observed.findings import Finding, Result
 from ..observed.foreign import STAYS
 from ..pki.generation import Generation

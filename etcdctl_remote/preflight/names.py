@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 
-from ..desired.model import ClusterSpec, NodeSpec
+from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.findings import Finding, Result
 from ..pki.profiles import Address
 from .facts import Facts

@@ -17,9 +17,9 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field, replace
 
-from ..desired.model import ClusterSpec
+from ..desired.inventory.model import ClusterSpec
 from ..errors import Problem
-from ..observed.tls import Contexts, call, contexts
+from ..observed.certificates.tls import Contexts, call, contexts
 from ..pki.generation import Generation
 from ..pki.profiles import Address
 from ..remote.fleet import HOSTS, Fleet

@@ -10,7 +10,7 @@ import math
 import re
 from collections.abc import Iterable, Iterator, Mapping
 
-from ..desired.model import ClusterSpec
+from ..desired.inventory.model import ClusterSpec
 from ..observed.findings import Finding, Result
 from ..pki.profiles import Address
 from .sockets import as_address

@@ -10,7 +10,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 
-from ..desired.model import ClusterSpec, PathsSpec
+from ..desired.inventory.model import ClusterSpec, PathsSpec
 from ..plan.step import Plan
 from ..remote.fleet import Fleet
 from ..remote.host import Command

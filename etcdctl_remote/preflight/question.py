@@ -6,11 +6,12 @@ way (`ip`, or the kernel's own table). It reads only.
 
 from __future__ import annotations
 
-from ..desired import logs, sandbox
-from ..desired.hostspec import INSTALL_ROOT, UNIT_PATH, release_dir
-from ..desired.model import ClusterSpec
-from ..observed.holding import HOLDS
-from ..observed.unpacked import UNPACKED
+from ..desired.etcd import logs
+from ..desired.host import sandbox
+from ..desired.host.hostspec import INSTALL_ROOT, UNIT_PATH, release_dir
+from ..desired.inventory.model import ClusterSpec
+from ..observed.data_directory import HOLDS
+from ..observed.release_files import UNPACKED
 from ..remote.host import Command
 from ..remote.recording import RECORDED
 from .packages import PACKAGED

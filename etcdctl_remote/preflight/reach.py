@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from ..desired.model import ClusterSpec, NodeSpec
+from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.findings import Finding, Result
 from ..pki.generation import Generation
 from ..pki.profiles import Kind

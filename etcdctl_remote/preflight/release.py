@@ -6,8 +6,8 @@ from collections.abc import Collection
 from pathlib import Path
 
 from .. import acquire
-from ..desired.model import ClusterSpec
-from ..desired.release import arch_of
+from ..desired.etcd.release import arch_of
+from ..desired.inventory.model import ClusterSpec
 from ..errors import Problem
 from ..observed.findings import Finding, Result
 from .facts import Facts

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ..desired import sandbox
-from ..desired.hostspec import INSTALL_ROOT
+from ..desired.host import sandbox
+from ..desired.host.hostspec import INSTALL_ROOT
+from ..observed.data_loss import HOLDS
 from ..observed.findings import Finding, Result
 from ..observed.foreign import STAYS
-from ..observed.lost import HOLDS
 from .case import GIB, MIB, Case, size
 from .facts import Place, Sent
 from .question import walled, written

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 
 from .. import untrusted
-from ..desired import service, settings
-from ..desired.hostspec import UNIT_PATH, Membership, host_spec
-from ..desired.model import ClusterSpec, PathsSpec
+from ..desired.etcd import settings
+from ..desired.host import service
+from ..desired.host.hostspec import UNIT_PATH, Membership, host_spec
+from ..desired.inventory.model import ClusterSpec, PathsSpec
 from ..errors import CommandFailed, Problem, TimedOut
 from ..observed.findings import Finding, Result
 from ..pki.generation import Generation

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, field
 
-from ..desired.model import ClusterSpec
+from ..desired.inventory.model import ClusterSpec
 from ..remote.host import Tunnel
 
 DIAL_SECONDS = 2.0

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from ..desired.spec import DirSpec, FileSpec, LinkSpec
+from ..desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ..errors import CommandFailed, UsageError
 from .as_owner import AS_OWNER, DIRECTORY
 from .host import Command, Host

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
-from ..desired.model import ClusterSpec, NodeSpec
+from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..errors import Failed, Problem, gather
 from ..secret import Secret
 from .host import Host

@@ -6,7 +6,7 @@ import base64
 import binascii
 from pathlib import Path
 
-from ..desired.encoded import whole
+from ..desired.inventory.encoding import whole
 
 MAGIC = b"openssh-key-v1\0"
 

@@ -27,7 +27,7 @@ from cryptography.hazmat.primitives.serialization import (
     load_ssh_public_identity,
 )
 
-from ..desired.encoded import whole
+from ..desired.inventory.encoding import whole
 from ..errors import LoginFailed, Problem
 from ..secret import Secret
 from .host_keys import OfferedKey

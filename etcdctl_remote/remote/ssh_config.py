@@ -18,7 +18,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..desired.model import SshSpec
+from ..desired.inventory.model import SshSpec
 from ..errors import UsageError
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from typing import Any
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from etcdctl_remote.operations.canary import PREFIX
+from etcdctl_remote.operations.rollout.canary import PREFIX
 
 from . import matrix
 from .killing import last_run

@@ -10,11 +10,12 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from etcdctl_remote.operations import remove_node, restart
+from etcdctl_remote.operations.deploy import restart
+from etcdctl_remote.operations.members import remove
 from etcdctl_remote.plan import execute, permit
-from etcdctl_remote.plan.membership import RemoveMember
 from etcdctl_remote.plan.step import Gate, Plan, Stage
-from etcdctl_remote.plan.steps import RestartEtcd
+from etcdctl_remote.plan.steps.membership import RemoveMember
+from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.program import main
 
 
@@ -41,7 +42,7 @@ def by_the_way() -> None:
 def missed_removal() -> None:
     """Clear the host of a member whose removal came to nothing, and look at no list."""
     RemoveMember.run = lambda self, host, progress: None  # type: ignore[method-assign]
-    _change(remove_node, lambda todo: [replace(stage, until=None) for stage in todo.stages])
+    _change(remove, lambda todo: [replace(stage, until=None) for stage in todo.stages])
 
 
 MISTAKES = {each.__name__: each for each in (nothing, one_batch, by_the_way, missed_removal)}

@@ -69,7 +69,7 @@ def load() -> None:
     for module in pkgutil.walk_packages(etcdctl_remote.__path__, "etcdctl_remote."):
         if not module.name.startswith(("etcdctl_remote.lab", "etcdctl_remote.__main__")):
             importlib.import_module(module.name)
-    for name in ("desired.schema", "console.plans"):
+    for name in ("desired.inventory.schema", "console.plans"):
         importlib.import_module(f"etcdctl_remote.{name}")
     gc.collect()
     gc.freeze()

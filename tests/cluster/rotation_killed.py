@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from pathlib import Path
 
-from etcdctl_remote.desired import inventory
+from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.pki.generation import State
 from etcdctl_remote.pki.store import Store
@@ -72,7 +72,7 @@ def new_ca(lab: Lab, folder: Path, old: Path, pair: Pair) -> str:
 
 def state(lab: Lab) -> State:
     """Return how far the store says a replacement has come."""
-    held = Store.beside(inventory.load(lab.inventory)).load()
+    held = Store.beside(reader.load(lab.inventory)).load()
     assert held is not None
     assert held.rotation is not None
     return held.rotation.state

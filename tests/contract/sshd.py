@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, SshSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 

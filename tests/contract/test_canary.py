@@ -16,16 +16,16 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, PortsSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PortsSpec, Version
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.operations import canary as operation
-from etcdctl_remote.operations.canary import PREFIX, Canary, watched
+from etcdctl_remote.operations.rollout import canary as operation
+from etcdctl_remote.operations.rollout.canary import PREFIX, Canary, watched
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.canary import Report
 from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage
-from etcdctl_remote.plan.steps import RestartEtcd
+from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.tunnels import SshTunnel
 from etcdctl_remote.secret import Secret

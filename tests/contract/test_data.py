@@ -16,9 +16,9 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.comparing import refuse_parted
+from etcdctl_remote.operations.rollout.data_checks import refuse_parted
 from etcdctl_remote.operations.session import Session, Ways
-from etcdctl_remote.plan.steps_release import CheckV2Store
+from etcdctl_remote.plan.steps.release import CheckV2Store
 from etcdctl_remote.remote.fleet import Fleet
 from tests.conftest import Release
 from tests.ports import free_port

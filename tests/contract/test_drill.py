@@ -18,7 +18,7 @@ from etcdctl_remote.backups.drill import NoRoom, Restored, Unrestorable, here
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.plan.snapshot import members
+from etcdctl_remote.plan.steps.snapshot import members
 from etcdctl_remote.secret import Secret
 from tests.conftest import NEWEST, Release
 from tests.contract.test_first_start import etcd, serves

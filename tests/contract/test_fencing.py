@@ -20,7 +20,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, SshSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from etcdctl_remote.errors import ConnectionLost, Locked, Overdue
 from etcdctl_remote.remote.fence import Due, Fenced
 from etcdctl_remote.remote.fleet import Fleet

@@ -17,7 +17,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.spec import DirSpec, FileSpec, LinkSpec
+from etcdctl_remote.desired.host.spec import DirSpec, FileSpec, LinkSpec
 from etcdctl_remote.errors import CommandFailed, ConnectionLost, UsageError
 from etcdctl_remote.remote import files
 from etcdctl_remote.remote.ssh_host import SshHost
@@ -262,7 +262,7 @@ def test_full_disk_is_named(host: SshHost, tmp_path: Path) -> None:
 FLAT = """
 import resource, sys
 from pathlib import Path
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, SshSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from etcdctl_remote.remote import files
 from etcdctl_remote.remote.fleet import Fleet
 user, port, key, known, local, remote, digest = sys.argv[1:]

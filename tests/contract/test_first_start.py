@@ -16,9 +16,9 @@ import pytest
 
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.observed.holding import HOLDS, holding
+from etcdctl_remote.observed.data_directory import HOLDS, holding
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.plan.steps import SetAside
+from etcdctl_remote.plan.steps.node import SetAside
 from tests.conftest import Release
 from tests.ports import free_port
 from tests.unit.observed.bolt import database

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import NodeSpec
+from etcdctl_remote.desired.inventory.model import NodeSpec
 from etcdctl_remote.errors import CommandFailed, Failed, LoginFailed, Unreachable
 from etcdctl_remote.remote import fleet as fleets
 from etcdctl_remote.remote.fleet import Fleet
@@ -144,7 +144,7 @@ def test_at_most_ten_at_a_time(server: Sshd, connect: Connect) -> None:
 PROGRAM = """
 import sys, threading, time
 from pathlib import Path
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, SshSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 user, port, key, known, work, sleep = sys.argv[1:]

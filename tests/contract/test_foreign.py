@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import PathsSpec, PortsSpec
+from etcdctl_remote.desired.inventory.model import PathsSpec, PortsSpec
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.foreign import Foreign
 from etcdctl_remote.observed.observe import Question, command, parse

@@ -189,7 +189,7 @@ HOLDER = """
 import sys, time
 from etcdctl_remote.remote import lock as locks
 from pathlib import Path
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, SshSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.lock import beside, hold
 user, port, key, known, path = sys.argv[1:]

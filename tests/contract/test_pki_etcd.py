@@ -17,16 +17,16 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.operations.certs_issue import issue
+from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki.applications import Asked
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.plan.steps_release import SaveSnapshot
+from etcdctl_remote.plan.steps.release import SaveSnapshot
 from etcdctl_remote.secret import Secret
 from tests.conftest import Release
 from tests.ports import free_port

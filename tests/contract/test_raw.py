@@ -13,8 +13,8 @@ import pytest
 from etcdctl_remote.backups.drill import Unrestorable, here
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.errors import UsageError
-from etcdctl_remote.operations.fetching import Fetching, Source, located
-from etcdctl_remote.plan.snapshot import Damaged
+from etcdctl_remote.operations.backups.fetch import Fetching, Source, located
+from etcdctl_remote.plan.steps.snapshot import Damaged
 from tests.conftest import NEWEST, Release
 from tests.contract.test_drill import files
 from tests.contract.test_first_start import etcd, serves

@@ -23,7 +23,7 @@ from etcdctl_remote.backups.drill import here
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.wal import Reading, Tail
-from etcdctl_remote.plan.steps_recover import TakeOut, Unreadable
+from etcdctl_remote.plan.steps.recover import TakeOut, Unreadable
 from etcdctl_remote.secret import Secret
 from tests.conftest import NEWEST, Release
 from tests.contract.test_drill import files

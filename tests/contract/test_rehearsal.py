@@ -14,15 +14,15 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired import settings
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, PathsSpec, Version
+from etcdctl_remote.desired.etcd import settings
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.rehearsal import rehearsing
-from etcdctl_remote.operations.wish import Wish
+from etcdctl_remote.operations.rollout.check_settings import rehearsing
+from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.pki.generation import begin, renewed
-from etcdctl_remote.plan.snapshot import said
-from etcdctl_remote.plan.steps_rehearsal import CLIENTS, MEMBERS, OTHERS, PLAY
+from etcdctl_remote.plan.steps.snapshot import said
+from etcdctl_remote.plan.steps.trial_start import CLIENTS, MEMBERS, OTHERS, PLAY
 from tests.conftest import Release
 from tests.ports import free_port
 from tests.waiting import PATIENCE

@@ -11,10 +11,10 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.desired.model import Version
+from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.operations.revisions import raised, raises
-from etcdctl_remote.plan.steps_restore import RAISE, Places, PrepareData, PutBack, SwapData
+from etcdctl_remote.operations.recovery.revisions import raised, raises
+from etcdctl_remote.plan.steps.restore import RAISE, Places, PrepareData, PutBack, SwapData
 from tests.conftest import Release
 from tests.contract.test_first_start import etcd, serves
 from tests.unit.operations.here import Local

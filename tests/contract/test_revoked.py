@@ -15,11 +15,11 @@ from typing import Any
 import pytest
 from cryptography import x509
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, Version
-from etcdctl_remote.observed import refusal
-from etcdctl_remote.observed.refusal import Taken, taken
-from etcdctl_remote.operations.certs_issue import issue
-from etcdctl_remote.operations.dialled import SPOKEN
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.observed.certificates import refusal
+from etcdctl_remote.observed.certificates.refusal import Taken, taken
+from etcdctl_remote.operations.certificates.issue import issue
+from etcdctl_remote.operations.certificates.revocation_check import SPOKEN
 from etcdctl_remote.pki import crl
 from etcdctl_remote.pki.applications import Asked
 from etcdctl_remote.pki.authority import Credential

@@ -18,8 +18,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from etcdctl_remote import acquire as module
 from etcdctl_remote.acquire import Archive, acquire
-from etcdctl_remote.desired import release as names
-from etcdctl_remote.desired.model import ReleaseSpec, Version
+from etcdctl_remote.desired.etcd import release as names
+from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 from etcdctl_remote.errors import Failed, Problem, UsageError
 from tests.unit.mirror import Mirror, serve
 from tests.waiting import PATIENCE

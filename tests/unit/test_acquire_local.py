@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.acquire import Archive, acquire
-from etcdctl_remote.desired.model import ReleaseSpec
+from etcdctl_remote.desired.inventory.model import ReleaseSpec
 from etcdctl_remote.errors import Failed, Problem, UsageError
 from tests.unit.test_acquire import CONTENT, NAME, SUM, VERSION
 

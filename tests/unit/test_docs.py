@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from pydantic import BaseModel
 
-from etcdctl_remote.desired import schema
+from etcdctl_remote.desired.inventory import schema
 from etcdctl_remote.tasks import namespace
 
 ROOT = Path(__file__).resolve().parents[2]

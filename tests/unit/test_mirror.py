@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.acquire import acquire, look
-from etcdctl_remote.desired.model import ReleaseSpec, Version
+from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 from etcdctl_remote.errors import Problem, UsageError
 from tests.unit.mirror import Mirror, serve
 

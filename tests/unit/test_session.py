@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Failed, LoginFailed, Problem, Refused, Unreachable, UsageError
 from etcdctl_remote.plan.journal import Journal, beside, read
 from etcdctl_remote.remote.fleet import Fleet

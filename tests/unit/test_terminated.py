@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.command import ONE_BREATH, terminable
+from etcdctl_remote.tasks.flags import ONE_BREATH, terminable
 from tests.unit.program import finish, start
 from tests.waiting import PATIENCE
 

@@ -21,12 +21,12 @@ import pytest
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.spool import spool
 from etcdctl_remote.console.history import runs
-from etcdctl_remote.desired import inventory
+from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, each
-from etcdctl_remote.operations.fetching import Fetching
+from etcdctl_remote.operations.backups.fetch import Fetching
 from etcdctl_remote.plan.journal import beside, read
 from tests.cluster import clients, drive, kept, proof, secrets
 from tests.cluster.killing import CUT, KILLED, Cut, at_each, cuts, last_run
@@ -183,7 +183,7 @@ def _refused_if_damaged(lab: Lab, name: str, folder: Path) -> None:
     folder.mkdir()
     good = (lab.inventory.parent / "backups" / name).read_bytes()
     told = json.loads((lab.inventory.parent / "backups" / f"{name}.json").read_text("utf-8"))
-    cluster = inventory.load(lab.inventory)
+    cluster = reader.load(lab.inventory)
     path, manifest = folder / name, folder / f"{name}.json"
 
     def refused(content: bytes, **lies: object) -> Refused:

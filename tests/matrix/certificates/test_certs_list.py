@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.desired import inventory
+from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, Node, each
 from etcdctl_remote.pki.authority import Credential
@@ -95,7 +95,7 @@ def spoil(lab: Lab) -> None:
     """n1: another key, a file gone. n2: a peer certificate with other names, an expired client certificate."""
     one, two = lab.node("n1"), lab.node("n2")
     execute(one, 'cd "$1" && cat peer.key >server.key && rm etcdctl.crt', drive.PKI)
-    cluster, held = inventory.load(lab.inventory), store(lab)
+    cluster, held = reader.load(lab.inventory), store(lab)
     profiles = node_profiles(cluster, cluster.node("n2"))
     begun = held.authorities.client.parsed.not_valid_before_utc + timedelta(seconds=1)
     strange = replace(profiles[Kind.PEER], addresses=(), dns=("elsewhere",))
@@ -105,7 +105,7 @@ def spoil(lab: Lab) -> None:
 
 
 def store(lab: Lab) -> Generation:
-    held = Store.beside(inventory.load(lab.inventory)).load()
+    held = Store.beside(reader.load(lab.inventory)).load()
     assert held is not None
     return held
 

@@ -8,8 +8,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from etcdctl_remote.desired import inventory
-from etcdctl_remote.desired.model import ClusterSpec
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.pki.generation import Due, renewed
@@ -26,7 +26,7 @@ def store_made(
     lab: Lab, ago: timedelta, ca_days: int = 3650, leaf_days: int = 365
 ) -> tuple[ClusterSpec, Store]:
     """Make the store as it would have been made some time ago."""
-    found = inventory.load(lab.inventory)
+    found = reader.load(lab.inventory)
     cluster = replace(found, pki=replace(found.pki, ca_days=ca_days, leaf_days=leaf_days))
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, datetime.now(UTC) - ago))

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.desired import inventory
+from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, Shape, each
@@ -59,7 +59,7 @@ def test_without_the_certificates_it_was_deployed_with(lab: Lab, tmp_path: Path)
             done, "`certs.restore --from-hosts`", f"certs/{lab.name}", "put it back. Only if there is none"
         )
         assert not (tmp_path / "certs").exists()
-        cluster = inventory.load(copy)
+        cluster = reader.load(copy)
         store = Store.beside(cluster)
         store.save(store.prepare(cluster, datetime.now(UTC)))
         done = drive.fails(lab, 4, "nothing was changed", inventory=copy)

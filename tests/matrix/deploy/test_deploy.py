@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from cryptography.hazmat.primitives import serialization as ser
 
-from etcdctl_remote.desired.identity import cluster_id, member_id
+from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, Shape
 from etcdctl_remote.observed.state import HostState

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each

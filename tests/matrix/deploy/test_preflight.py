@@ -11,8 +11,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdctl_remote.desired import inventory
-from etcdctl_remote.desired.model import ClusterSpec
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab import faults
 from etcdctl_remote.lab import nodes as labs
@@ -35,7 +35,7 @@ EVERYTHING = """find /etc /home /root /opt /usr/local /var/lib /var/tmp /tmp /sr
 @contextmanager
 def connected(lab: labs.Lab, *, read_only: bool = False) -> Iterator[tuple[ClusterSpec, Generation, Fleet]]:
     """Connect to a lab, with certificates that are only in memory if they do not exist."""
-    cluster = inventory.load(lab.inventory)
+    cluster = reader.load(lab.inventory)
     fleet, _ = Fleet.connect(cluster, read_only=read_only)
     try:
         yield cluster, Store.beside(cluster).prepare(cluster, datetime.now(UTC)), fleet

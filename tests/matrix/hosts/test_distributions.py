@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired import inventory
+from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.lab.access import give_password
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, Node, each
@@ -117,7 +117,7 @@ def test_sudo_rs(lab_factory: LabFactory) -> None:
     password = Secret(give_password(lab).encode())
     for user in ("admin", "ops"):
         terminal.login(lab, user, lab.key)
-        fleet, _ = Fleet.connect(inventory.load(lab.inventory), password=lambda prompt: password)
+        fleet, _ = Fleet.connect(reader.load(lab.inventory), password=lambda prompt: password)
         try:
             for host in fleet.hosts.values():
                 for _ in range(2):

@@ -12,12 +12,12 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.desired import inventory
+from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, Node, each
-from etcdctl_remote.plan.steps import SetAside
-from etcdctl_remote.plan.steps_release import SaveSnapshot
+from etcdctl_remote.plan.steps.node import SetAside
+from etcdctl_remote.plan.steps.release import SaveSnapshot
 from etcdctl_remote.remote.fleet import Fleet
 from tests.cluster import drive, kept, proof
 from tests.unit.observed.bolt import database, log
@@ -211,7 +211,7 @@ def test_a_folder_of_backups(lab3: Lab) -> None:
 @contextmanager
 def host(lab: Lab, node: Node) -> Iterator[Any]:
     """Connect to a node as tasks do."""
-    fleet, _ = Fleet.connect(inventory.load(lab.inventory))
+    fleet, _ = Fleet.connect(reader.load(lab.inventory))
     try:
         yield fleet.hosts[node.name]
     finally:

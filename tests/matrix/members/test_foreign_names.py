@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.desired.hostspec import UNIT_PATH
+from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node
 from tests.cluster import drive, proof

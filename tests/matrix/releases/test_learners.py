@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import CommandFailed
-from etcdctl_remote.plan.membership import BEHIND, UNHEALTHY
-from etcdctl_remote.plan.steps_release import ListAnew
+from etcdctl_remote.plan.steps.membership import BEHIND, UNHEALTHY
+from etcdctl_remote.plan.steps.release import ListAnew
 from tests.conftest import Release
 from tests.ports import free_port
 from tests.unit.operations.here import Local

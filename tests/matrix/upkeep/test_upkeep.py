@@ -20,7 +20,7 @@ from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from etcdctl_remote.lab.releases import BUILT_WITH_GO, FOR_TESTS
-from etcdctl_remote.observed import copies
+from etcdctl_remote.observed import database_copies
 from tests.cluster import drive, filling, full, proof
 from tests.cluster.filling import Asking
 from tests.cluster.killing import CUT, KILLED, last_run
@@ -160,7 +160,7 @@ def _nobodys(ask: Asking, member: str) -> None:
 
 
 KILLED_IN_IT = f"""etcdctl.sh --command-timeout=60s defrag >/dev/null 2>&1 & sleep 0.5
-ls /var/lib/etcd/member/snap/db.tmp.* >/dev/null && systemctl kill -s KILL etcd && sleep {copies.IDLE}
+ls /var/lib/etcd/member/snap/db.tmp.* >/dev/null && systemctl kill -s KILL etcd && sleep {database_copies.IDLE}
 until etcdctl.sh endpoint health >/dev/null 2>&1; do sleep 0.2; done
 {COPIES}"""
 """End an etcd in the middle of its copy, and wait until systemd has brought it back; how many copies lie there then."""

@@ -18,7 +18,7 @@ import pytest
 
 from etcdctl_remote.backups.cloud import Bucket
 from etcdctl_remote.backups.credentials import options
-from etcdctl_remote.desired.places import parse
+from etcdctl_remote.desired.inventory.places import parse
 from etcdctl_remote.errors import Failed, Problem, Refused, Unreachable, UsageError
 from tests.unit.pki import openssl
 

@@ -24,8 +24,8 @@ from etcdctl_remote.backups.drill import (
 )
 from etcdctl_remote.backups.manifest import Content
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.plan.snapshot import FELL
-from etcdctl_remote.plan.steps_restore import MARGIN
+from etcdctl_remote.plan.steps.restore import MARGIN
+from etcdctl_remote.plan.steps.snapshot import FELL
 from etcdctl_remote.remote.as_owner import OWN
 from tests.unit.operations.here import Canned, Local, said
 

@@ -22,7 +22,7 @@ from etcdctl_remote.backups.manifest import (
     name_of,
     pki_of,
 )
-from etcdctl_remote.desired.words import NAME
+from etcdctl_remote.desired.inventory.words import NAME
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.untrusted import line
 from tests.unit.backups.stored import NOW, manifest

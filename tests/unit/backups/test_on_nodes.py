@@ -17,10 +17,10 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.backups.manifest import Manifest, name_of
 from etcdctl_remote.backups.on_nodes import OnNode, look, parse
-from etcdctl_remote.desired import schedule
-from etcdctl_remote.desired.schedule import Schedule
+from etcdctl_remote.desired.host import schedule
+from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.operations.schedule import Shown, newest, show
+from etcdctl_remote.operations.backups.schedule import Shown, newest, show
 from tests.unit.operations.here import Canned, Local, cluster, said, session
 
 NOW = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)

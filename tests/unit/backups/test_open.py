@@ -11,7 +11,7 @@ from etcdctl_remote.backups.cloud import Bucket
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.open import file_of, opened, store_of
 from etcdctl_remote.backups.sftp import SftpFolder
-from etcdctl_remote.desired import inventory
+from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import UsageError
 
 HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1}\nbackup: {to: [%s]}\n'
@@ -29,7 +29,7 @@ def test_each_place_has_its_store(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     """In the order of the inventory, under the names that it has there; nothing is contacted."""
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
         monkeypatch.setenv(name, "test")
-    cluster = inventory.parse(HEAD % "b, sftp://nas/~/b, s3://b1/etcd", tmp_path / "inventory.yaml")
+    cluster = reader.parse(HEAD % "b, sftp://nas/~/b, s3://b1/etcd", tmp_path / "inventory.yaml")
     found = opened(cluster)
     assert [type(each) for each in found] == [Folder, SftpFolder, Bucket]
     assert [each.url for each in found] == [str(tmp_path / "b"), "sftp://nas/~/b", "s3://b1/etcd"]
@@ -37,7 +37,7 @@ def test_each_place_has_its_store(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 
 def test_all_that_is_missing_is_told_at_once(tmp_path: Path) -> None:
     """Exit 2 with what each of them lacks."""
-    cluster = inventory.parse(HEAD % "b, s3://b1/etcd, gs://b2/etcd", tmp_path / "inventory.yaml")
+    cluster = reader.parse(HEAD % "b, s3://b1/etcd, gs://b2/etcd", tmp_path / "inventory.yaml")
     with pytest.raises(UsageError, match=r"s3://b1.*; gs://b2") as caught:
         opened(cluster)
     assert "AWS_ACCESS_KEY_ID" in caught.value.hint

@@ -8,7 +8,7 @@ from datetime import datetime, timedelta
 from etcdctl_remote.backups.manifest import Content, Manifest
 from etcdctl_remote.backups.order import newest_first
 from etcdctl_remote.backups.retention import judge
-from etcdctl_remote.desired.model import KeepSpec
+from etcdctl_remote.desired.inventory.model import KeepSpec
 
 from .stored import NOW, manifest
 

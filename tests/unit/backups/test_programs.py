@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.backups.programs import local
-from etcdctl_remote.desired.model import ReleaseSpec, Version
+from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
 
 NEW, OLD = Version(3, 6, 14), Version(3, 4, 23)
 

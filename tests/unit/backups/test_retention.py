@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.backups.manifest import Manifest, pki_of
 from etcdctl_remote.backups.retention import judge
-from etcdctl_remote.desired.model import KeepSpec
+from etcdctl_remote.desired.inventory.model import KeepSpec
 
 from .stored import NOW, manifest
 

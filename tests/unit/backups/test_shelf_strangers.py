@@ -19,7 +19,7 @@ from etcdctl_remote.backups.shelf import TRIED, look, note, papers
 from etcdctl_remote.backups.store import Sent, at_most, listed
 from etcdctl_remote.backups.witness import Witness, signed
 from etcdctl_remote.errors import Problem, Refused, Unreachable
-from etcdctl_remote.plan.snapshot import Damaged
+from etcdctl_remote.plan.steps.snapshot import Damaged
 
 from .stored import NOW, keyed, manifest, store
 

@@ -7,10 +7,10 @@ from typing import NoReturn
 import pytest
 from invoke.exceptions import Exit
 
-from etcdctl_remote.command import reported
 from etcdctl_remote.console.ask import Asker
 from etcdctl_remote.errors import LeftAtQuestion, UsageError
 from etcdctl_remote.secret import Secret
+from etcdctl_remote.tasks.flags import reported
 from tests.unit.console.streams import Terminal, files, terminals
 
 

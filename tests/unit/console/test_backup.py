@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.console.backup import saved
-from etcdctl_remote.operations.backup import Saved
+from etcdctl_remote.operations.backups.save import Saved
 from tests.unit.backups.stored import manifest
 
 

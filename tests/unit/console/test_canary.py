@@ -15,12 +15,12 @@ from etcdctl_remote.console.output import Output
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.plan.canary import Report
 from etcdctl_remote.plan.events import StepStarted, Watched
-from etcdctl_remote.plan.leadership import MoveLeader
-from etcdctl_remote.plan.membership import MoveMember
 from etcdctl_remote.plan.permit import stops
 from etcdctl_remote.plan.step import Plan, Stage
-from etcdctl_remote.plan.steps import RestartEtcd, StartEtcd, StopEtcd
-from etcdctl_remote.running import finish, heard
+from etcdctl_remote.plan.steps.leadership import MoveLeader
+from etcdctl_remote.plan.steps.membership import MoveMember
+from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd, StopEtcd
+from etcdctl_remote.tasks.running import finish, heard
 
 QUIET = Report(412, 0, 0, 0.214, 1.0, 0, {"n1": 0.0, "n2": None})
 ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "n2": 0.0, "n3": 2.1})

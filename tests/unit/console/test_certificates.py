@@ -10,8 +10,8 @@ from syrupy.assertion import SnapshotAssertion
 
 from etcdctl_remote.console.certificates import CertificatesView, document
 from etcdctl_remote.console.style import ansi, plain
+from etcdctl_remote.observed.certificates.verdicts import Fault, Report, Row, Sight, Verdict
 from etcdctl_remote.observed.state import Served, Wire
-from etcdctl_remote.observed.verdicts import Fault, Report, Row, Sight, Verdict
 from etcdctl_remote.pki.inspect import Leaf, read_leaf
 from etcdctl_remote.pki.profiles import Kind
 from tests.unit.observed.sights import BORN, changed, generation, healthy
@@ -153,7 +153,7 @@ def test_the_document(snapshot: SnapshotAssertion) -> None:
 
 def test_no_key_is_shown() -> None:
     """Neither a key nor its digest."""
-    from etcdctl_remote.observed.judging import judge
+    from etcdctl_remote.observed.certificates.judging import judge
 
     sight: Sight = changed(healthy(), "n1", wire=Wire(Served(error="x"), Served(error="y")))
     report = Report("demo", BORN, judge(sight))

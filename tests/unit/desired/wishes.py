@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from etcdctl_remote.desired import inventory
-from etcdctl_remote.desired.hostspec import Pki
-from etcdctl_remote.desired.model import ClusterSpec
+from etcdctl_remote.desired.host.hostspec import Pki
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.secret import Secret
 
 PLAIN = """
@@ -18,7 +18,7 @@ nodes: {{n1: 10.0.0.11, n2: 10.0.0.12, n3: 10.0.0.13}}
 
 def wish(text: str = PLAIN, version: str = "3.6.14", extra: str = "") -> ClusterSpec:
     """Parse an inventory, the three plain nodes if nothing else is said."""
-    return inventory.parse(
+    return reader.parse(
         text.replace("{version}", version).replace("{{", "{").replace("}}", "}") + extra, HERE
     )
 

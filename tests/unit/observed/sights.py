@@ -13,11 +13,11 @@ from typing import Any
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, Version
-from etcdctl_remote.observed.certificates import File, NodeCertificates
-from etcdctl_remote.observed.judging import judge
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.observed.certificates.judging import judge
+from etcdctl_remote.observed.certificates.on_node import File, NodeCertificates
+from etcdctl_remote.observed.certificates.verdicts import Row, Sight
 from etcdctl_remote.observed.state import Served, Wire
-from etcdctl_remote.observed.verdicts import Row, Sight
 from etcdctl_remote.pki.authority import Authority, Credential, load_key
 from etcdctl_remote.pki.generation import Generation, begin, renewed
 from etcdctl_remote.pki.inspect import read_leaf

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.observed import auth
 from etcdctl_remote.observed.observe import parse
 from etcdctl_remote.observed.report import status

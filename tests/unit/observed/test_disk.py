@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdctl_remote.observed.data_loss import silence
 from etcdctl_remote.observed.disk import crowded_out, disk, mounts
-from etcdctl_remote.observed.lost import silence
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, Disk, UnitState
 from etcdctl_remote.plan.explain import explain

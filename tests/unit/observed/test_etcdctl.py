@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, PathsSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version
 from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.state import Endpoint, Member
 

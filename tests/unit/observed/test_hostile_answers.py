@@ -13,14 +13,15 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from etcdctl_remote import untrusted
-from etcdctl_remote.desired import words
-from etcdctl_remote.observed import answers, certificates, etcdctl
-from etcdctl_remote.observed.certificates import File
+from etcdctl_remote.desired.inventory import words
+from etcdctl_remote.observed import answers, etcdctl
+from etcdctl_remote.observed.certificates import on_node
+from etcdctl_remote.observed.certificates.judging import judge
+from etcdctl_remote.observed.certificates.on_node import File
 from etcdctl_remote.observed.gateway import Gateway
-from etcdctl_remote.observed.judging import judge
+from etcdctl_remote.observed.host_activity import around
 from etcdctl_remote.observed.observe import parse
 from etcdctl_remote.observed.state import Data, Member, PathState, Served, UnitState, Wire
-from etcdctl_remote.observed.surroundings import around
 from etcdctl_remote.pki.profiles import Kind
 from tests.unit import hostile
 
@@ -204,7 +205,7 @@ def test_what_goes_on_around(lines: list[str]) -> None:
 )
 def test_certificates_on_a_disk(text: str) -> None:
     """What `certs` reads of a host."""
-    found = certificates.parse("n1", text, 1795242735.0)
+    found = on_node.parse("n1", text, 1795242735.0)
     assert found.ahead is None or abs(found.ahead.days) < 200_000
 
 

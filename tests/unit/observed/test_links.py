@@ -4,14 +4,14 @@ from dataclasses import dataclass, field, replace
 
 import pytest
 
+from etcdctl_remote.observed.certificates.tls import contexts
 from etcdctl_remote.observed.links import AGAIN, CONNECTED, Prover, denied
 from etcdctl_remote.observed.state import Served, Wire
-from etcdctl_remote.observed.tls import contexts
 from etcdctl_remote.plan.may import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.plan.clusters import Voter, observed
 
-from .test_wire import OURS, Near, said, serving
+from .certificates.test_wire import OURS, Near, said, serving
 
 ALL = frozenset((1, 2, 3))
 N1, N2, N3 = "10.226.82.11", "10.226.82.12", "10.226.82.13"

@@ -16,8 +16,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdctl_remote.desired.hostspec import UNIT_PATH
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, PathsSpec, PortsSpec, Version
+from etcdctl_remote.desired.host.hostspec import UNIT_PATH
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, PortsSpec, Version
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.observe import ETCDCTL_TIMEOUT, Question, command, observe, parse
 from etcdctl_remote.observed.state import (

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, PathsSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version
 from etcdctl_remote.observed.observe import Question, command, parse
 from etcdctl_remote.observed.state import Data, HostState, Marker
 from tests.unit.memory import in_memory

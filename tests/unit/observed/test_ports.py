@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.observed.ports import placed
 from etcdctl_remote.observed.state import HostState, UnitState
 

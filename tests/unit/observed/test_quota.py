@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.desired.model import NodeSpec
+from etcdctl_remote.desired.inventory.model import NodeSpec
 from etcdctl_remote.observed.quota import LARGEST, filled, full, quota, quota_of, wasted
 from etcdctl_remote.observed.state import UnitState
 from tests.unit.observed.test_report import host

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.identity import member_id
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.desired.host.identity import member_id
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.observed.report import EndpointHealth, Health, Status, StatusRow, status
 from etcdctl_remote.observed.state import (
     ClusterState,

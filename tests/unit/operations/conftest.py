@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.operations import downgrade as down
-from etcdctl_remote.operations import fitting, settle
-from etcdctl_remote.operations import upgrade as up
+from etcdctl_remote.operations.releases import downgrade as down
+from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.operations.rollout import check_certificates, stability
 from etcdctl_remote.plan import execute
 from tests.unit.memory import in_memory
 from tests.unit.operations import lineage
@@ -35,15 +35,15 @@ def tmp_path(tmp_path: Path) -> Iterator[Path]:
 @pytest.fixture
 def found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Town]:
     """Found a town: a deployed cluster whose hosts are dialled in the world, and waited for by nobody."""
-    monkeypatch.setattr(settle, "SETTLE", 0.0)
-    monkeypatch.setattr(settle, "INTERVAL", 0.0)
+    monkeypatch.setattr(stability, "SETTLE", 0.0)
+    monkeypatch.setattr(stability, "INTERVAL", 0.0)
     numbers = itertools.count()
 
     def build(size: int = 3, **wishes: Any) -> Town:
         folder = tmp_path / f"town-{next(numbers)}"
         folder.mkdir()
         made = town(folder, size, **wishes)
-        monkeypatch.setattr(fitting, "shown", shown_in(made.world))
+        monkeypatch.setattr(check_certificates, "shown", shown_in(made.world))
         return made
 
     return build
@@ -52,8 +52,8 @@ def found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Town
 @pytest.fixture
 def at(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Town]:
     """Found a town of a release; nobody waits, nothing is fetched."""
-    monkeypatch.setattr(settle, "SETTLE", 0.0)
-    monkeypatch.setattr(settle, "INTERVAL", 0.0)
+    monkeypatch.setattr(stability, "SETTLE", 0.0)
+    monkeypatch.setattr(stability, "INTERVAL", 0.0)
     for module in (up, down):
         monkeypatch.setattr(module, "all_archives", lineage.given)
     monkeypatch.setattr(up, "RISE", 0.0)

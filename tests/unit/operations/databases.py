@@ -19,7 +19,7 @@ from etcdctl_remote.operations.session import Ways
 from etcdctl_remote.plan.events import StepDone
 from etcdctl_remote.plan.journal import Journal, beside
 from etcdctl_remote.plan.step import Plan, Step
-from etcdctl_remote.plan.steps_upkeep import (
+from etcdctl_remote.plan.steps.upkeep import (
     AccuseMember,
     Compact,
     Defragment,

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, PathsSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version
 from etcdctl_remote.errors import CommandFailed, Problem
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.remote.fleet import Fleet

@@ -10,17 +10,17 @@ from pathlib import Path
 from typing import Any
 
 from etcdctl_remote.acquire import Archive
-from etcdctl_remote.desired import inventory, settings
-from etcdctl_remote.desired.hostspec import UNIT_PATH
-from etcdctl_remote.desired.model import Version
+from etcdctl_remote.desired.etcd import settings
+from etcdctl_remote.desired.host.hostspec import UNIT_PATH
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import CommandFailed, Refused
 from etcdctl_remote.observed.state import ClusterState, Endpoint, HostState, Wire
-from etcdctl_remote.operations import converge
-from etcdctl_remote.operations.wish import Wish
+from etcdctl_remote.operations.rollout import planner
+from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Step
-from etcdctl_remote.plan.steps_rehearsal import RehearseStart
-from etcdctl_remote.plan.steps_release import (
+from etcdctl_remote.plan.steps.release import (
     AwaitSnapshot,
     CancelDowngrade,
     CheckV2Store,
@@ -28,9 +28,10 @@ from etcdctl_remote.plan.steps_release import (
     ListAnew,
     SaveSnapshot,
 )
+from etcdctl_remote.plan.steps.trial_start import RehearseStart
 from tests.unit.operations.machine import Machine
+from tests.unit.operations.rollout.test_planner import bare
 from tests.unit.operations.rotating import INVENTORY, Town
-from tests.unit.operations.test_deploy import bare
 from tests.unit.operations.world import World, run
 
 LINK = "/usr/local/bin/etcd"
@@ -204,12 +205,12 @@ def founded(folder: Path, version: str, size: int = 3, settings: str = "") -> To
     text = INVENTORY.format(nodes=nodes, pki="", settings=settings).replace("3.6.14", version)
     path = folder / "inventory.yaml"
     path.write_text(text, encoding="utf-8")
-    cluster, now = inventory.load(path), datetime.now(UTC)
+    cluster, now = reader.load(path), datetime.now(UTC)
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, now))
     want = Wish(cluster, store.prepare(cluster, now), {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
     world = Lineage(bare(want).machines, clock=now)
-    run(converge.plan(want, world.observe()), world)
+    run(planner.plan(want, world.observe()), world)
     world.write("first")
     world.done.clear()
     world.forget()
@@ -218,7 +219,7 @@ def founded(folder: Path, version: str, size: int = 3, settings: str = "") -> To
 
 def reloaded(town: Town) -> Town:
     """What the next run of the program has: the inventory as it is now."""
-    town.cluster = inventory.load(town.cluster.source)
+    town.cluster = reader.load(town.cluster.source)
     return town
 
 

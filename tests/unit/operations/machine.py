@@ -11,8 +11,8 @@ from functools import cache
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from etcdctl_remote.desired.hostspec import UNIT_PATH
-from etcdctl_remote.desired.identity import Marker as MarkerFile
+from etcdctl_remote.desired.host.hostspec import UNIT_PATH
+from etcdctl_remote.desired.host.identity import Marker as MarkerFile
 from etcdctl_remote.observed.state import Data, Marker, PathState, Told, UnitState
 from etcdctl_remote.pki.inspect import signed_by
 

@@ -8,10 +8,10 @@ from pathlib import Path
 
 from etcdctl_remote.observed.state import PathState
 from etcdctl_remote.plan.step import Step
-from etcdctl_remote.plan.steps import ASIDE
-from etcdctl_remote.plan.steps_recover import TakeOut
-from etcdctl_remote.plan.steps_restore import IDENTITY as BESIDE
-from etcdctl_remote.plan.steps_restore import RAISE, PrepareData, PutBack, SwapData
+from etcdctl_remote.plan.steps.node import ASIDE
+from etcdctl_remote.plan.steps.recover import TakeOut
+from etcdctl_remote.plan.steps.restore import IDENTITY as BESIDE
+from etcdctl_remote.plan.steps.restore import RAISE, PrepareData, PutBack, SwapData
 from tests.unit.operations.machine import DATA, IDENTITY, MARKER, Machine
 from tests.unit.operations.world import World
 

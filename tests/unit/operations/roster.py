@@ -11,13 +11,13 @@ import itertools
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from etcdctl_remote.desired.identity import Marker, cluster_id, member_id
-from etcdctl_remote.desired.spec import FileSpec
+from etcdctl_remote.desired.host.identity import Marker, cluster_id, member_id
+from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.observed.state import HostState, Member, quorum
-from etcdctl_remote.operations.converge import plan as deploy_plan
-from etcdctl_remote.operations.wish import Wish
-from etcdctl_remote.plan.membership import JoinAsLearner, MoveMember, PromoteMember, RemoveMember
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.planner import plan as deploy_plan
 from etcdctl_remote.plan.step import Step
+from etcdctl_remote.plan.steps.membership import JoinAsLearner, MoveMember, PromoteMember, RemoveMember
 from tests.unit.operations.world import Machine, World, run
 
 CHANGES = JoinAsLearner | MoveMember | PromoteMember | RemoveMember

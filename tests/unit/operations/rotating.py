@@ -12,15 +12,15 @@ from typing import Any
 
 from etcdctl_remote import errors
 from etcdctl_remote.acquire import Archive
-from etcdctl_remote.desired import inventory
-from etcdctl_remote.desired.model import ClusterSpec
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import CommandFailed, Problem, Unreachable
 from etcdctl_remote.observed.state import ClusterState, Served
-from etcdctl_remote.operations import converge
-from etcdctl_remote.operations.rotate_ca import Task, rotate_ca
-from etcdctl_remote.operations.rotate_certs import rotate_certs
+from etcdctl_remote.operations.certificates.replace_ca import Task, rotate_ca
+from etcdctl_remote.operations.certificates.rotate import rotate_certs
+from etcdctl_remote.operations.rollout import planner
+from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.session import Session, Ways
-from etcdctl_remote.operations.wish import Wish
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Due, Generation, State
 from etcdctl_remote.pki.store import Store
@@ -29,10 +29,10 @@ from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
 from tests.unit.operations.carrying import Name
+from tests.unit.operations.certificates.test_store import consent
 from tests.unit.operations.here import said
 from tests.unit.operations.machine import PKI
-from tests.unit.operations.test_deploy import bare
-from tests.unit.operations.test_store import consent
+from tests.unit.operations.rollout.test_planner import bare
 from tests.unit.operations.world import World, run
 
 INVENTORY = """
@@ -50,7 +50,7 @@ FORCED = Due(None, force=True)
 def spec(folder: Path, size: int = 3, pki: str = "", settings: str = "") -> ClusterSpec:
     nodes = ", ".join(f"n{i}: 10.0.0.{i}" for i in range(1, size + 1))
     text = INVENTORY.format(nodes=nodes, pki=pki, settings=settings)
-    return inventory.parse(text, folder / "inventory.yaml")
+    return reader.parse(text, folder / "inventory.yaml")
 
 
 @dataclass(frozen=True)
@@ -136,7 +136,7 @@ class Town:
         """What a deploy does once its preflight is content."""
         session = self.session()
         generation = session.prepare()
-        todo = converge.plan(Wish(self.cluster, generation, {}), self.world.observe())
+        todo = planner.plan(Wish(self.cluster, generation, {}), self.world.observe())
         if todo:
             session.save(generation)
             session.execute(todo)
@@ -162,7 +162,7 @@ class Town:
         now = self.world.observe()
         assert all(host.serving for host in now.hosts.values())
         assert all(machine.log == self.world.acknowledged for machine in self.world.machines.values())
-        assert not converge.plan(Wish(self.cluster, self.session().prepare(), {}), now)
+        assert not planner.plan(Wish(self.cluster, self.session().prepare(), {}), now)
         for name, machine in self.world.machines.items():
             for file, content in self.held.node_files(name).items():
                 if isinstance(content, bytes):
@@ -187,7 +187,7 @@ def town(
     want = Wish(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
     world = bare(want)
     world.clock = born or now
-    run(converge.plan(want, world.observe()), world)
+    run(planner.plan(want, world.observe()), world)
     world.write("first")
     world.clock = now
     world.done.clear()

@@ -11,14 +11,16 @@ import pytest
 from etcdctl_remote.acquire import Archive as Release
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.observed.wal import State, Tail
-from etcdctl_remote.operations import recover, relocate, settle
+from etcdctl_remote.operations.members import relocate
+from etcdctl_remote.operations.recovery import recover
+from etcdctl_remote.operations.recovery.surviving_logs import RESTORED, Survivor
+from etcdctl_remote.operations.rollout import stability as settle
 from etcdctl_remote.operations.session import Session
-from etcdctl_remote.operations.survivors import RESTORED, Survivor
 from etcdctl_remote.plan.step import Plan
+from tests.unit.operations.certificates.test_store import consent
 from tests.unit.operations.machine import Machine
 from tests.unit.operations.restoring import Archive
 from tests.unit.operations.rotating import Town, town
-from tests.unit.operations.test_store import consent
 
 
 @dataclass

@@ -9,7 +9,7 @@ import pytest
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.consent import LONG, Consent, Declined, Late
 from etcdctl_remote.plan.step import Plan, Stage
-from etcdctl_remote.plan.steps import StartEtcd, StopEtcd
+from etcdctl_remote.plan.steps.node import StartEtcd, StopEtcd
 
 PLAN = Plan("stop demo", (Stage("stop", (StopEtcd("n1"), StopEtcd("n2"))),))
 

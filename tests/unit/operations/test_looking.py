@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, url
+from etcdctl_remote.desired.inventory.model import ClusterSpec, url
 from etcdctl_remote.observed.answers import Answers, Lines
 from etcdctl_remote.observed.observe import Question
 from etcdctl_remote.observed.state import HostState, Told
@@ -15,7 +15,7 @@ from etcdctl_remote.operations import session as sessions
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Host
-from tests.unit.operations.test_deploy import deployed, wish
+from tests.unit.operations.rollout.test_planner import deployed, wish
 
 
 class Said(Lines):

@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.observed.state import ClusterState, HostState, UnitState
 from etcdctl_remote.operations.ownership import recognised
 from etcdctl_remote.pki.generation import Formed
-from tests.unit.operations.test_deploy import deployed, wish
+from tests.unit.operations.rollout.test_planner import deployed, wish
 
 
 def anew(host: HostState, written_by: tuple[int, int]) -> HostState:

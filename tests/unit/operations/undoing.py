@@ -8,19 +8,19 @@ from pathlib import Path
 
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.observed.wal import State, Tail
-from etcdctl_remote.operations.before import plan_undo
+from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.ownership import kept_path
-from etcdctl_remote.operations.past import is_back, moved, noted
-from etcdctl_remote.operations.proof import paths
-from etcdctl_remote.operations.recover import chosen, taking
-from etcdctl_remote.operations.refusals import refuse_unrestorable
-from etcdctl_remote.operations.restore import Fresh
-from etcdctl_remote.operations.start_stop import plan_start
-from etcdctl_remote.operations.survivors import Survivor
-from etcdctl_remote.operations.undo import aside, ending, plan
-from etcdctl_remote.operations.wish import Wish
+from etcdctl_remote.operations.recovery.before import plan_undo
+from etcdctl_remote.operations.recovery.recover import chosen, taking
+from etcdctl_remote.operations.recovery.restore import Fresh
+from etcdctl_remote.operations.recovery.surviving_logs import Survivor
+from etcdctl_remote.operations.recovery.undo import aside, ending, plan
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.restore_state import is_back, moved, noted
+from etcdctl_remote.operations.rollout.safety_checks import refuse_unrestorable
+from etcdctl_remote.operations.rollout.verify import paths
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.plan.steps import Remove
+from etcdctl_remote.plan.steps.node import Remove
 from tests.unit.operations.restoring import Archive
 from tests.unit.operations.world import run
 

@@ -15,9 +15,9 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Any
 
-from etcdctl_remote.desired.hostspec import UNIT_PATH
-from etcdctl_remote.desired.identity import cluster_id, member_id
-from etcdctl_remote.desired.spec import FileSpec
+from etcdctl_remote.desired.host.hostspec import UNIT_PATH
+from etcdctl_remote.desired.host.identity import cluster_id, member_id
+from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.errors import CommandFailed, Problem
 from etcdctl_remote.observed.state import (
     ClusterState,
@@ -30,9 +30,9 @@ from etcdctl_remote.observed.state import (
     clock,
     quorum,
 )
-from etcdctl_remote.plan.leadership import MoveLeader
 from etcdctl_remote.plan.step import Plan, Stage, Step
-from etcdctl_remote.plan.steps import (
+from etcdctl_remote.plan.steps.leadership import MoveLeader
+from etcdctl_remote.plan.steps.node import (
     CreateUser,
     ForgetUnit,
     InstallRelease,
@@ -46,8 +46,8 @@ from etcdctl_remote.plan.steps import (
     StopEtcd,
     WriteFiles,
 )
-from etcdctl_remote.plan.steps_rehearsal import RehearseStart
-from etcdctl_remote.plan.steps_timer import ForgetTimer, InstallTimer, TakeBackup
+from etcdctl_remote.plan.steps.timer import ForgetTimer, InstallTimer, TakeBackup
+from etcdctl_remote.plan.steps.trial_start import RehearseStart
 from tests.unit.operations.carrying import InWorld, WorldFleet, in_world
 from tests.unit.operations.machine import DATA, IDENTITY, MARKER, Machine, can_meet
 

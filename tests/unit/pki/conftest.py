@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, ExternalSpec, PkiSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, ExternalSpec, PkiSpec, Version
 from etcdctl_remote.pki.store import Store
 from tests.unit.memory import in_memory
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, ExternalSpec, PkiSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec, ExternalSpec, PkiSpec
 from etcdctl_remote.errors import Problem
 from etcdctl_remote.pki.generation import Due, Generation
 from etcdctl_remote.pki.profiles import Kind

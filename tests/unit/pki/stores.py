@@ -9,7 +9,7 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
 
-from etcdctl_remote.desired.model import NodeSpec
+from etcdctl_remote.desired.inventory.model import NodeSpec
 from etcdctl_remote.pki.disk import Disk
 
 NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)

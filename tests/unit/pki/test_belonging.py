@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, PkiSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec, Version
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.pki.generation import Formed, Generation, refuse_other_nodes

@@ -13,8 +13,8 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from etcdctl_remote.desired.hostspec import Membership, flags, host_spec
-from etcdctl_remote.desired.model import ClusterSpec
+from etcdctl_remote.desired.host.hostspec import Membership, flags, host_spec
+from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.pki import crl
 from etcdctl_remote.pki.authority import Authority

@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, ExternalSpec, PkiSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec, ExternalSpec, PkiSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
-from etcdctl_remote.observed.tls import contexts
+from etcdctl_remote.observed.certificates.tls import contexts
 from etcdctl_remote.pki import rotation, trust
 from etcdctl_remote.pki.generation import Due, renewed
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
-from tests.unit.observed.test_tls import meet
+from tests.unit.observed.certificates.test_tls import meet
 
 from . import openssl
 from .outside import by, deploy, fine, planned, refusal

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.operations.certs_issue import issue
+from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki.applications import Asked
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, PkiSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec, Version
 from etcdctl_remote.pki.generation import Generation, begin, renewed
 from etcdctl_remote.pki.profiles import Kind
 

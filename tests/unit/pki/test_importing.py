@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, PkiSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec, PkiSpec
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.operations.certs_init import Imports, Result, certs_init
+from etcdctl_remote.operations.certificates.init import Imports, Result, certs_init
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.importing import Use, candidate
 from etcdctl_remote.pki.keyring import Passphrase

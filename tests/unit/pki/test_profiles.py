@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, PkiSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec, Version
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.pki.profiles import Kind, Profile, common_name, node_profiles, split_names
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, PkiSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec, PkiSpec
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.pki import rotation
 from etcdctl_remote.pki.generation import Generation, State, renewed

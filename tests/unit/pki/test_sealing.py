@@ -13,9 +13,9 @@ from pathlib import Path
 import pyrage
 import pytest
 
-from etcdctl_remote.desired.model import CaKeySpec, ClusterSpec, PkiSpec
+from etcdctl_remote.desired.inventory.model import CaKeySpec, ClusterSpec, PkiSpec
 from etcdctl_remote.errors import UsageError
-from etcdctl_remote.operations.certs_init import Imports, certs_init
+from etcdctl_remote.operations.certificates.init import Imports, certs_init
 from etcdctl_remote.pki import keyring
 from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.pki.generation import Due

@@ -10,7 +10,7 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from etcdctl_remote.desired.model import ClusterSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.pki import signing
 from etcdctl_remote.pki.archive import tree

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, PkiSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.pki import authority
 from etcdctl_remote.pki.disk import Disk

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, PkiSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec, Version
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.operations.certs_issue import issue
+from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki.applications import Asked
 from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.pki.issued import entry_files, issued
@@ -89,7 +89,7 @@ from pathlib import Path
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.pki.disk import Disk
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from datetime import datetime, UTC
 root = Path(sys.argv[1])
 nodes = tuple(NodeSpec(f"n{i}", f"n{i}", address=f"10.0.0.{i}") for i in (1, 2))

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, PkiSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec, PkiSpec
 from etcdctl_remote.errors import Failed, Problem, Refused, UsageError
 from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.pki.store import Store

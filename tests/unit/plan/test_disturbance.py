@@ -72,7 +72,7 @@ DISTURBS = re.compile(
 def step_classes() -> dict[str, type[Any]]:
     """Find every class that has what a step has."""
     found = {}
-    for module in pkgutil.iter_modules(plan.__path__, f"{plan.__name__}."):
+    for module in pkgutil.walk_packages(plan.__path__, f"{plan.__name__}."):
         for name, each in vars(importlib.import_module(module.name)).items():
             names = {f.name for f in fields(each)} if isinstance(each, type) and is_dataclass(each) else set()
             if {"host", "diff"} <= names and hasattr(each, "run"):

@@ -8,9 +8,12 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.operations import ages, begun, removed, replaced, restart, stall
-from etcdctl_remote.operations.restart import Now
+from etcdctl_remote.operations.deploy import restart
+from etcdctl_remote.operations.deploy.restart import Now
+from etcdctl_remote.operations.members import removed, replaced
+from etcdctl_remote.operations.rollout import begun
 from etcdctl_remote.operations.session import Ways
+from etcdctl_remote.operations.upkeep import defrag_time, revision_times
 from etcdctl_remote.plan import entries as module
 from etcdctl_remote.plan.entries import Entry, backwards, entries
 from etcdctl_remote.plan.journal import beside, saved
@@ -64,8 +67,8 @@ def test_whoever_reads_back_gets_through_any_damage(tmp_path: Path) -> None:
         removed.removal_of(entries(some), "n1")
         replaced.past(entries(some), "mine", "n1", "")
         restart.cut_off(entries(some), "mine", (), Now(5.0, "b"))
-        stall.seen(entries(some))
-        tuple(ages._noted(entries(some), 0xC1))
+        defrag_time.seen(entries(some))
+        tuple(revision_times._noted(entries(some), 0xC1))
         saved(some)
 
 

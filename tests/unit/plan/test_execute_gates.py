@@ -17,10 +17,10 @@ from etcdctl_remote.plan.events import (
     Waiting,
 )
 from etcdctl_remote.plan.execute import ATTEMPTS, FRESH, LONGEST_PAUSE, PASSING, PATIENCE, Executor
-from etcdctl_remote.plan.leadership import MoveLeader
 from etcdctl_remote.plan.may import Act, Intent
 from etcdctl_remote.plan.permit import Permit
 from etcdctl_remote.plan.step import Gate, Passing, Plan, Progress, Stage
+from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.plan.clusters import Voter, observed
 from tests.unit.plan.scene import CLOSED, OPEN, Do, Scene, Time

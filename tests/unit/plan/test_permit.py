@@ -11,7 +11,7 @@ from etcdctl_remote.plan.events import StepStarted
 from etcdctl_remote.plan.may import Act, Intent, Risk
 from etcdctl_remote.plan.permit import planned
 from etcdctl_remote.plan.step import Progress, Stage
-from etcdctl_remote.plan.steps import RestartEtcd
+from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.remote.host import Host
 from tests.unit.plan.clusters import Voter, observed
 from tests.unit.plan.scene import Do, Scene

@@ -8,11 +8,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdctl_remote.desired.hostspec import UNIT_PATH
-from etcdctl_remote.desired.spec import DirSpec, FileSpec, HostSpec, LinkSpec
+from etcdctl_remote.desired.host.hostspec import UNIT_PATH
+from etcdctl_remote.desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from etcdctl_remote.observed.state import HostState, PathState, Told, UnitState
 from etcdctl_remote.plan.reconcile import files
-from etcdctl_remote.plan.steps import InstallUnit, LoadUnit, WriteFiles, titles
+from etcdctl_remote.plan.steps.node import InstallUnit, LoadUnit, WriteFiles, titles
 from etcdctl_remote.secret import Secret
 
 ENV = FileSpec("/etc/etcd/etcdctl.env", b"A=1\nB=2\n", 0o640, group="etcd")

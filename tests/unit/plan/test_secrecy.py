@@ -12,8 +12,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdctl_remote.desired.hostspec import UNIT_PATH
-from etcdctl_remote.desired.spec import FileSpec, HostSpec
+from etcdctl_remote.desired.host.hostspec import UNIT_PATH
+from etcdctl_remote.desired.host.spec import FileSpec, HostSpec
 from etcdctl_remote.errors import CommandFailed, Problem, gather
 from etcdctl_remote.observed.state import ClusterState, HostState, PathState
 from etcdctl_remote.plan.events import Event

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.observed.tls import Contexts
+from etcdctl_remote.observed.certificates.tls import Contexts
 from etcdctl_remote.preflight.doors import open_doors
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.remote.host import Command

@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.hostspec import UNIT_PATH
-from etcdctl_remote.desired.model import ClusterSpec
+from etcdctl_remote.desired.host.hostspec import UNIT_PATH
+from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.preflight import facts, question
 from etcdctl_remote.remote.privilege import script
 
@@ -200,7 +200,9 @@ def test_every_program_that_scripts_run_is_asked_for() -> None:
     """A minimal image without one of them must fail here, not in the middle of a deploy."""
     asked = set(question.NEEDED.split())
     folder = Path(question.__file__).parents[1]
-    text = "".join(path.read_text() for floor in ("remote", "plan") for path in (folder / floor).glob("*.py"))
+    text = "".join(
+        path.read_text() for floor in ("remote", "plan") for path in (folder / floor).rglob("*.py")
+    )
     starts = r"(^|[;|&({]|do|then|if|exec|!) *"
     run = {name for name in PROGRAMS if re.search(starts + name + ' [-"]', text, re.M)}
     assert {"find", "rmdir", "mountpoint"} <= run

@@ -9,7 +9,7 @@ from ipaddress import ip_address
 
 import pytest
 
-from etcdctl_remote.desired.model import ClusterSpec, PathsSpec, PortsSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec, PathsSpec, PortsSpec
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.preflight import judge

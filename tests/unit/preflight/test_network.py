@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from ipaddress import ip_address
 
-from etcdctl_remote.desired.model import NodeSpec
+from etcdctl_remote.desired.inventory.model import NodeSpec
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.pki.profiles import Address

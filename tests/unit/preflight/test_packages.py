@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import PathsSpec
+from etcdctl_remote.desired.inventory.model import PathsSpec
 from etcdctl_remote.preflight.packages import PACKAGED, Package, beneath
 
 from .wish import cluster

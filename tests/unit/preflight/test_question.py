@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.desired.model import PathsSpec
+from etcdctl_remote.desired.inventory.model import PathsSpec
 from etcdctl_remote.preflight.facts import ask
 from tests.unit.operations.here import Local, cluster
 

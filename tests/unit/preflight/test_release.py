@@ -6,7 +6,7 @@ import hashlib
 from dataclasses import replace
 from pathlib import Path
 
-from etcdctl_remote.desired.model import ReleaseSpec
+from etcdctl_remote.desired.inventory.model import ReleaseSpec
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.release import obtainable

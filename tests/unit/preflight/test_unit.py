@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired import service, settings
-from etcdctl_remote.desired.model import ClusterSpec, PathsSpec
+from etcdctl_remote.desired.etcd import settings
+from etcdctl_remote.desired.host import service
+from etcdctl_remote.desired.inventory.model import ClusterSpec, PathsSpec
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.preflight.facts import Facts

@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 from functools import cache
 from pathlib import Path
 
-from etcdctl_remote.desired import service
-from etcdctl_remote.desired.model import ClusterSpec, NodeSpec, SshSpec, Version
+from etcdctl_remote.desired.host import service
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.store import Store

@@ -9,7 +9,7 @@ import subprocess
 import tarfile
 from pathlib import Path
 
-from etcdctl_remote.desired.spec import DirSpec, FileSpec, LinkSpec
+from etcdctl_remote.desired.host.spec import DirSpec, FileSpec, LinkSpec
 from etcdctl_remote.remote import files
 from etcdctl_remote.secret import Secret
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.model import SshSpec
+from etcdctl_remote.desired.inventory.model import SshSpec
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.remote import ssh_config
 from etcdctl_remote.remote.ssh_config import endpoint, jump_of, parse_answer, parse_hop, route

@@ -1,0 +1,139 @@
+"""The text of the files that land on a node, from the templates.
+
+Values are escaped here, once: `%` and `$` mean something to systemd, and a value with blanks
+or quotes must stay one argument. No value has a control character: a file has the lines of its template.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Mapping
+from functools import cache, lru_cache
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from ...untrusted import CONTROL
+from ..etcd import logs
+from ..inventory.model import ClusterSpec, NodeSpec, url
+from . import service
+
+if TYPE_CHECKING:
+    import jinja2
+
+State = str
+"""`new` for the bootstrap of a whole cluster, `existing` ever after."""
+
+
+ASSERTS = 252
+"""The last release of systemd that was seen to heed `Assert…` when it starts a service again by itself; 257 does not."""
+
+
+def templates() -> Path:
+    """Find the templates: inside the installed package, or at the top of a checkout."""
+    package = Path(__file__).resolve().parents[2]
+    inside = package / "templates"
+    return inside if inside.is_dir() else package.parent / "templates"
+
+
+def unit(
+    cluster: ClusterSpec,
+    node: NodeSpec,
+    flags: Mapping[str, str],
+    digest: str,
+    environment: tuple[str, ...],
+    systemd: int = 0,
+) -> str:
+    """Render `etcd.service` for a release of systemd; 0 if that is not known."""
+    paths = cluster.paths
+    extra = cluster.service
+    own = ("ReadWritePaths", "UnsetEnvironment", "Environment")
+    return _render(
+        "etcd.service.j2",
+        name=node.name,
+        cluster=cluster.name,
+        mounts=_distinct(paths.data, paths.wal, *logs.directories(flags), *extra.get("ReadWritePaths", ())),
+        marker=f"{paths.config}/member",
+        log=flags.get("wal-dir", f"{paths.data}/member/wal"),
+        user=cluster.user,
+        digest=digest,
+        environment=(*environment, *extra.get("Environment", ())),
+        unset=(*service.UNSET, *extra.get("UnsetEnvironment", ())),
+        bin=paths.bin,
+        flags=tuple(sorted(flags.items())),
+        forgets=systemd > ASSERTS,
+        service=tuple(sorted((key, lines) for key, lines in extra.items() if key not in own)),
+    )
+
+
+def etcdctl_env(cluster: ClusterSpec, node: NodeSpec) -> str:
+    """Render `etcdctl.env`: this node's own endpoint only.
+
+    `snapshot save` refuses more than one endpoint, and a list of all members would change
+    with every scale-out; `--cluster` asks all of them.
+    """
+    endpoint = url(node.bind, cluster.ports.client)
+    pki = f"{cluster.paths.config}/pki/current"
+    return _render("etcdctl.env.j2", bin=cluster.paths.bin, pki=pki, endpoint=endpoint)
+
+
+def etcdctl_sh(cluster: ClusterSpec) -> str:
+    """Render the wrapper that a person on the node types."""
+    paths = cluster.paths
+    return _render("etcdctl.sh.j2", config=paths.config, bin=paths.bin, user=cluster.user)
+
+
+def backup(kind: str, **values: Hashable) -> str:
+    """Render the script (`sh`), the `service` or the `timer` by which a node takes backups on its own."""
+    return _render(f"etcd-backup.{kind}.j2", **values)
+
+
+_QUOTED = frozenset(" \t\"'\\;")
+"""What makes systemd see more than one argument, or none."""
+
+
+def systemd(argument: str) -> str:
+    """Write one argument of ExecStart so that systemd passes exactly this text.
+
+    `%` starts a specifier and `$` a variable; a backslash or a quote would be taken for
+    systemd's own. See systemd.service(5), "Command lines". ValueError on a control character.
+    """
+    _refuse_control(argument)
+    text = argument.replace("\\", "\\\\").replace("%", "%%").replace("$", "$$")
+    if text and _QUOTED.isdisjoint(text):
+        return text
+    return '"' + text.replace('"', '\\"') + '"'
+
+
+def _refuse_control(value: object) -> None:
+    """Let no value through that could begin a line of its own: whoever gives one has a bug."""
+    if isinstance(value, tuple):
+        for each in value:
+            _refuse_control(each)
+    elif isinstance(value, str) and CONTROL.search(value):
+        raise ValueError(f"{value[:200]!r} has a control character, and was to stand in a file of a node")
+
+
+def _distinct(*paths: str | None) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(path for path in paths if path))
+
+
+@cache
+def _environment() -> jinja2.Environment:
+    import jinja2
+
+    environment = jinja2.Environment(
+        loader=jinja2.FileSystemLoader(templates()),
+        undefined=jinja2.StrictUndefined,
+        autoescape=False,  # no HTML here; systemd has its own filter
+        trim_blocks=True,
+        lstrip_blocks=True,
+        keep_trailing_newline=True,
+    )
+    environment.filters["systemd"] = systemd
+    return environment
+
+
+@lru_cache(maxsize=1024)
+def _render(template: str, /, **values: Hashable) -> str:
+    """Fill in a template, once for the same values: a run plans the same hosts again and again."""
+    _refuse_control(tuple(values.values()))
+    return _environment().get_template(template).render(values)

@@ -1,0 +1,140 @@
+"""By what schedule the nodes take backups on their own, and the files that have them do it. Pure."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from datetime import timedelta
+
+from ...errors import UsageError
+from ...untrusted import MEMBER, matching
+from ..inventory.model import ClusterSpec
+from . import render, service
+from .spec import DirSpec, FileSpec
+
+SERVICE = "etcd-backup.service"
+TIMER = "etcd-backup.timer"
+UNITS = tuple(f"/etc/systemd/system/{name}" for name in (SERVICE, TIMER))
+
+DAY, HOUR = timedelta(days=1), timedelta(hours=1)
+SHORTEST = timedelta(minutes=5)
+
+_RUNNING = (
+    "IOSchedulingClass IOSchedulingPriority LimitNOFILE Nice OOMScoreAdjust Restart RestartSec TimeoutStartSec "
+    "TimeoutStopSec UMask"
+)
+RUNNING = frozenset(_RUNNING.split())
+"""Of the options of etcd's unit those about how a member runs; the others are walls around it."""
+
+_SIZE = re.compile(r"([0-9]{1,6})([KMGT])", re.I)
+_NODES = re.compile(r'^nodes="(.*)"$', re.M)
+_COUNT = "([1-9][0-9]{0,18})"
+_SETTINGS = re.compile(f"^every=([0-9]{{1,5}}) keep={_COUNT} days={_COUNT} max_size={_COUNT}$", re.M)
+
+
+@dataclass(frozen=True)
+class Schedule:
+    """When a backup is taken, and what of them each node keeps."""
+
+    nodes: tuple[str, ...]
+    """Who takes turns, in order of their names: the same on every node."""
+    every: timedelta = timedelta(hours=6)
+    keep: int = 14
+    days: int = 30
+    max_size: int = 10 << 30
+    """Bytes."""
+
+
+def folder(cluster: ClusterSpec) -> str:
+    """Name the directory of backups on a node."""
+    return f"/var/backups/etcd-{cluster.name}"
+
+
+def script(cluster: ClusterSpec) -> str:
+    """Name the file with what the service does."""
+    return f"{cluster.paths.config}/backup.sh"
+
+
+def installed(cluster: ClusterSpec) -> tuple[str, ...]:
+    """Name the files of a schedule; backups are none of them."""
+    return (script(cluster), *UNITS)
+
+
+def directory(cluster: ClusterSpec) -> DirSpec:
+    """Return the directory of backups: they hold all that etcd does, secrets included."""
+    return DirSpec(folder(cluster), 0o700, cluster.user, cluster.user)
+
+
+def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec, FileSpec, FileSpec]:
+    """Return a node's script, service and timer. Its name is written down: others could have etcd say another."""
+    paths = cluster.paths
+    text = render.backup(
+        "sh",
+        cluster=cluster.name,
+        folder=folder(cluster),
+        bin=paths.bin,
+        nodes=schedule.nodes,
+        name=node,
+        every=int(schedule.every.total_seconds()),
+        keep=schedule.keep,
+        days=schedule.days,
+        max_size=schedule.max_size,
+    )
+    unit = render.backup(
+        "service",
+        cluster=cluster.name,
+        folder=folder(cluster),
+        user=cluster.user,
+        script=script(cluster),
+        unset=service.UNSET,
+        data=tuple(filter(None, (paths.data, paths.wal))),
+        walls=_walls(cluster),
+    )
+    timer = render.backup("timer", cluster=cluster.name, calendar=calendar(schedule.every))
+    found = zip(installed(cluster), (text, unit, timer), strict=True)
+    one, two, three = (FileSpec(path, content.encode()) for path, content in found)
+    return one, two, three
+
+
+def _walls(cluster: ClusterSpec) -> tuple[tuple[str, tuple[str, ...]], ...]:
+    """Return what keeps etcd from the rest of its host, as the inventory has it: some hosts cannot have all."""
+    options = service.DEFAULTS.keys() - RUNNING
+    return tuple(sorted((key, lines) for key, lines in cluster.service.items() if key in options))
+
+
+def read(text: str) -> Schedule | None:
+    """Read the schedule out of an installed script; None if it is none of ours.
+
+    Other nodes may get what one has: so nothing counts that no run of ours can have written.
+    """
+    nodes, settings = _NODES.search(text), _SETTINGS.search(text)
+    if nodes is None or settings is None or not all(matching(MEMBER, name) for name in nodes[1].split()):
+        return None
+    every, keep, days, max_size = map(int, settings.groups())
+    try:
+        calendar(timedelta(seconds=every))
+    except UsageError:
+        return None
+    return Schedule(tuple(nodes[1].split()), timedelta(seconds=every), keep, days, max_size)
+
+
+def calendar(every: timedelta) -> str:
+    """Write an interval as systemd's calendar does: the same instants on every node, whenever it was installed."""
+    if every >= SHORTEST and not HOUR % every:
+        times = "*:00" if every == HOUR else f"*:00/{every // timedelta(minutes=1)}"
+    elif every >= SHORTEST and not every % HOUR and not DAY % every:
+        times = "00:00" if every == DAY else f"00/{every // HOUR}:00"
+    else:
+        raise UsageError(
+            "--every: the nodes meet at the same times every day, so it has to be a whole part of an hour or a day",
+            "15m, 30m, 1h, 2h, 3h, 4h, 6h, 8h, 12h or 1d",
+        )
+    return f"*-*-* {times}:00 UTC"
+
+
+def size_of(text: str, flag: str) -> int:
+    """Read a size as an operator types it, `10G` say, in bytes; UsageError on anything else."""
+    match = _SIZE.fullmatch(text.strip())
+    if match is None or not int(match[1]):
+        raise UsageError(f"{flag} {text!r} is no size", "a whole number and a unit: 500M, 10G, 1T")
+    return int(match[1]) << 10 * ("KMGT".index(match[2].upper()) + 1)

@@ -1,0 +1,214 @@
+"""Find a backup by what was typed, and have it on this computer: whole, in the clear, and what its manifest says it is."""
+
+from __future__ import annotations
+
+import hashlib
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from itertools import islice
+from pathlib import Path
+
+from ...backups.folder import Folder
+from ...backups.manifest import Manifest, pki_of
+from ...backups.open import Ask, file_of, opened, store_of
+from ...backups.raw import complete, is_database
+from ...backups.seal import SUFFIX as SEALED
+from ...backups.seal import unseal
+from ...backups.spool import refuse_full
+from ...backups.store import Sent, Store, at_most
+from ...backups.witness import witness
+from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.places import is_address
+from ...errors import Problem, Refused, UsageError, bare, unchanged
+from ...pki.archive import LARGEST
+from ...pki.keyring import decrypt
+from ...plan.steps import snapshot
+from ...untrusted import URL, line
+from .copies import CHANGED, Certificates, Copy, certificates, latest, named
+
+LATEST = "latest"
+MEMBERS = 50
+"""How many are told of those that a snapshot lists; a cluster has seven at most."""
+
+
+@dataclass(frozen=True)
+class Source:
+    """A snapshot on this computer, in the clear and whole, and what is known of it."""
+
+    path: Path
+    name: str
+    """Under which it was found."""
+    manifest: Manifest | None = None
+    pki: Path | None = None
+    """The encrypted certificates that lay beside it, where they were asked for."""
+    elsewhere: Certificates | None = None
+    """Where the newest of this cluster lie, if they were asked for and none lay beside it."""
+    members: Mapping[str, str] = field(default_factory=dict)
+    """Whom it lists, with their peer URLs, where no manifest says whose it is."""
+    passed: tuple[str, ...] = ()
+    """What was not taken, and why: copies of it, and what may be newer than the `latest`."""
+    doubt: str = ""
+    """Why nothing proves who made it, nor the certificates beside it; empty if something does."""
+    raw: bool = False
+    """Whether it is a member's database file, and no snapshot."""
+
+
+def located(cluster: ClusterSpec, text: str, ask: Ask | None = None) -> tuple[Sequence[Store], str]:
+    """Say in which stores to look, and for which name: of a file, an address, or one in the inventory's own."""
+    if is_address(text):
+        store, name = file_of(text, cluster.source, ask)
+        return (store,), name
+    path = Path(text).expanduser()
+    if "/" in text and path.is_dir():
+        raw = next((each for each in (path / "member/snap/db", path / "snap/db") if each.is_file()), None)
+        way = f"`--from {shlex.quote(str(raw))}` takes the database in it" if raw else "name one of its files"
+        raise UsageError(f"{text} is a folder; {CHANGED}", f"{way}; `latest` looks into `backup.to`")
+    if "/" in text or path.is_file():
+        return (Folder(path.absolute().parent),), path.name
+    return opened(cluster, ask), text
+
+
+@dataclass(frozen=True)
+class Fetching:
+    """What a backup is brought with: for which cluster, from where, to which folder of ours."""
+
+    cluster: ClusterSpec
+    stores: Sequence[Store]
+    folder: Path
+    sent: Sent = lambda size: None
+    foreign: bool = False
+    """Whether another cluster's is taken, too."""
+
+    def take(self, name: str, *, with_pki: bool = False) -> Source:
+        """Bring one, by its name, or the `latest` that could be restored: the first copy that is what it should be.
+
+        Refused if none is.
+        """
+        by = witness(self.cluster)
+        copies = (
+            latest(self.stores, self.cluster.name, datetime.now(UTC), by)
+            if name == LATEST
+            else named(self.stores, name, by)
+        )
+        bad: dict[str, Problem] = {}
+        for copy in copies.found:
+            self._refuse_other_cluster(copy.manifest)
+            if not copy.problem:
+                refuse_full(self.folder, copy.size * (2 if copy.name.endswith(SEALED) else 1))
+            try:
+                found = self._brought(copy, with_pki=with_pki)
+            except Problem as problem:
+                bad[copy.store.url] = problem
+                self._forget(copy)
+            else:
+                elsewhere = (
+                    certificates(self._all(), self.cluster.name) if with_pki and not found.pki else None
+                )
+                passed = (*copies.passed, *_not_taken(copy.name, bad))
+                return replace(found, elsewhere=elsewhere, passed=passed)
+        raise _none_sound(copies.found[0].name, {**bad, **copies.silent})
+
+    def _brought(self, copy: Copy, *, with_pki: bool) -> Source:
+        """Fetch one copy, the certificates first, as they are small; a Problem if it is not what it should be."""
+        if copy.problem:
+            raise copy.problem
+        found, path = copy.manifest, self.folder / copy.name
+        own = with_pki and found is not None and found.cluster == self.cluster.name
+        pki = self._certificates(copy.store, found) if own and found and found.pki else None
+        copy.store.get(copy.name, path, at_most(copy.size, copy.name, self.sent))
+        if copy.name.endswith(SEALED):
+            _refuse_changed(path, found)
+            sealed, path = path, self.folder / copy.name.removesuffix(SEALED)
+            unseal(sealed, path, self.cluster.backup.identity, self.sent)
+            sealed.unlink()
+        if raw := found is None and is_database(path):
+            complete(path)
+        refuse_damaged(path, found)
+        members = {} if found else _listed(path)
+        return Source(path, copy.name, found, pki, members=members, doubt=copy.doubt, raw=raw)
+
+    def _certificates(self, store: Store, found: Manifest) -> Path:
+        """Fetch them; they stay encrypted, but have to open, and to be those that were signed, if they were."""
+        name, path = found.pki, self.folder / found.pki
+        store.get(name, path, at_most(LARGEST, name, self.sent))
+        content = path.read_bytes()
+        if found.pki_sha256 and hashlib.sha256(content).hexdigest() != found.pki_sha256:
+            raise unchanged(
+                snapshot.Damaged(f"{name} is not what was stored", "take another backup: `backup.list`")
+            )
+        if self.cluster.backup.identity:
+            decrypt(content, name, self.cluster.backup.identity)
+        return path
+
+    def _all(self) -> Iterator[Store]:
+        """Return the inventory's stores, too, where the backup is a file from elsewhere; not those that lack something."""
+        yield from self.stores
+        asked = {store.url for store in self.stores}
+        for text in (each for each in self.cluster.backup.to if each not in asked):
+            with suppress(UsageError):
+                yield store_of(text, self.cluster.source)
+
+    def _forget(self, copy: Copy) -> None:
+        """Remove what was brought of a copy: the next one has the same names."""
+        for name in (copy.name, copy.name.removesuffix(SEALED), pki_of(copy.name)):
+            (self.folder / name).unlink(missing_ok=True)
+
+    def _refuse_other_cluster(self, found: Manifest | None) -> None:
+        if found and found.cluster != self.cluster.name and not self.foreign:
+            raise Refused(
+                f"{found.name} is a backup of {found.cluster}, and this is the inventory of {self.cluster.name}; {CHANGED}",
+                f"use the inventory of {found.cluster}; to make {self.cluster.name} of it on purpose, add `--foreign`",
+            )
+
+
+def _listed(path: Path) -> Mapping[str, str]:
+    """Read whom a snapshot lists, as far as a cluster can have such members: it may be anybody's file."""
+    found = {
+        name: list(filter(URL.fullmatch, urls.split(","))) for name, urls in snapshot.members(path).items()
+    }
+    return {line(name, 64): ",".join(urls) for name, urls in islice(found.items(), MEMBERS) if urls}
+
+
+def _not_taken(name: str, bad: Mapping[str, Problem]) -> Iterator[str]:
+    for url, problem in bad.items():
+        yield f"{url}: its copy of {name} was not taken: {_why(url, problem)}"
+
+
+def _none_sound(name: str, bad: Mapping[str, Problem]) -> Problem:
+    """Fold what each store said into one refusal; one alone stands as it is, and so does what is wrong with an identity."""
+    problems = list(bad.values())
+    if len(problems) == 1 or all(isinstance(problem, UsageError) for problem in problems):
+        return problems[0]
+    hints = dict.fromkeys(problem.hint for problem in problems if problem.hint)
+    seen = {url: _why(url, problem) for url, problem in bad.items()}
+    return Refused(f"no store has a sound copy of {name}; {CHANGED}", "; ".join(hints), seen)
+
+
+def _why(url: str, problem: Problem) -> str:
+    """Say what is wrong with a copy, for a place that names its store. The restore may go on with another."""
+    return bare(url, Problem(problem.what))
+
+
+def _refuse_changed(path: Path, found: Manifest | None) -> None:
+    """Refuse an encrypted file that is not the one that was stored: that it does not open may have other reasons."""
+    with path.open("rb") as file:
+        if found and hashlib.file_digest(file, "sha256").hexdigest() != found.stored_sha256:
+            raise unchanged(
+                snapshot.Damaged(f"{path.name} is not what was stored", "take another backup: `backup.list`")
+            )
+
+
+def refuse_damaged(path: Path, found: Manifest | None) -> None:
+    """Refuse a snapshot that is not whole, or not the one of which the manifest speaks."""
+    sums = snapshot.read(path)
+    if found and (sums.size, sums.sha256) != (found.size, found.sha256):
+        raise unchanged(
+            snapshot.Damaged(
+                f"{path.name} is not the snapshot of its manifest: it has {sums.sha256} ({sums.size} bytes), "
+                f"not {found.sha256} ({found.size} bytes)",
+                "take another backup: `backup.list`",
+            )
+        )

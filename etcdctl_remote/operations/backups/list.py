@@ -1,0 +1,137 @@
+"""What is stored, where, and whether that is what the policy asks for. Contacts no node."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from pathlib import Path
+
+from ...backups.manifest import Manifest
+from ...backups.order import newest_first
+from ...backups.retention import Verdict, judge
+from ...backups.shelf import Shelf, look
+from ...backups.store import Store
+from ...backups.witness import witness
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Problem
+from ...remote.fleet import Fleet
+from .. import prometheus
+from ..prometheus import Sample
+
+_HELP = {
+    "backup_store_up": "1 if a place for backups could be read, else 0.",
+    "backup_count": "Backups of the cluster that lie in a place.",
+    "backup_bytes": "How large they are.",
+    "backup_newest_timestamp_seconds": "When the newest of them was taken; 0 if there is none.",
+    "backup_newest_drilled_timestamp_seconds": "When the newest was taken that could be restored; 0 if none.",
+    "backup_max_age_seconds": "How old that may be, by the inventory.",
+    "backup_last_look_timestamp_seconds": "When the places were last read.",
+}
+
+
+@dataclass(frozen=True)
+class Place:
+    """One store: what it has of the cluster, or why it does not tell."""
+
+    url: str
+    shelf: Shelf = field(default_factory=Shelf)
+    verdicts: tuple[Verdict, ...] = ()
+    """The newest first; before them those that claim to be taken in the future."""
+    problem: Problem | None = None
+    strange: frozenset[str] = frozenset()
+    """The backups that count for nothing here, as our key has not signed them; none where there is no key."""
+    rivals: tuple[str, ...] = ()
+    """Two of which either may be the newest: that by its date, and that by its revision."""
+
+    @property
+    def newest(self) -> Manifest | None:
+        """The youngest backup whose age is known."""
+        return max(self._counting(), key=_taken, default=None)
+
+    @property
+    def drilled(self) -> Manifest | None:
+        """The youngest of them that could be restored."""
+        return max((each for each in self._counting() if each.drilled), key=_taken, default=None)
+
+    def _counting(self) -> Iterator[Manifest]:
+        """Go through those that say how old the newest is."""
+        for each in self.verdicts:
+            if not each.ahead and each.manifest.name not in self.strange:
+                yield each.manifest
+
+    @property
+    def going(self) -> tuple[Manifest, ...]:
+        """What the policy does not keep, the oldest first."""
+        return tuple(each.manifest for each in reversed(self.verdicts) if not each.why)
+
+
+@dataclass(frozen=True)
+class Report:
+    """All places of an inventory."""
+
+    cluster: str
+    taken: datetime
+    max_age: timedelta
+    places: tuple[Place, ...]
+
+    def late(self, place: Place) -> bool:
+        """Whether a place has no drilled backup that is as young as the policy asks for."""
+        return place.drilled is None or self.taken - place.drilled.taken_at > self.max_age
+
+    @property
+    def silent(self) -> Mapping[str, Problem]:
+        """The places that could not be read, and why."""
+        return {place.url: place.problem for place in self.places if place.problem}
+
+    @property
+    def well(self) -> bool:
+        """Whether every place has what the policy asks for."""
+        return not any(self.late(place) for place in self.places)
+
+
+def listed(cluster: ClusterSpec, stores: Iterable[Store], now: datetime) -> Report:
+    """Read all stores side by side; one that does not answer does not hide the others."""
+    there, by = {store.url: store for store in stores}, witness(cluster)
+    places = []
+    for url, found in Fleet({}).spread(there, lambda store: look(store, cluster.name, by)).items():
+        if isinstance(found, Shelf):
+            strange = by.strange(found.doubts)
+            verdicts = judge(found.manifests, cluster.backup.keep, now, strange, by.made)
+            places.append(
+                Place(url, found, verdicts, strange=strange, rivals=_rivals(verdicts, strange, by.made))
+            )
+        elif isinstance(found, Problem):
+            places.append(Place(url, problem=found))
+        else:
+            raise found
+    return Report(cluster.name, now, cluster.backup.max_age, tuple(places))
+
+
+def _rivals(verdicts: Iterable[Verdict], strange: Collection[str], made: Sequence[str]) -> tuple[str, ...]:
+    drilled = [each.manifest for each in verdicts if each.manifest.drilled and not each.ahead]
+    first = [newest_first(drilled, strange, made, by_revision=by)[:1] for by in (False, True)]
+    return tuple(each.name for (each,) in first) if first[0] != first[1] else ()
+
+
+def write_metrics(path: Path, report: Report) -> None:
+    """Write the textfile for Prometheus."""
+    prometheus.write(path, prometheus.rendered(_HELP, report.cluster, _samples(report)))
+
+
+def _samples(report: Report) -> Iterator[Sample]:
+    for place in report.places:
+        where = {"store": place.url}
+        yield "backup_store_up", where, float(place.problem is None)
+        if place.problem is None:
+            found = [each.manifest for each in place.verdicts]
+            yield "backup_count", where, len(found)
+            yield "backup_bytes", where, sum(each.stored_size for each in found)
+            yield "backup_newest_timestamp_seconds", where, _taken(place.newest)
+            yield "backup_newest_drilled_timestamp_seconds", where, _taken(place.drilled)
+    yield "backup_max_age_seconds", {}, report.max_age.total_seconds()
+    yield "backup_last_look_timestamp_seconds", {}, report.taken.timestamp()
+
+
+def _taken(backup: Manifest | None) -> float:
+    return backup.taken_at.timestamp() if backup else 0.0

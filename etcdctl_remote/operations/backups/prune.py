@@ -1,0 +1,63 @@
+"""Delete the backups that the policy does not keep: of this cluster, with a manifest of ours, and no other file."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+
+from ...backups.manifest import Manifest
+from ...backups.store import Store
+from ...errors import Problem
+from ...plan.events import Listener, StepDone, StepFailed, StepStarted
+from ..consent import Declined
+from .copies import some
+from .list import Place, Report
+
+
+@dataclass(frozen=True)
+class Pruned:
+    """What was deleted, and which stores did not let us."""
+
+    deleted: tuple[tuple[str, Manifest], ...]
+    """The store's address, and the backup."""
+    problems: tuple[Problem, ...]
+
+
+def prune(report: Report, stores: Iterable[Store], agreed: Callable[[], bool], tell: Listener) -> Pruned:
+    """Delete what goes, once it is agreed to. A store that refuses does not keep the others from it."""
+    if any(place.going for place in report.places) and not agreed():
+        raise Declined("not agreed to; nothing was deleted")
+    places = {place.url: place for place in report.places}
+    deleted: list[tuple[str, Manifest]] = []
+    problems = list(report.silent.values())
+    for store in stores:
+        try:
+            for backup in _emptied(store, places[store.url], tell):
+                deleted.append((store.url, backup))
+        except Problem as problem:
+            problems.append(problem)
+    return Pruned(tuple(deleted), tuple(problems))
+
+
+def staying(report: Report) -> Iterator[str]:
+    """Say what stays as nobody knows what it is: a backup whose manifest is damaged, or not there yet."""
+    for place in report.places:
+        yield from some(f"{place.url}: {name} stays: {why}" for name, why in place.shelf.unknown.items())
+
+
+def _emptied(store: Store, place: Place, tell: Listener) -> Iterator[Manifest]:
+    """Delete the keys beside a backup, the backup, then its manifest: the next run does what is left."""
+    for backup in place.going:
+        step, began = f"delete {backup.name}", time.monotonic()
+        tell(StepStarted(store.url, step))
+        try:
+            for name in filter(None, (backup.pki, backup.name, *place.shelf.papers[backup.name])):
+                store.remove(name)
+        except Problem as problem:
+            tell(StepFailed(store.url, step, problem.message))
+            raise
+        tell(StepDone(store.url, step, time.monotonic() - began))
+        yield backup
+    for name in place.shelf.orphans:
+        store.remove(name)

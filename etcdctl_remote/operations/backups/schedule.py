@@ -1,0 +1,290 @@
+"""Have the nodes take backups on their own: a timer on each, and one of them acts at a time.
+
+Whose turn it is the nodes find out themselves, each time anew (`templates/etcd-backup.sh.j2`): so it goes on
+without this laptop, and without any of the nodes. No member is stopped, restarted or told anything.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, fields, replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from zlib import crc32
+
+from ...backups.on_nodes import OnNode, look
+from ...desired.host import schedule
+from ...desired.host.schedule import Schedule
+from ...desired.inventory.durations import duration, parse_duration
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Failed, Problem, Refused, UsageError, bare
+from ...observed.state import ClusterState, HostState
+from ...pki.store import Store
+from ...plan.reconcile import differing, timer_step, writing
+from ...plan.step import Plan, Stage, Step
+from ...plan.steps.timer import ForgetTimer, TakeBackup
+from ...quantities import size
+from ...remote.host import Host
+from ..consent import Consent
+from ..ownership import ours, refuse_other_store
+from ..session import Session
+
+LATE = 2
+"""Intervals without a new backup until something is wrong: one node may fail in its turn, and the next one acts."""
+
+
+@dataclass(frozen=True)
+class Wanted:
+    """What was asked for; None leaves it as the nodes have it."""
+
+    every: timedelta | None = None
+    keep: int | None = None
+    days: int | None = None
+    max_size: int | None = None
+
+    def over(self, had: Schedule) -> Schedule:
+        """Change what was asked for, and nothing else."""
+        asked = {field.name: getattr(self, field.name) for field in fields(self)}
+        return replace(had, **{name: value for name, value in asked.items() if value is not None})
+
+
+def asked(every: str, keep: int, days: int, max_size: str) -> Wanted:
+    """Read the flags; UsageError before any host is asked."""
+    span = parse_duration(every, "--every") if every else None
+    if span is not None:
+        schedule.calendar(span)
+    return Wanted(
+        span, keep or None, days or None, schedule.size_of(max_size, "--max-size") if max_size else None
+    )
+
+
+def refuse_mixed(wanted: Wanted, *, show: bool, remove: bool) -> None:
+    """Refuse flags that say two things."""
+    if show + remove + (wanted != Wanted()) > 1:
+        raise UsageError(
+            "--show, --remove and a change of the schedule: one at a time", "leave out the others"
+        )
+
+
+@dataclass(frozen=True)
+class Seen:
+    """The nodes, and what their schedule has done."""
+
+    now: ClusterState
+    kept: Mapping[str, OnNode]
+    at: datetime
+    token: str | None = None
+    """Of the cluster whose certificates this laptop has."""
+
+
+def backup_schedule(session: Session, consent: Consent, wanted: Wanted) -> Plan:
+    """Install the schedule, or change it; done once a backup is there that it took."""
+    todo = plan(session.cluster, _seen(session), wanted)
+    if not todo or not consent.given(todo):
+        return todo
+    session.execute(todo)
+    if left := plan(session.cluster, _seen(session), wanted):
+        steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
+        raise Failed(
+            "the schedule does not do all it should", "`backup.schedule --show`; run it again", steps
+        )
+    return todo
+
+
+def remove(session: Session, consent: Consent) -> Plan:
+    """Take the schedule away from all nodes; the backups stay."""
+    todo = plan_removal(session.cluster, _seen(session))
+    if todo and consent.given(todo):
+        session.execute(todo)
+    return todo
+
+
+def _seen(session: Session) -> Seen:
+    cluster, held = session.cluster, session.held()
+    paths = (schedule.folder(cluster), *schedule.installed(cluster))
+    now = session.observe({node.name: paths for node in cluster.nodes})
+    refuse_other_store(cluster, held, now)
+    return Seen(now, nodes(session), datetime.now(UTC), held.token if held else None)
+
+
+def nodes(session: Session) -> dict[str, OnNode]:
+    """Ask every node that can be reached what its schedule has done."""
+    return session.fleet.each(lambda host: look(session.cluster, host), doing="look at backups")
+
+
+def plan(cluster: ClusterSpec, seen: Seen, wanted: Wanted) -> Plan:
+    """Install what is not there as it is wanted; take a backup where none is as young as it should be."""
+    able = {name: host for name, host in seen.now.hosts.items() if _has_member(cluster, host, seen)}
+    if not able:
+        raise Refused(
+            f"no node of {cluster.name} that can be reached has a member; nothing was changed", "`deploy`"
+        )
+    wish = wanted.over(_had(seen, able))
+    install = tuple(
+        step for name, host in able.items() for step in _installing(cluster, wish, host, seen.kept[name])
+    )
+    # A node that is out of reach may have the newest, and it may be its turn.
+    late = is_late(seen.kept, wish, seen.at) and not seen.now.unreachable.keys() & set(wish.nodes)
+    take = tuple(TakeBackup(name) for name, host in able.items() if host.serving and late)
+    stages = (
+        Stage("Install the schedule", install),
+        Stage("Have the node whose turn it is take a backup", take),
+    )
+    left_out = tuple(name for node in cluster.nodes if (name := node.name) not in able)
+    return Plan(
+        f"schedule backups of {cluster.name}: {told(wish)}",
+        tuple(stage for stage in stages if stage.steps),
+        tuple(_left_out(left_out, seen.now)),
+        left_out=left_out,
+        incomplete=any(name in seen.now.hosts for name in left_out),
+    )
+
+
+def _has_member(cluster: ClusterSpec, host: HostState, seen: Seen) -> bool:
+    return host.told is not None and ours(cluster, host, seen.token)
+
+
+def _had(seen: Seen, able: Mapping[str, HostState]) -> Schedule:
+    """Return the schedule that most nodes have, else the default one, with those who can take turns.
+
+    A node that was out of reach for a while may have an old one. One that is now takes its turns on as it did; one
+    that never had a schedule would let them pass.
+    """
+    had = usual(seen.kept)
+    lost = seen.now.unreachable.keys() & set(had.nodes if had else ())
+    names = tuple(sorted({*able, *lost}))
+    return replace(had, nodes=names) if had else Schedule(names)
+
+
+def usual(kept: Mapping[str, OnNode]) -> Schedule | None:
+    """Return the schedule that most nodes have; None where none has any."""
+    found = Counter(each.schedule for each in kept.values() if each.schedule).most_common(1)
+    return found[0][0] if found else None
+
+
+def _installing(cluster: ClusterSpec, wish: Schedule, host: HostState, has: OnNode) -> Iterator[Step]:
+    """The units go last: they must never name a file that is not there yet."""
+    script, *units = schedule.files(cluster, wish, host.node)
+    yield from writing(host.node, host, [script], [schedule.directory(cluster)])
+    if differing(units, host) or not has.waits:
+        yield timer_step(host.node, tuple(units), host)
+
+
+def _left_out(names: tuple[str, ...], now: ClusterState) -> Iterator[str]:
+    for name in names:
+        why = now.unreachable.get(name, "it has no member of this cluster; run this again once it has")
+        yield f"{name} is left out: {why}"
+
+
+def is_late(kept: Mapping[str, OnNode], wish: Schedule, at: datetime) -> bool:
+    """Whether no node has a backup as young as there should be one."""
+    latest = newest(kept)
+    return latest is None or at - latest > LATE * wish.every
+
+
+def newest(kept: Mapping[str, OnNode]) -> datetime | None:
+    """Say when the newest backup on any node was taken."""
+    return max((each.taken_at for node in kept.values() for each in node.backups), default=None)
+
+
+def told(wish: Schedule) -> str:
+    """Say the schedule in a few words."""
+    kept = f"{wish.keep}, for {wish.days} days, up to {size(wish.max_size)}"
+    return f"one every {duration(wish.every)}; each node keeps {kept}"
+
+
+def plan_removal(cluster: ClusterSpec, seen: Seen) -> Plan:
+    """End the timers and remove what was installed, where anything of it is left."""
+    steps = tuple(
+        step for host in seen.now.hosts.values() if host.told is None or ours(cluster, host, seen.token)
+        for step in leaving(cluster, host)
+    )  # fmt: skip
+    lost = tuple(name for node in cluster.nodes if (name := node.name) in seen.now.unreachable)
+    return Plan(
+        f"remove the schedule of backups of {cluster.name}",
+        (Stage("Remove the schedule", steps),) if steps else (),
+        tuple(_left_out(lost, seen.now)),
+        left_out=lost,
+    )
+
+
+def unscheduled(now: ClusterState, names: Collection[str]) -> Iterator[str]:
+    """Say whom the others will not let take turns yet, where the nodes have a schedule."""
+    having = {name for name, host in now.hosts.items() if schedule.UNITS[-1] in host.paths}
+    if having and (new := [name for name in names if name not in having]):
+        yield f"the nodes take backups on their own: `backup.schedule` afterwards has {', '.join(new)} take turns, too"
+
+
+def leaving(cluster: ClusterSpec, host: HostState) -> Iterator[ForgetTimer]:
+    """Return the step that takes the schedule off a host; none if it has none."""
+    files = schedule.installed(cluster)
+    if any(path in host.paths for path in files):
+        yield ForgetTimer(host.node, files, schedule.folder(cluster))
+
+
+@dataclass(frozen=True)
+class Shown:
+    """How the schedule does."""
+
+    cluster: str
+    kept: Mapping[str, OnNode]
+    unreachable: Mapping[str, str]
+    at: datetime
+    cron: str
+    """The line that has this computer take backups, too."""
+
+    @property
+    def schedule(self) -> Schedule | None:
+        """The one that is installed; None where there is none."""
+        return usual(self.kept)
+
+    @property
+    def newest(self) -> datetime | None:
+        """When the newest backup on any node was taken."""
+        return newest(self.kept)
+
+    @property
+    def late(self) -> bool:
+        """Whether there is no schedule, or none that does what it should."""
+        return self.schedule is None or is_late(self.kept, self.schedule, self.at)
+
+
+def show(session: Session, program: Path) -> Shown:
+    """Look at what each node has, what it did last, and when it looks again whose turn it is."""
+    cluster = session.cluster
+
+    def ask(host: Host) -> OnNode | str:
+        try:
+            return look(cluster, host)
+        except Problem as problem:
+            return bare(host.name, problem)
+
+    found = session.fleet.each(ask, doing="look at backups")
+    kept = {name: node for name, node in found.items() if isinstance(node, OnNode)}
+    lost = {name: bare(name, problem) for name, problem in session.unreachable.items()}
+    lost |= {name: why for name, why in found.items() if isinstance(why, str)}
+    return Shown(cluster.name, kept, lost, datetime.now(UTC), cron(cluster, program))
+
+
+def cron(cluster: ClusterSpec, program: Path) -> str:
+    """Write the line for this computer's crontab: a whole backup with its drill, then what is too old goes.
+
+    With the certificates, where this computer has them and `backup.encrypt` says for whom: nobody is asked for that, sealed
+    CA keys go along as they are. Often enough that one may fail, and at a minute of the cluster's own: several may be backed
+    up from one computer. cron takes a `%` for the end of the line.
+    """
+    inventory = cluster.source.absolute()
+    hours = next(
+        (each for each in (24, 12, 8, 6, 4, 3, 2) if each * timedelta(hours=2) <= cluster.backup.max_age), 1
+    )
+    when = {24: "3", 1: "*"}.get(hours, f"*/{hours}")
+    with_pki = cluster.backup.encrypt and Store.beside(cluster).root.exists()
+    save, prune = (
+        shlex.join([str(program), *task, "-i", str(inventory)])
+        for task in (["backup", *(["--with-pki"] if with_pki else [])], ["backup.prune", "-y"])
+    )
+    log = shlex.quote(str(inventory.with_name("backup.log")))
+    minute = crc32(cluster.name.encode()) % 60
+    return f"{minute} {when} * * * " + f"{{ {save} && {prune}; }} >>{log} 2>&1".replace("%", r"\%")

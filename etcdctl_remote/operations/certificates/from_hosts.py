@@ -1,0 +1,166 @@
+"""Take a cluster's certificates back from its hosts, where the folder is lost and there is no copy of it.
+
+Dangers, and what is done about them:
+
+- Another cluster's certificates come in the place of ours: hosts have to say the cluster's name, and one token.
+- What is there has something that the hosts do not: it is moved aside, never deleted.
+- The keys of the CAs are lost: what comes back works, and signs nothing; the way to new CAs is told.
+- A CA that one host alone trusts comes to be trusted by all: most of them decide, and what is left out is named.
+- Private keys are carried here: not where sudo keeps what commands print.
+"""
+
+from __future__ import annotations
+
+import base64
+import shutil
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import datetime
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Failed, Problem, Refused, UsageError, bare, gather, none_reached
+from ...observed.state import HostState
+from ...pki import regained
+from ...pki.disk import PARTIAL
+from ...pki.generation import Generation
+from ...pki.regained import NAMES, Files
+from ...remote.host import Command, Host
+from ...remote.recording import LOOK, recording
+from ..ownership import identity_path, named, token_of
+from ..rollout import lost_certificates
+from ..session import Session
+from .backup import in_place, own_key
+
+_SCRIPT = r"""
+cd "$1" || exit 1
+shift
+for f do
+  [ ! -f "$f" ] || [ "$(stat -L -c %s "$f")" -gt 1048576 ] || { printf '%s|' "$f"; base64 -w0 <"$f"; echo; }
+done
+"""
+
+
+@dataclass(frozen=True)
+class Regained:
+    """What was done."""
+
+    done: str = ""
+    """Empty: nothing was to do."""
+    notes: tuple[str, ...] = ()
+
+
+def regain(session: Session, now: datetime) -> Regained:
+    """Write what the hosts hold as the certificates of this cluster; what was there is moved aside."""
+    if not session.fleet.hosts:
+        raise none_reached(session.unreachable)
+    cluster, store = session.cluster, session.store()
+    seen = session.observe({node.name: (identity_path(cluster),) for node in cluster.nodes})
+    hosts = {name: host for name, host in seen.hosts.items() if named(cluster, host) and host.told}
+    token = _token(session, hosts)
+    if _whole(session, token):
+        return Regained()
+    files, without = _read(session, hosts)
+    partial = store.root.with_name(f"{PARTIAL}restore-{cluster.name}")
+    shutil.rmtree(partial, ignore_errors=True)
+    try:
+        for name, content in own_key(store.root).items():
+            store.disk.directory(partial)
+            store.disk.file(
+                partial / name, bytes(content) if isinstance(content, bytes) else content.encode()
+            )
+        generation = regained.save(replace(store, root=partial), cluster, token, files)
+        done = in_place(store, partial, now)
+    finally:
+        shutil.rmtree(partial, ignore_errors=True)
+    session.remember(generation, seen)
+    return Regained(
+        f"{done}, out of what {' '.join(files)} hold",
+        tuple(_notes(cluster, generation, files, {**seen.unreachable, **without})),
+    )
+
+
+def _token(session: Session, hosts: Mapping[str, HostState]) -> str:
+    """Return the token on which all hosts of this cluster agree."""
+    tokens = {name: token for name, host in hosts.items() if (token := token_of(host))}
+    if not tokens:
+        raise Refused(
+            f"no host that answers has certificates of {session.cluster.name}; nothing was changed",
+            "`deploy` makes them for a new cluster",
+        )
+    if len(set(tokens.values())) > 1:
+        raise Refused(
+            f"the hosts are of several clusters that are called {session.cluster.name}; nothing was changed",
+            "take those that are another one's out of the inventory, and run it again",
+            {name: f"its unit has the cluster token {token}" for name, token in sorted(tokens.items())},
+        )
+    return next(iter(tokens.values()))
+
+
+def _whole(session: Session, token: str) -> bool:
+    """Whether the certificates of this very cluster are here, and with what signs new ones."""
+    with suppress(UsageError):
+        held = session.held()
+        if held and held.token == token:
+            ca = held.authorities.client
+            return ca.outside or ca.key is not None
+    return False
+
+
+def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str, Files], Mapping[str, str]]:
+    """Read what each host has; and say why of those that have nothing to give. An error if that is all of them."""
+
+    def ask(host: Host) -> Files:
+        kept = recording(host.run(LOOK).text.splitlines())
+        if kept and kept.printed:
+            raise Refused(
+                f"{host.name}: sudo records what commands print there: its log would keep the keys",
+                kept.way_out,
+            )
+        told = hosts[host.name].told
+        place = f"{told.config if told else ''}/pki/current"
+        about = f"read the certificates in {place}"
+        files = _parsed(
+            host.name, host.run(Command(_SCRIPT, (place, *NAMES), about=about, writes=False)).text
+        )
+        regained.refuse_unreadable(host.name, files)
+        return files
+
+    found = session.fleet.spread({name: session.fleet.hosts[name] for name in hosts}, ask)
+    failures = {name: each for name, each in found.items() if isinstance(each, Exception)}
+    files = {name: each for name, each in found.items() if not isinstance(each, Exception)}
+    told = {name: _told(name, each) for name, each in failures.items() if isinstance(each, Problem)}
+    if not files or len(told) < len(failures):
+        raise gather(failures, "read certificates")
+    return files, told
+
+
+def _told(name: str, problem: Problem) -> str:
+    return bare(name, problem) + (f" ({problem.hint})" if problem.hint else "")
+
+
+def _parsed(node: str, text: str) -> Files:
+    try:
+        lines = (line.partition("|") for line in text.splitlines())
+        return {name: base64.b64decode(coded, validate=True) for name, _, coded in lines if name in NAMES}
+    except ValueError:  # its text would hold a key
+        raise Failed(f"{node}: read certificates: the answer was not understood", "run it again") from None
+
+
+def _notes(
+    cluster: ClusterSpec, held: Generation, files: Mapping[str, Files], without: Mapping[str, str]
+) -> list[str]:
+    other = f"it does not say that it is of {cluster.name}"
+    left = [node.name for node in cluster.nodes if node.name not in files]
+    notes = [f"{name} was left out: {without.get(name, other)}" for name in left]
+    notes += [
+        f"the CA {name!r} was left out: of {', '.join(files)} only {', '.join(holders)} trusts it, and the next `deploy` "
+        "ends that"
+        for name, holders in regained.outvoted(files).items()
+    ]
+    if not held.authorities.client.outside:
+        notes += [
+            "all works as before, but nothing new can be signed, for the keys of the CAs are lost: "
+            f"{lost_certificates.NEW_KEYS}. Which applications there are is not known here any more"
+        ]
+    return notes

@@ -1,0 +1,46 @@
+"""Preflight: look for everything that can spoil a deploy, before it does."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+from ...errors import NotOurs, Problem, Unreachable, bare
+from ...observed.findings import Finding, Result
+from ...plan.journal import operator
+from ...preflight import checks
+from ...preflight.release import LAPTOP
+from ...remote.lock import beside
+from ..progress import Doing
+from ..session import Session, cache_dir
+
+PARTS = 4
+"""Of a check, that take long: the hosts, the unit, the connections between them, the disks."""
+
+
+def check(session: Session) -> tuple[Finding, ...]:
+    """Run every check on every node; an unreachable node is a finding, not the end."""
+    lost = tuple(
+        Finding(name, "owner" if isinstance(problem, NotOurs) else "ssh", Result.FAIL, _line(name, problem))
+        for name, problem in session.unreachable.items()
+    )
+    said = tuple(Finding(LAPTOP, "inventory", Result.WARN, line) for line in session.cluster.warnings)
+    if not session.fleet.hosts:
+        return (*said, *lost)
+    known = tuple(node for node in session.cluster.nodes if node.address)
+    seen = replace(session, cluster=replace(session.cluster, nodes=known))
+    fleet = beside(seen.fleet, f"a check by {operator()}")
+    part = partial(Doing(session, PARTS).stage, things=True)
+    scope = checks.Scope(
+        disk=True,
+        here=True,
+        units=tuple(fleet.hosts),
+        cache=cache_dir(),
+        part=lambda what, size: part(what, size=size),
+    )
+    return (*said, *lost, *checks.run(seen.cluster, seen.prepare(), fleet, scope))
+
+
+def _line(host: str, problem: Problem) -> str:
+    kind = "" if isinstance(problem, Unreachable | NotOurs) else f"{type(problem).__name__}: "
+    return f"{kind}{bare(host, problem)}" + (f" → {problem.hint}" if problem.hint else "")

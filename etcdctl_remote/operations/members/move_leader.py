@@ -1,0 +1,110 @@
+"""Hand leadership to another member, chosen or named. One election, well below a second; no write is lost."""
+
+from __future__ import annotations
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Refused, UsageError
+from ...observed.state import ClusterState, Member
+from ...plan.board import board
+from ...plan.may import Act, Intent
+from ...plan.permit import planned
+from ...plan.step import Fact, Gate, Plan, Stage
+from ...plan.steps.leadership import MoveLeader
+from ..consent import Consent
+from ..rollout import membership
+from ..rollout.restart_member import HAND_OVER
+from ..session import Session
+from .remove import looked_at, owned
+
+
+def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:
+    """Move leadership to `to`, or to the follower that has applied the most."""
+    cluster = session.cluster
+    now = looked_at(session, owned(session))
+    todo = membership.told_risks(plan(cluster, now, to))
+    if todo and consent.given(todo):
+        membership.execute(session, todo)
+    return todo
+
+
+def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
+    """Ask the leader itself: nobody else can hand it over."""
+    if to:
+        membership.unknown(cluster, [to])
+    membership.refuse_no_quorum(cluster, now)
+    leader, title = now.leader, f"move the leader of {cluster.name}"
+    if leader is None:
+        raise Refused(
+            f"{cluster.name}: no node of the inventory leads that can be asked; nothing was changed",
+            "only the leader itself can hand over: see `members` and `status`",
+        )
+    if to == leader:
+        return Plan(title, notes=(Fact(f"{to} leads already"),))
+    successor, told = _successor(cluster, now, to, leader), now.hosts[leader].told
+    if told is None:
+        raise Refused(
+            f"{leader} leads, and no etcd of ours is installed there; nothing was changed", "see `status`"
+        )
+    name = cluster.node(to).name if to else membership.called(now, successor)
+    stage = Stage(
+        f"Hand leadership over to {name}",
+        (MoveLeader(leader, name, successor.id, told.argv, stops=False),),
+        gate=planned(Intent(Act.MOVE_LEADER, leader), now=now, also=_well(successor)),
+        until=_leads(name),
+        deadline=HAND_OVER,
+    )
+    return Plan(title, (stage,))
+
+
+def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) -> Member:
+    """Choose who is to lead: a voter that serves, and that can be counted on."""
+    if to:
+        found = membership.member_of(cluster, now, cluster.node(to))
+        if found is None or found.learner:
+            raise UsageError(
+                f"{to} is {'a learner' if found else 'no member'}: it cannot lead; nothing was changed",
+                f"`promote --name {to}` first" if found else f"`add-node --name {to}` first",
+            )
+        host = now.hosts.get(to)
+        if host is None or not host.serving:
+            raise Refused(
+                f"{to} does not serve: it cannot lead; nothing was changed", f"see `logs --node {to}`"
+            )
+        if reason := _well(found)(now):
+            raise Refused(f"{reason}: it should not lead; nothing was changed", "mend that, or name another")
+        return found
+    able = {
+        name: -now.apart(name)
+        for name, host in now.hosts.items()
+        if host.serving and host.endpoint and name != leader
+    }
+    followers = [m for m in now.voters if now.node_of(m) in able and _well(m)(now) is None]
+    if not followers:
+        why = "; ".join(reason for m in now.voters if now.node_of(m) != leader and (reason := _well(m)(now)))
+        raise Refused(
+            f"{leader} leads, and no other voter can be counted on{f': {why}' if why else ''}; nothing was changed",
+            "see `status`",
+        )
+    return max(followers, key=lambda member: (able[now.node_of(member) or ""], member.name))
+
+
+def _well(member: Member) -> Gate:
+    """A member can be counted on to stay: it answers, is not behind, and its host does not go down."""
+
+    def gate(now: ClusterState) -> str | None:
+        found = dict(zip((m.id for m in now.members), board(now).members, strict=True)).get(member.id)
+        if found is None:
+            return f"member {member.id:x} is not listed"
+        return None if found.steady else found.why or f"{found.name} cannot be counted on"
+
+    return gate
+
+
+def _leads(name: str) -> Gate:
+    def gate(now: ClusterState) -> str | None:
+        return None if now.leader == name else f"{now.leader or 'nobody that is seen'} leads, not {name}"
+
+    return gate
+
+
+__all__ = ["move_leader", "plan"]

@@ -1,0 +1,94 @@
+"""Make a learner a voter, once it has caught up. etcd itself decides that; no flag overrides it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Refused, UsageError
+from ...observed.state import ClusterState, Member
+from ...plan import gates
+from ...plan.may import Act, Intent
+from ...plan.permit import planned
+from ...plan.step import Fact, Gate, Plan, Stage
+from ...plan.steps.membership import PromoteMember
+from ..consent import Consent
+from ..rollout import membership
+from ..session import Session
+from .remove import looked_at, owned, relisting
+
+DEADLINE = 120.0
+"""Seconds for a promoted member to serve; etcd promotes nobody that is far behind."""
+
+
+def promote(session: Session, consent: Consent, name: str = "") -> Plan:
+    """Promote a learner, or every one there is."""
+    now = looked_at(session, owned(session))
+    todo = membership.told_risks(plan(session.cluster, now, name))
+    if todo and consent.given(todo):
+        membership.execute(session, todo)
+    return todo
+
+
+def plan(cluster: ClusterSpec, now: ClusterState, name: str) -> Plan:
+    """Only learners; of one that is a voter already only the lists of the others may be left to write."""
+    if name:
+        membership.unknown(cluster, [name])
+    membership.refuse_no_quorum(cluster, now)
+    nodes = [cluster.node(name)] if name else list(cluster.nodes)
+    title, notes = f"promote in {cluster.name}", list[str]()
+    stages: list[Stage] = []
+    for node in nodes:
+        member = membership.member_of(cluster, now, node)
+        if member and member.learner:
+            _refuse_unstarted(now, node.name, member)
+            stages += promoting(now, node.name, member.peer_urls[0])
+        elif name and member is None:
+            raise UsageError(f"{name} is no member; nothing was changed", f"`add-node --name {name}` adds it")
+        elif name:
+            notes.append(Fact(f"{name} is a voter already"))
+    if not stages and not name:
+        notes.append(Fact("there is no learner"))
+    stages.append(relisting(cluster, now, now.members))
+    todo = tuple(stage for stage in stages if stage.steps)
+    lost = [node.name for node in cluster.nodes if node.name in now.unreachable]
+    notes += [
+        f"{each} is left out, its unit keeps the old list of members: {now.unreachable[each]}"
+        for each in lost
+    ]
+    return Plan(title, todo, tuple(notes), left_out=tuple(lost), incomplete=bool(lost))
+
+
+def _votes(name: str) -> Gate:
+    """It knows itself that it is no learner any more."""
+
+    def gate(now: ClusterState) -> str | None:
+        host = now.hosts.get(name)
+        return f"{name} does not know yet that it votes" if host and host.learns else None
+
+    return gate
+
+
+def _refuse_unstarted(now: ClusterState, name: str, member: Member) -> None:
+    """Who never started has nothing yet; etcd would only say that it is not in sync."""
+    host = now.hosts.get(name)
+    if not member.started and not (host and host.unit.running):
+        raise Refused(
+            f"{name} was added and never started; nothing was changed",
+            f"`add-node --name {name}` goes on with it, and promotes it",
+        )
+
+
+def promoting(now: ClusterState, name: str, url: str) -> Iterator[Stage]:
+    """Ask a voter; done once a majority lists it as one, and it serves itself."""
+    via, etcdctl = membership.asked(now, but=[name])
+    yield Stage(
+        f"Promote {name} to a voter",
+        (PromoteMember(via, name, url, etcdctl),),
+        gate=planned(Intent(Act.PROMOTE, name), now=now),
+        until=gates.every(
+            membership.voter_at(url, name), _votes(name), gates.caught_up([name]), gates.linked(name)
+        ),
+        deadline=DEADLINE,
+        dials=(name,),
+    )

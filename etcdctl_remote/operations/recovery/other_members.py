@@ -1,0 +1,65 @@
+"""Members that the inventory does not name, where a cluster is made anew: if they serve on, there are two of it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import product
+from urllib.parse import urlsplit
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Refused
+from ...observed.certificates.wire import own, shown
+from ...observed.state import ClusterState, Data
+from ...pki.profiles import Kind
+from ..rollout.membership import called, owners, peer_url
+from ..session import Session
+
+
+def outsiders(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+    """Name who was a member by the units of members, and is at no node's address: names by peer URL."""
+    nodes = {peer_url(cluster, node) for node in cluster.nodes}
+    here = {name: host.told for name, host in now.hosts.items() if host.told and host.data is Data.MEMBER}
+    pairs = sorted(pair.partition("=") for told in here.values() for pair in told.listed)
+    return {url: name for name, _, url in pairs if name not in here and url not in nodes}
+
+
+def noted(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
+    """Say who has to stay off: nobody answers there now."""
+    if left := [f"{name} ({url})" for url, name in outsiders(cluster, now).items()]:
+        yield (
+            f"{', '.join(left)} was a member, and the inventory does not name it: see to it that it never starts again, "
+            "or two clusters serve"
+        )
+
+
+def refuse_outsiders(session: Session, cluster: ClusterSpec, now: ClusterState) -> None:
+    """Refuse where a member of no node serves, or runs: it would go on with the old history beside the new cluster."""
+    nodes = owners(cluster, now)
+    left = {called(now, m): " ".join(m.peer_urls) for m in now.members if m.id not in nodes}
+    if left := left or _running(session, cluster, now):
+        raise Refused(
+            f"{', '.join(left)} would serve on beside the new {cluster.name}: in no inventory; nothing was changed",
+            "put them into the inventory, or stop them for good: `remove-node`, or `systemctl disable --now etcd` there",
+            left,
+        )
+
+
+def _running(session: Session, cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+    """Ask outsiders from each member's host for their members: who counts that one among them is of this cluster."""
+    held = session.held()
+
+    def ask(pair: tuple[str, str]) -> str:
+        name, url = pair
+        place = urlsplit(url)
+        mine = own(held, (name, Kind.PEER))
+        host = session.fleet.hosts[name]
+        return shown(host, place.hostname or "", place.port or cluster.ports.peer, mine, "/members")[1]
+
+    known = outsiders(cluster, now)
+    hosts = [name for name, host in now.hosts.items() if host.data is Data.MEMBER]
+    answers = session.fleet.spread({" ".join(pair): pair for pair in product(hosts, known)}, ask)
+    return {
+        known[url]: f"{url} answers {name}, and counts it among its members"
+        for name, url in product(hosts, known)
+        if f'"{peer_url(cluster, cluster.node(name))}"' in str(answers[f"{name} {url}"])
+    }

@@ -1,0 +1,150 @@
+"""What members still hold: where each log ends, read from the disks, whether anybody runs or not."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Failed, Problem, Refused
+from ...observed.state import ClusterState, Data, HostState
+from ...observed.wal import NAMED, SEND, Reading, Tail
+from ...remote.exchange import Ending
+from ...remote.host import Command, Host
+from ...untrusted import digits, line
+from ..session import Session
+
+HEAD = 1 << 10
+"""Bytes that have the two lines before a file, at most."""
+RESTORED = 1
+"""The term of a log that comes from a snapshot; whoever is elected begins another."""
+
+
+@dataclass(frozen=True)
+class Survivor:
+    """What is left on one host."""
+
+    node: str
+    tail: Tail
+    last: str
+    """The name of its log's last file."""
+    written: datetime
+    """When that was last written to."""
+    size: int
+    """Bytes of its database."""
+
+    @property
+    def rank(self) -> tuple[int, int]:
+        """Compare logs as raft does: the later term, then the greater index."""
+        return self.tail.term or self.tail.state.term, self.tail.index
+
+    def __str__(self) -> str:
+        """Say how far it goes."""
+        return (
+            f"term {self.rank[0]}, entry {self.tail.index} (known to be committed: {self.tail.state.commit}), "
+            f"last written {self.written:%Y-%m-%d %H:%M:%S} UTC"
+        )
+
+
+def survivors(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
+    """Read on every host where its log ends."""
+    holding = [name for name, host in now.hosts.items() if host.data is Data.MEMBER and host.told]
+    answers = session.fleet.spread(
+        {name: session.fleet.hosts[name] for name in holding}, lambda host: _read(host, now.hosts[host.name])
+    )
+    for name, answer in answers.items():
+        if isinstance(answer, Problem):
+            session.ways.tell(f"{name}: where its log ends could not be read: {answer.message}")
+    return {name: answer for name, answer in answers.items() if isinstance(answer, Survivor)}
+
+
+def refuse_unread(now: ClusterState, found: Mapping[str, Survivor]) -> None:
+    """Refuse to choose while a member's log could not be read: it may go furthest."""
+    if unread := [name for name, host in now.hosts.items() if host.data is Data.MEMBER and name not in found]:
+        told = now.hosts[unread[0]].told
+        data = told.data if told else "DATA"
+        raise Refused(
+            f"{', '.join(unread)}: where the log ends could not be read, and it may go furthest; nothing was changed",
+            f"see why, above; where permission is denied, `sudo chown -R --reference={data} {data}/member` there. "
+            "`recover --node N` takes the data of N and does without the others'",
+        )
+
+
+def akin(found: Mapping[str, Survivor], one: Survivor) -> dict[str, Survivor]:
+    """Return those of the same cluster: only their logs can be compared."""
+    return {name: each for name, each in found.items() if each.tail.cluster == one.tail.cluster}
+
+
+def refuse_mixed(cluster: ClusterSpec, found: Mapping[str, Survivor]) -> None:
+    """Refuse to choose among several clusters: what was made anew begins at a low term, and holds what came since.
+
+    A host that was away meanwhile comes back with a log of the cluster before, and that may go further.
+    """
+    clusters = {one.tail.cluster: akin(found, one) for one in found.values()}
+    if len(clusters) < 2:
+        return
+    most = sorted(clusters.values(), key=len, reverse=True)
+    best = [max(each.values(), key=lambda one: (*one.rank, one.node)).node for each in most]
+    ways = [f"`recover --node {node} --confirm {cluster.name}` takes what {node} has" for node in best]
+    raise Refused(
+        f"the hosts have data of {len(clusters)} clusters named {cluster.name}, and only one was in use last; nothing was "
+        "changed",
+        f"{', '.join(ways)}: name one of those that were in use last. What the others have is moved aside, and "
+        f"`restore --undo --confirm {cluster.name}` puts it back",
+        {name: f"has a member of cluster {one.tail.cluster:x}: {one}" for name, one in found.items()},
+    )
+
+
+class _Enough(Exception):
+    """The rest of a file is empty."""
+
+
+def _read(host: Host, state: HostState) -> Survivor:
+    """Read the last file of a log; where that has no entry yet, the one before as well."""
+    places = (state.told.data, state.told.wal) if state.told else ("", "")
+    last = _file(host, places, 0)
+    if last is None:
+        raise Failed(f"{host.name}: there is no log in {places[1] or places[0]}", "look there")
+    before = None if last.tail.entries else _file(host, places, 1)
+    return replace(last, tail=last.tail.after(before.tail)) if before else last
+
+
+def _file(host: Host, places: tuple[str, str], back: int) -> Survivor | None:
+    """Read one file of a log, so many before the last; None if there are not so many."""
+    log = f"{places[1] or f'{places[0]}/member'}/wal"
+    head, reading, errors = bytearray(), Reading(), Ending()
+
+    def take(data: bytes) -> None:
+        if head.count(b"\n") < 2:
+            head.extend(data)
+            if head.count(b"\n") < 2:
+                if len(head) > HEAD:
+                    raise _Enough
+                return
+            first, second, data = bytes(head).split(b"\n", 2)
+            head[:] = first + b"\n" + second + b"\n"
+        reading.take(data)
+        if reading.ended:
+            raise _Enough
+
+    command = Command(SEND, (*places, str(back)), about=f"read where the log in {log} ends", writes=False)
+    code = 0
+    with suppress(_Enough):
+        code = host.stream(command, None, take, errors.take)
+    if code:
+        raise Failed(f"{host.name}: the log in {log} cannot be read: {line(errors)}", "look there")
+    if not head:
+        return None
+    try:
+        times, name = head.decode("ascii").splitlines()
+        written, size = map(digits, times.split())
+        when = datetime.fromtimestamp(written, UTC)
+    except (ValueError, OverflowError, OSError) as error:
+        raise Failed(
+            f"{host.name}: the log in {log} cannot be read: it was not understood", "look there"
+        ) from error
+    if not NAMED.fullmatch(name):
+        raise Failed(f"{host.name}: {line(name, 100)} in {log} is no file of etcd's", "look there")
+    return Survivor(host.name, reading.tail, name, when, size)

@@ -1,0 +1,185 @@
+"""Have etcd start with its settings for an instant, as its unit will have it, before anybody depends on it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+
+from ...desired.etcd import logs, settings
+from ...desired.host import hostspec
+from ...desired.host.hostspec import UNIT_PATH, Membership
+from ...desired.host.spec import FileSpec, HostSpec
+from ...desired.inventory.model import NodeSpec, Version, url
+from ...observed.ports import ports_of
+from ...observed.state import ClusterState, HostState
+from ...plan.steps.trial_start import PKI, RehearseStart
+from ...remote.host import Host
+from ...secret import Secret
+from ..session import Session
+from .desired_state import Wish
+
+WHO = (
+    *(
+        "name",
+        "initial-cluster",
+        "initial-cluster-state",
+        "initial-advertise-peer-urls",
+        "advertise-client-urls",
+    ),
+    *("listen-peer-urls", "listen-client-urls"),
+)
+"""Flags that say who a member is, and where: a trial is nobody."""
+UNSEEN = ("peer-skip-client-san-verification", "experimental-peer-skip-client-san-verification")
+"""From which address members come is the network's matter: that is looked at by `preflight`."""
+
+
+@dataclass(frozen=True)
+class Place:
+    """On whose host the settings of a node are tried."""
+
+    node: NodeSpec
+    certificates: tuple[FileSpec, ...] = ()
+    """What it is to have of them, and has not."""
+    first: bool = False
+    """Whether all was just installed there, and no etcd ever ran."""
+
+
+def rehearsing(
+    want: Wish, now: ClusterState, names: Collection[str], places: Mapping[str, str] | None = None
+) -> Iterator[RehearseStart]:
+    """Have the wanted release take the settings of these nodes, each on its own host, or in the place named for it."""
+    for node in want.cluster.nodes:
+        if node.name in names:
+            there = want.cluster.node((places or {}).get(node.name, node.name))
+            host = now.hosts[there.name]
+            place = Place(there, _lacking(want, there.name, host))
+            yield _start(want, now, want.spec(node, host, formed=True), place)
+
+
+def installed(want: Wish, now: ClusterState, spec: HostSpec) -> RehearseStart:
+    """Have etcd take its settings where all of it was just installed, and none ever ran."""
+    return _start(want, now, spec, Place(want.cluster.node(spec.node), first=True))
+
+
+def refuse_unstartable(session: Session, want: Wish, now: ClusterState, names: Collection[str]) -> None:
+    """Refuse settings that etcd itself does not take, before anybody is touched.
+
+    A host that has not got the release or the user yet is asked for by one that has; without one nobody is.
+    """
+    version = str(want.cluster.version)
+    able = [name for name, host in now.hosts.items() if version in host.releases and host.user_exists]
+    places = {name: name if name in able else able[0] for name in names if able}
+    asked: dict[str, list[RehearseStart]] = {}
+    for step in rehearsing(want, now, tuple(places), places):
+        asked.setdefault(step.host, []).append(step)
+
+    def ask(host: Host) -> None:
+        for step in asked[host.name]:
+            step.run(host, lambda done, total: None)
+
+    session.fleet.each(ask, tuple(asked), doing="asking etcd whether it takes its settings")
+
+
+def _start(want: Wish, now: ClusterState, spec: HostSpec, place: Place) -> RehearseStart:
+    cluster, there = want.cluster, place.node
+    flags, current = _flags(want, cluster.node(spec.node)), f"{cluster.paths.config}/pki/current"
+    pki, own = PKI if place.certificates else current, spec.node == there.name
+    dirs = (cluster.paths.data, *filter(None, [cluster.paths.wal]))
+    made = (cluster.paths.config, *dirs, *logs.directories(flags))
+    given = given_first(spec, now.hosts[there.name])
+    yet_to_come = () if place.first else made if own else None
+    return RehearseStart(
+        there.name,
+        str(cluster.version),
+        cluster.user,
+        unit=_unit(spec, yet_to_come),
+        release=hostspec.release_dir(cluster.version),
+        name=spec.node,
+        address=f"[{there.bind}]" if ":" in there.bind else there.bind,
+        words=tuple(word.replace(f"={current}/", f"={pki}/") for word in _apart(flags, there)),
+        alone=_alone(cluster.version, flags),
+        pki=pki,
+        certificates=place.certificates,
+        writes=(*(f"{path}/." for path in dirs if path not in given), *logs.files(flags)) if own else (),
+        peers=() if want.generation.pending else tuple(_serving(want, now, there.name)),
+        first=place.first,
+    )
+
+
+def given_first(spec: HostSpec, host: HostState) -> set[str]:
+    """Name the directories that etcd's user is given before it starts: a new disk is root's, say."""
+    seen = ((each, host.paths.get(each.path)) for each in spec.dirs)
+    return {each.path for each, there in seen if there and there.owner != each.owner}
+
+
+def _unit(spec: HostSpec, missing: Collection[str] | None) -> str:
+    """Return the text of its unit, in which directories that may be `missing` need not be there: None means any."""
+
+    def line(found: re.Match[str]) -> str:
+        paths = (
+            f"-{path}" if path.startswith("/") and (missing is None or path in missing) else path
+            for path in found[2].split(" ")
+        )
+        return f"{found[1]}={' '.join(paths)}"
+
+    text = next(file.data.decode() for file in spec.files if file.path == UNIT_PATH)
+    return re.sub(r"(?m)^(Read(?:Write|Only)Paths)=(.*)$", line, text)
+
+
+def _flags(want: Wish, node: NodeSpec) -> dict[str, str]:
+    membership = Membership(want.generation.token, "existing")
+    return hostspec.flags(want.cluster, node, membership, want.generation.node_files(node.name))
+
+
+def _apart(flags: Mapping[str, str], place: NodeSpec) -> Iterator[str]:
+    """Spell the settings for a start in the working directory, as nobody."""
+    apart = {
+        "data-dir": "data",
+        "wal-dir": "wal",
+        "listen-metrics-urls": url(place.bind, 0),
+        "log-output": "stderr",
+        "log-outputs": "stderr",
+        "initial-cluster-token": "rehearsal",
+    }
+    if flags.get("enable-log-rotation") == "true":
+        apart["log-outputs"] = "stderr,log"  # rotation takes a file, or etcd ends at once
+    for name, value in sorted(flags.items()):
+        if name not in WHO and name not in UNSEEN:
+            yield f"--{name}={apart.get(name, value)}"
+
+
+def _alone(version: Version, flags: Mapping[str, str]) -> tuple[str, ...]:
+    """Spell what lets a member serve alone at once, and tell what goes wrong."""
+    unseen = next(name for name in UNSEEN if settings.flags()[name].known_to(version))
+    form = ("--log-format=json",) if "log-format" in flags else ()
+    quick = ("--heartbeat-interval=10", "--election-timeout=100")
+    return (*quick, "--logger=zap", "--log-level=info", *form, f"--{unseen}=true")
+
+
+def _lacking(want: Wish, name: str, host: HostState) -> tuple[FileSpec, ...]:
+    """Return the certificates that a host is to have and has not; what nobody has signed yet trusts itself."""
+    files = want.generation.node_files(name)
+    current = f"{want.cluster.paths.config}/pki/current"
+    link = host.paths.get(current)
+    gone = any(path.startswith(f"{current}/") for path in host.missing)
+    if link and link.target == hostspec.generation(files) and not gone:
+        return ()
+    return tuple(
+        FileSpec(f"{PKI}/{file}", _trusting(want, file, content), 0o640, group=want.cluster.user)
+        for file, content in files.items()
+    )
+
+
+def _trusting(want: Wish, file: str, content: bytes | Secret) -> bytes | Secret:
+    if isinstance(content, Secret) or not file.endswith("ca.crt"):
+        return content
+    return content + want.generation.stand_in_trust
+
+
+def _serving(want: Wish, now: ClusterState, but: str) -> Iterator[str]:
+    """List where the other members that serve speak to their peers."""
+    for node in want.cluster.nodes:
+        host = now.hosts.get(node.name)
+        if host and host.serving and node.name != but:
+            yield url(node.advertised, ports_of(host, want.cluster.ports).peer)

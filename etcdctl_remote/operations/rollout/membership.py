@@ -1,0 +1,390 @@
+"""Which member is which node's, what the list will say, and who confirms it. Pure.
+
+A member is known by the id its host reports or is marked with, else by its whole peer URL: never by
+a part of an address, and by its name only where nothing else tells.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from urllib.parse import urlsplit
+
+from ...desired.host.hostspec import UNIT_PATH
+from ...desired.host.render import systemd
+from ...desired.host.spec import FileSpec
+from ...desired.inventory import editing
+from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...errors import Refused, UsageError
+from ...observed import data_loss
+from ...observed.state import ClusterState, HostState, Member, quorum
+from ...plan.board import Board, board
+from ...plan.may import Intent, Risk, judge
+from ...plan.permit import refuse_hopeless, risks
+from ...plan.reconcile import unit_step
+from ...plan.step import Gate, Plan, Step
+from ..ownership import identity_path
+from ..session import Session
+from .canary import watched
+
+CONFIRMED = 60.0
+"""Seconds for a change of the list to be seen by a majority: an election may come between."""
+
+_INITIAL_CLUSTER = re.compile(r"^(  --initial-cluster=|  \"--initial-cluster=).*?( \\)?$", re.M)
+
+
+@dataclass(frozen=True)
+class Target:
+    """Whom a task is about: a node, a member, or a node that is one."""
+
+    name: str
+    """As the gate calls it: the node, or what the member calls itself, or its id in hex."""
+    node: NodeSpec | None
+    member: Member | None
+
+
+def peer_url(cluster: ClusterSpec, node: NodeSpec) -> str:
+    """The peer URL a node should have; empty while its address is not known."""
+    return cluster.peer_url(node) if node.address or node.advertise else ""
+
+
+def at(members: Sequence[Member], url: str) -> Member | None:
+    """Find who is listed at a whole peer URL."""
+    return next((member for member in members if url and url in member.peer_urls), None)
+
+
+def member_of(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member | None:
+    """Find a node's entry in the member list; None if it has none.
+
+    What marks a host as another node's member, as a copy of that one's disk does, says nothing.
+    """
+    host, listed = now.hosts.get(node.name), {member.id: member for member in now.members}
+    if host and host.member_id is not None:
+        return listed.get(host.member_id)
+    marker = host.marker if host and host.marker and host.marker.name == node.name else None
+    if marker and marker.member_id in listed:
+        return listed[marker.member_id]
+    if found := at(now.members, peer_url(cluster, node)):
+        return found
+    return None if marker else _namesake(cluster, now, node)
+
+
+def _namesake(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member | None:
+    """Find the one member of a node's name that is at no other node's address."""
+    others = {peer_url(cluster, other) for other in cluster.nodes if other.name != node.name}
+    same = [m for m in now.members if m.name == node.name and not others & set(m.peer_urls)]
+    return same[0] if len(same) == 1 else None
+
+
+def elsewhere(cluster: ClusterSpec, now: ClusterState) -> dict[str, Member]:
+    """Find the voters that are listed at another peer URL than the inventory gives their nodes."""
+    found = ((node, member_of(cluster, now, node)) for node in cluster.nodes)
+    return {
+        node.name: member
+        for node, member in found
+        if member
+        and member.started
+        and not member.learner
+        and peer_url(cluster, node) not in ("", *member.peer_urls)
+    }
+
+
+def refuse_elsewhere(cluster: ClusterSpec, now: ClusterState) -> None:
+    """Refuse where members are elsewhere than the inventory has them: who joins may not find them there."""
+    if away := elsewhere(cluster, now):
+        raise Refused(
+            f"{', '.join(away)}: the inventory has another address; nothing was changed",
+            "; ".join(dict.fromkeys(way_back(cluster, cluster.node(name), away[name]) for name in away)),
+            {name: f"is at {' '.join(member.peer_urls)}" for name, member in away.items()},
+        )
+
+
+def ported(cluster: ClusterSpec, now: ClusterState) -> dict[str, Member]:
+    """Find those of them that are at their node's address, with another peer port: `deploy` moves them."""
+    away = elsewhere(cluster, now)
+    return {name: away[name] for name in away if _other_port(cluster, cluster.node(name), away[name])}
+
+
+def _other_port(cluster: ClusterSpec, node: NodeSpec, member: Member) -> bool:
+    wanted = urlsplit(peer_url(cluster, node))
+    listed = [urlsplit(url) for url in member.peer_urls]
+    return bool(listed) and all(url.hostname == wanted.hostname and url.port != wanted.port for url in listed)
+
+
+def way_back(cluster: ClusterSpec, node: NodeSpec, member: Member) -> str:
+    """Say what to do about a member that is listed at another URL than the inventory gives its node."""
+    if _other_port(cluster, node, member):
+        return "`deploy` moves the members to another peer port, one at a time" + (
+            f"; `promote --name {node.name}` first" if member.learner else ""
+        )
+    first = f"`promote --name {node.name}`, then " if member.learner else ""
+    return f"{first}`readdress` takes the members to where the inventory has them"
+
+
+def name_back(cluster: ClusterSpec, node: str, name: str) -> str:
+    """Say what to do about a node whose host is the member of another name: no member changes its own."""
+    where = f"{editing.line_of(cluster.source, node)}, `{name}` instead of `{node}`"
+    if name in [other.name for other in cluster.nodes]:
+        return (
+            f"were names of the inventory swapped? Put the old ones back ({where}). A copy of that one's disk? "
+            "Then take it out of the inventory by hand"
+        )
+    return f"was the inventory renamed? Put the old name back: {where}"
+
+
+def misnamed(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+    """Find the nodes whose hosts are this cluster's members of other names."""
+    marks = {name: host.marker for name, host in now.hosts.items() if host.marker}
+    return {
+        name: f"is the member {mark.name}, not {name}: {name_back(cluster, name, mark.name)}"
+        for name, mark in marks.items()
+        if mark.cluster == cluster.name and mark.name not in ("", name)
+    }
+
+
+def owners(cluster: ClusterSpec, now: ClusterState) -> dict[int, NodeSpec]:
+    """Map the ids of members to their nodes."""
+    found = ((member_of(cluster, now, node), node) for node in cluster.nodes)
+    return {member.id: node for member, node in found if member}
+
+
+def called(now: ClusterState, member: Member) -> str:
+    """Name a member as the gate does."""
+    return dict(zip((m.id for m in now.members), board(now).members, strict=True))[member.id].name
+
+
+def find(cluster: ClusterSpec, now: ClusterState, name: str) -> Target:
+    """Find whom a task names: a node, or a member of no node by its name or its id; UsageError if nobody."""
+    node = next((node for node in cluster.nodes if node.name == name), None)
+    if node:
+        member = member_of(cluster, now, node)
+        refuse_mistaken(cluster, now, node, member)
+        return Target(called(now, member) if member else name, node, member)
+    nodes = owners(cluster, now)
+    ghosts = [member for member in now.members if member.id not in nodes]
+    same = [member for member in ghosts if name in (member.name, f"{member.id:x}")]
+    if len(same) > 1:
+        ids = ", ".join(f"{member.id:x}" for member in same)
+        raise UsageError(f"{len(same)} members call themselves {name}", f"name one by its id: {ids}")
+    if same:
+        return Target(called(now, same[0]), None, same[0])
+    owner = next((nodes[m.id].name for m in now.members if m.id in nodes and name == f"{m.id:x}"), "")
+    if owner:
+        raise UsageError(f"member {name} is the node {owner}", f"name it so: --name {owner}")
+    known = [node.name for node in cluster.nodes] + [member.name or f"{member.id:x}" for member in ghosts]
+    raise UsageError(f"there is no node and no member {name}; nothing was changed", f"of: {', '.join(known)}")
+
+
+def nobody(cluster: ClusterSpec, now: ClusterState, name: str) -> bool:
+    """Whether no node has this name, and no listed member this name or id."""
+    called = {each for member in now.members for each in (member.name, f"{member.id:x}")}
+    return name not in called | {node.name for node in cluster.nodes}
+
+
+def refuse_mistaken(cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: Member | None) -> None:
+    """Refuse a node of which it is not certain which member it is: another one would go in its place."""
+    if seen := list(_mistakable(cluster, now, node, member)):
+        raise Refused(
+            f"it is not certain which member {node.name} is; nothing was changed",
+            "`members` shows them all; a member goes by its id, too",
+            {node.name: "; ".join(seen)},
+        )
+
+
+def _mistakable(
+    cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: Member | None
+) -> Iterator[str]:
+    host = now.hosts.get(node.name)
+    if host and host.marker and host.marker.name and host.marker.name != node.name:
+        back = name_back(cluster, node.name, host.marker.name)
+        yield f"its host is marked as the member {host.marker.name}: {back}"
+    if member:
+        yield from _doubtful(cluster, now, node, member)
+    nodes = owners(cluster, now)
+    for same in now.members:
+        if same.name == node.name and (member is None or same.id != member.id):
+            own = nodes.get(same.id)
+            way = f"it is {own.name}'s" if own else f"`remove-node --name {same.id:x}` first"
+            yield f"member {same.id:x} at {' '.join(same.peer_urls)} calls itself {node.name}, too: {way}"
+    ghosts = [each for each in now.members if each.id not in nodes]
+    if member is None and host is None and ghosts:
+        found = ", ".join(f"{each.id:x} ({each.name or 'never started'})" for each in ghosts)
+        yield f"its host does not tell, and these are of no node: {found}. Is it one of them? `remove-node` that first"
+
+
+def _doubtful(cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: Member) -> Iterator[str]:
+    """What speaks against a member that was found by its id."""
+    twice = [
+        name
+        for name, host in now.hosts.items()
+        if name != node.name and member.id in (host.member_id, host.marker.member_id if host.marker else None)
+    ]
+    if twice:
+        yield f"{', '.join(twice)} says that it is member {member.id:x}, too: one is a copy of the other's disk"
+    if member.name not in ("", node.name) and peer_url(cluster, node) not in member.peer_urls:
+        yield f"member {member.id:x} calls itself {member.name}, at {' '.join(member.peer_urls)}"
+
+
+def unknown(cluster: ClusterSpec, names: Collection[str]) -> None:
+    """Refuse names that are no node of the inventory."""
+    known = [node.name for node in cluster.nodes]
+    if strange := [name for name in names if name not in known]:
+        raise UsageError(
+            f"{', '.join(strange)}: not in {cluster.source.name}; nothing was changed",
+            f"its nodes are {', '.join(known)}; put a new one there first",
+        )
+
+
+def refuse_no_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
+    """Nobody can change members, or be sure of the list, without a quorum."""
+    if not now.has_quorum:
+        why = {
+            name: host.endpoint_error or host.members_error or f"etcd is {host.unit.active}"
+            for name, host in now.hosts.items()
+        }
+        why |= now.unreachable
+        raise Refused(
+            f"{cluster.name}: no member answers a linearizable read, so nobody can tell who is a member; "
+            "nothing was changed",
+            f"`status` says what is wrong; get the quorum back first: {data_loss.way_out(cluster, now)}",
+            why,
+        )
+
+
+# -- the others' view --------------------------------------------------------------------------
+
+
+def confirmed(now: ClusterState, says: Callable[[Sequence[Member]], str | None], but: str = "") -> str | None:
+    """Say why it is not so by the lists of a majority of the voters, each its own linearizable read."""
+    told = {
+        name: host.members
+        for name, host in now.hosts.items()
+        if host.serving and host.members and name != but
+    }
+    for name, members in sorted(told.items()):
+        if reason := says(members):
+            return f"by {name}: {reason}"
+    voters = max((sum(not m.learner for m in members) for members in told.values()), default=0)
+    if not told or len(told) < quorum(voters):
+        return f"only {len(told)} of {voters} voters say what the member list is"
+    return None
+
+
+def absent(member: Member, name: str) -> Gate:
+    """A majority of the others no longer lists a member."""
+
+    def says(members: Sequence[Member]) -> str | None:
+        still = any(each.id == member.id for each in members)
+        return f"{name} ({member.id:x}) is listed" if still else None
+
+    return lambda now: confirmed(now, says, but=name)
+
+
+def voter_at(url: str, name: str) -> Gate:
+    """A majority lists a voter at a peer URL."""
+
+    def says(members: Sequence[Member]) -> str | None:
+        found = at(members, url)
+        if found is None:
+            return f"{name} is not listed at {url}"
+        return f"{name} is a learner still" if found.learner else None
+
+    return lambda now: confirmed(now, says)
+
+
+def listed_at(url: str, name: str, now: ClusterState) -> Gate:
+    """A majority, of the others where there are any, lists a member at a peer URL."""
+
+    def says(members: Sequence[Member]) -> str | None:
+        return None if at(members, url) else f"{name} is not listed at {url} yet"
+
+    return lambda later: confirmed(later, says, but=name if len(now.voters) > 1 else "")
+
+
+def not_leading(name: str, member: int | None) -> Gate:
+    """Somebody leads by what the members say, and it is not `name`: the leader's own host may be out of reach."""
+
+    def gate(now: ClusterState) -> str | None:
+        leaders = {host.endpoint.leader for host in now.hosts.values() if host.endpoint} - {0}
+        if not leaders:
+            return "no leader is seen"
+        return f"{name} leads still" if member in leaders else None
+
+    return gate
+
+
+def asked(now: ClusterState, but: Collection[str] = ()) -> tuple[str, tuple[str, ...]]:
+    """Choose the voter that is told of a change, the leader if it may be: its node, and etcdctl there."""
+    able = [
+        name for name, host in sorted(now.hosts.items()) if host.serving and host.told and name not in but
+    ]
+    able.sort(key=lambda name: name != now.leader)
+    told = now.hosts[able[0]].told if able else None
+    if told is None:
+        raise Refused(
+            "no other member answers, so nobody can be told of the change; nothing was changed",
+            "see `status`",
+        )
+    return able[0], told.argv
+
+
+def imagined_risks(on: Board, intent: Intent) -> tuple[Risk, ...]:
+    """What an act may cost on a board as it will be by then."""
+    return judge(intent.act, (intent.target,), on).risks
+
+
+# -- initial-cluster ---------------------------------------------------------------------------
+
+
+def initial_cluster(cluster: ClusterSpec, members: Sequence[Member]) -> str:
+    """etcd's `initial-cluster` for these members, sorted as the inventory's is.
+
+    Of two that call themselves the same etcd would make one: they go by their ids. It finds members that are
+    there by their URLs (`ValidateClusterAndAssignIDs`), so the name of another is only for whoever reads it.
+    """
+    nodes = {peer_url(cluster, node): node.name for node in cluster.nodes}
+    named = Counter(member.name for member in members)
+    pairs = sorted(
+        (nodes.get(url) or (m.name if named[m.name] == 1 and m.name else f"{m.id:x}"), url)
+        for m in members
+        for url in m.peer_urls
+    )
+    return ",".join(f"{name}={url}" for name, url in pairs)
+
+
+def relisting(units: Mapping[str, HostState], wanted: str) -> Iterator[Step]:
+    """Rewrite `initial-cluster` in units, on disk only: no process reads it as long as it has its data."""
+    for name, host in sorted(units.items()):
+        found = host.paths.get(UNIT_PATH)
+        text = (found.text or "") if found else ""
+        fresh = relisted(text, wanted)
+        if text and fresh != text:
+            yield unit_step(name, FileSpec(UNIT_PATH, fresh.encode()), host)
+
+
+def relisted(unit: str, wanted: str) -> str:
+    """The unit with another `initial-cluster`, and nothing else changed."""
+    line = systemd(f"--initial-cluster={wanted}")
+    return _INITIAL_CLUSTER.sub(lambda found: f"  {line}{found[2] or ''}", unit)
+
+
+def marks(cluster: ClusterSpec) -> tuple[str, str]:
+    """Name what says on a host which member it is: the marker, and the file it points to."""
+    return f"{cluster.paths.config}/member", identity_path(cluster)
+
+
+# -- carrying out ---------------------------------------------------------------------------------
+
+
+def told_risks(todo: Plan) -> Plan:
+    """The plan with what it may cost among its notes; Refused where it could not be carried out to its end."""
+    refuse_hopeless(todo)
+    return replace(todo, notes=(*todo.notes, *(risk.value for risk in risks(todo) if risk.named)))
+
+
+def execute(session: Session, todo: Plan) -> None:
+    """Carry a plan out, and measure what applications see of it."""
+    with watched(session, todo):
+        session.execute(todo)

@@ -1,0 +1,179 @@
+"""The note on every host of a restore or a recovery: under which stamp is kept what it found, and whether it has ended.
+
+It is written before anybody stops. As long as no host says `done`, what is in place may be half of something.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+from itertools import chain
+
+from ...desired.host.identity import Marker
+from ...desired.host.spec import FileSpec
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Refused, Unreachable
+from ...observed.state import ClusterState, Data, HostState, PathState
+from ...plan.step import Stage
+from ...plan.steps.node import ASIDE, Remove, WriteFiles
+from ...plan.steps.restore import IDENTITY
+from ..ownership import kept_path
+
+TASKS = {"restore": "restore", "recover": "recovery", "readdress": "move"}
+"""What makes a cluster anew, and what that is called."""
+_UNDONE = "undone="
+_PUT = re.compile(f"{_UNDONE}[0-9a-f]{{1,16}}")
+"""The word of a note that says which cluster an undo puts in place."""
+_STAMP = "%Y%m%dT%H%M%S"
+
+Observe = Callable[[Mapping[str, Sequence[str]]], ClusterState]
+"""Looks at all hosts, and at these paths there."""
+
+
+@dataclass(frozen=True)
+class Past:
+    """What the hosts say of the last one."""
+
+    stamp: str
+    hosts: tuple[str, ...]
+    """Those that say it: all, unless it, or its undo, was cut off."""
+    done: bool
+    """Whether it has ended well: that is noted once its members serve."""
+    task: str = "restore"
+    """What it was, of `TASKS`."""
+    undone: int = 0
+    """The id of the cluster that its undo puts in place; 0 if nobody has begun to undo it."""
+
+    def __str__(self) -> str:
+        """Say when it began."""
+        what = f"the {TASKS[self.task]} that began on {self.began:%Y-%m-%d} at {self.began:%H:%M} UTC"
+        return f"the undo of {what}" if self.undone else what
+
+    @property
+    def began(self) -> datetime:
+        """When that was."""
+        return datetime.strptime(self.stamp, _STAMP).replace(tzinfo=UTC)
+
+
+def last(cluster: ClusterSpec, now: ClusterState) -> Past | None:
+    """Read the notes of the last one; None where there was none, or its undo has reached every host.
+
+    Needs `kept_path` observed.
+    """
+    past = noted(cluster, now)
+    return None if past and is_back(past, now) else past
+
+
+def is_back(past: Past, now: ClusterState) -> bool:
+    """Whether what there was before is in place again, on all hosts that have anything.
+
+    A host is marked just before its data comes: one that has none was cut off there, unless they serve since.
+    """
+    whole = all(host.data is Data.MEMBER for host in now.hosts.values() if host.marker)
+    return marked_back(past, now) and (whole or now.has_quorum)
+
+
+def marked_back(past: Past, now: ClusterState) -> bool:
+    """Whether all hosts say that they are of the cluster that an undo puts in place."""
+    marked = {host.marker.cluster_id for host in now.hosts.values() if host.marker}
+    return past.undone != 0 and marked == {past.undone}
+
+
+def noted(cluster: ClusterSpec, now: ClusterState) -> Past | None:
+    """Read the notes of the last one, whether its undo has ended or not."""
+    notes = {name: found for name, host in now.hosts.items() if (found := _noted(cluster, host))}
+    stamp = max((stamp for stamp, *_ in notes.values()), default="")
+    mine = {name: words for name, (found, *words) in notes.items() if found == stamp}
+    task = next((word for words in mine.values() for word in words if word in TASKS), "restore")
+    undone = max(
+        (int(word[len(_UNDONE) :], 16) for word in chain(*mine.values()) if _PUT.fullmatch(word)), default=0
+    )
+    return (
+        Past(stamp, tuple(mine), any("done" in each for each in mine.values()), task, undone)
+        if mine
+        else None
+    )
+
+
+def _noted(cluster: ClusterSpec, host: HostState) -> list[str]:
+    """Split a note into its words; the first is the stamp, which becomes part of a path: as we write it, or none."""
+    found = host.paths.get(kept_path(cluster))
+    words = ((found.text if found else "") or "").split()
+    try:
+        at = datetime.strptime(words[0], _STAMP)  # noqa: DTZ007 (only whether it is one)
+    except (IndexError, ValueError):
+        return []
+    return words if words[0] == f"{at:{_STAMP}}" else []
+
+
+def note(cluster: ClusterSpec, node: str, past: Past) -> WriteFiles:
+    """Note on a host where what there was before is kept, and whether it has ended well."""
+    path = kept_path(cluster)
+    title = f"note in {path} {'that it is done' if past.done else 'where what was there before is kept'}"
+    text = f"{past.stamp} {past.task}{' done' * past.done}{f' {_UNDONE}{past.undone:x}' if past.undone else ''}\n"
+    return WriteFiles(node, title, (FileSpec(path, text.encode()),))
+
+
+def noting(cluster: ClusterSpec, past: Past, title: str) -> Stage:
+    """Note the same on all its hosts."""
+    return Stage(title, tuple(note(cluster, name, past) for name in past.hosts))
+
+
+def ending(cluster: ClusterSpec, past: Past) -> Stage:
+    """Note that it is done: its members serve."""
+    return noting(cluster, replace(past, done=True), "Note that it is done")
+
+
+def forgetting(cluster: ClusterSpec, past: Past, title: str) -> Stage:
+    """Remove the notes: there is nothing to go back to."""
+    path = kept_path(cluster)
+    return Stage(title, tuple(Remove(name, f"remove {path}", (path,)) for name in past.hosts))
+
+
+def stamp_of(at: datetime) -> str:
+    """Spell a time as the name of what is kept."""
+    return f"{at:{_STAMP}}"
+
+
+# -- what it has moved -----------------------------------------------------------------------
+
+
+@dataclass(frozen=True)
+class Kept:
+    """What a host keeps from before."""
+
+    member: bool
+    """Whether it had data."""
+    cluster_id: int
+    """Of whose member that was; 0 if it was nobody's."""
+
+
+def moved(cluster: ClusterSpec, past: Past, observe: Observe) -> dict[str, Kept]:
+    """Look what the hosts keep from before; one where nothing was moved yet is not in it."""
+    place = f"{cluster.paths.data}/{ASIDE}.{past.stamp}"
+    member, whole, identity = (f"{place}/{name}" for name in ("member", "whole", IDENTITY))
+    found = observe(dict.fromkeys(past.hosts, (member, whole, identity)))
+    if lost := {name: why for name, why in found.unreachable.items() if name in past.hosts}:
+        raise Unreachable("not every host could be observed; nothing was changed", "run the task again", lost)
+    there = {name: found.hosts[name].paths for name in past.hosts}
+    return {
+        name: Kept(member in paths_, _whose(name, identity, paths_.get(identity)))
+        for name, paths_ in there.items()
+        if member in paths_ or whole in paths_
+    }
+
+
+def _whose(node: str, path: str, identity: PathState | None) -> int:
+    if identity is None:
+        return 0
+    if identity.text is None:
+        raise Refused(
+            f"{node}: {path}, which says whose the data beside it is, cannot be read; nothing was changed",
+            f"`sudo ls -ld {path}` there: it has to be a file of the user whose the data is",
+        )
+    try:
+        return int(Marker.decode(identity.text.encode()).cluster_id, 16)
+    except ValueError:
+        return 0

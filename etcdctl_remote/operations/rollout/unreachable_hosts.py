@@ -1,0 +1,45 @@
+"""Hosts that a task needs and cannot reach: what to do where one of them is lost for good."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from copy import copy
+
+from ...errors import HostKeyRefused, LoginFailed, Problem, Unreachable, gather
+from ...observed.replacement import places
+from ...observed.state import ClusterState
+from ..session import Session
+from . import lost_certificates, membership
+
+
+def problem(session: Session) -> Problem:
+    """Say why hosts are not there, and which task does without them; those that answer are asked who is a member."""
+    found = gather(session.unreachable, "connect")
+    away = [name for name, each in session.unreachable.items() if _silent(each)]
+    if away and session.fleet.hosts:
+        with suppress(Problem):
+            ways = "; ".join(_ways(session, session.observe(), away))
+            found = copy(found)
+            found.hint = "; ".join(filter(None, (found.hint, ways)))
+    return found
+
+
+def _silent(each: Problem) -> bool:
+    """Whether nobody answers there: who refuses a login is not lost."""
+    return isinstance(each, Unreachable) and not isinstance(each, HostKeyRefused | LoginFailed)
+
+
+def _ways(session: Session, now: ClusterState, away: list[str]) -> Iterator[str]:
+    cluster = session.cluster
+    # without the keys of the CAs nobody new gets certificates, and to have those made takes all hosts
+    found = () if lost_certificates.keyless(session) else places(cluster, now)
+    instead = {place.lost: place.command for place in found}
+    for name in away:
+        if name in instead:
+            yield f"if {name} is lost for good, {instead[name]}"
+        elif now.has_quorum and membership.member_of(cluster, now, cluster.node(name)):
+            yield (
+                f"if {name} is lost for good, `remove-node --name {name}`, or name another host in the inventory and "
+                f"`replace-node --name {name} --with` that"
+            )

@@ -1,0 +1,94 @@
+"""Look before and after: a plan is made of hosts that stand still, and done when nothing is left to do."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import replace
+
+from ...desired.host import schedule
+from ...desired.host.hostspec import LISTS
+from ...errors import Failed, Refused
+from ...observed.data_loss import silence, silent
+from ...observed.state import ClusterState, HostState
+from ...plan.execute import Everybody
+from ...plan.may import Risk
+from ...plan.permit import UNNAMED, within
+from ...plan.step import Plan
+from ..ownership import kept_path
+from ..session import Session
+from .desired_state import Wish
+from .planner import plan
+from .stability import settled
+from .switch_certificates import bundle_paths, list_path
+
+ROUNDS = 2
+"""How often what is left after a run is done as well, before it is an error."""
+
+
+def seen(want: Wish, session: Session, before: Wish | None = None, *, links: bool = False) -> ClusterState:
+    """Observe the hosts and the paths whose state decides anything, once they stand still.
+
+    Whoever also plans for what was wanted `before` has to see the paths of that. With `links` the
+    members' links are seen, too: by them a gate may find risks that a plan should show.
+    """
+    asked = paths(want)
+    if before:
+        asked = {name: tuple(dict.fromkeys((*asked[name], *more))) for name, more in paths(before).items()}
+    dials = Everybody(session.fleet.hosts) if links else ()
+    return settled(lambda: session.observe(asked, dials), len(want.cluster.nodes))
+
+
+def paths(want: Wish) -> dict[str, tuple[str, ...]]:
+    """Name the paths whose state decides anything, by node; also the note that a restore leaves."""
+    specs = [want.spec(node, HostState(node.name), formed=True) for node in want.cluster.nodes]
+    return {
+        spec.node: (
+            *(item.path for group in (spec.dirs, spec.files, spec.links) for item in group),
+            *(list_path(want, name) for name in LISTS.values()),
+            *bundle_paths(want),
+            *schedule.installed(want.cluster),
+            kept_path(want.cluster),
+        )
+        for spec in specs
+    }
+
+
+def prove(want: Wish, session: Session, agreed: Collection[Risk] = ()) -> ClusterState:
+    """Observe again and return what was seen: success is said only when nothing is left to do.
+
+    What happened meanwhile may have left something: systemd tried a crashed member again just
+    before its new unit was loaded, say. That is done as well, behind the same gates; of what takes the
+    cluster's name only what was `agreed` to.
+    """
+    taken = (*agreed, *UNNAMED)
+    want = replace(want, generation=session.prepare())
+    for _ in range(ROUNDS):
+        now, left = _left(want, session)
+        if not left:
+            return now
+        session.ways.tell(f"hosts changed meanwhile: {left.changes} more steps")
+        session.execute(within(left, taken))
+    now, left = _left(want, session)
+    if left:
+        steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
+        raise Failed(
+            "the deploy ran, but not everything is as wanted", "run it again; it goes on from here", steps
+        )
+    return now
+
+
+def refuse_silent(now: ClusterState) -> None:
+    """Say of no member that it serves unless it was seen to."""
+    if found := {name: silence(now, name) for name in silent(now)}:
+        raise Failed("the deploy ran, but not every member serves", "each line names what to do", found)
+
+
+def _left(want: Wish, session: Session) -> tuple[ClusterState, Plan]:
+    """Observe, and plan what is left; a refusal says that the deploy ran."""
+    now = seen(want, session)
+    try:
+        return now, plan(want, now)
+    except Refused as refusal:
+        raise Refused(
+            "the deploy did what it had planned; what is left would be unsafe", refusal.hint, refusal.hosts
+        ) from refusal

@@ -1,0 +1,29 @@
+"""Every alarm that stands, by member, with what to do. Only observes."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ...errors import none_reached
+from ...observed.alarms import Alarm, standing
+from ...observed.rows import endpoints, rows
+from ..session import Session
+
+
+@dataclass(frozen=True)
+class Alarms:
+    """What stands in a cluster."""
+
+    cluster: str
+    standing: tuple[Alarm, ...]
+    told: bool
+    """Whether any member answers: without one nothing is known."""
+
+
+def alarms(session: Session) -> Alarms:
+    """Ask all members: each knows of everybody's."""
+    if not session.fleet.hosts:
+        raise none_reached(session.unreachable)
+    now = session.observe()
+    found = tuple(standing(now, rows(session.cluster, now, {})))
+    return Alarms(session.cluster.name, found, bool(endpoints(now)))

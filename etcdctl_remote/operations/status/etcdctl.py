@@ -1,0 +1,134 @@
+"""etcdctl on a node, with the right endpoints and certificates; its exit code is passed on."""
+
+from __future__ import annotations
+
+import itertools
+import shlex
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import BinaryIO
+
+from ...desired.inventory.model import PathsSpec
+from ...errors import UsageError, none_reached, on
+from ...observed.etcdctl import INSTALLED, WHERE_IT_LISTENS, argv
+from ...remote.host import Command
+from ..session import Session
+
+GATED = {
+    "defrag": "defrag",
+    "member add": "add-node",
+    "member promote": "promote",
+    "member remove": "remove-node",
+    "member update": "readdress",
+    "move-leader": "move-leader",
+}
+"""What takes a member away or changes who votes and who leads, and the task that asks the gate first."""
+
+SWITCHES = (
+    "-h", "--help", "--debug", "--hex",
+    "--insecure-discovery", "--insecure-skip-tls-verify", "--insecure-transport",
+)  # fmt: skip
+"""etcdctl's flags, 3.4 to 3.7, that take no value and may stand before the verb."""
+
+
+def run_etcdctl(
+    session: Session,
+    words: Sequence[str],
+    node: str = "",
+    *,
+    out: Callable[[bytes], None],
+    err: Callable[[bytes], None],
+    stdin: BinaryIO | None = None,
+) -> int:
+    """Run `etcdctl WORDS` on `node`, or on the first one that can be reached; its exit code.
+
+    What it says is handed on as it comes, for as long as it takes: `watch` has no end. No shell
+    reads the words.
+    """
+    host = session.fleet.hosts[choose(session, node)]
+    base = argv(session.cluster, session.cluster.node(host.name))
+    options = itertools.takewhile(lambda word: word != "--", words)
+    given = {word.split("=", 1)[0] for word in options if word.startswith("--")}
+    kept = tuple(flag for flag in base[1:] if flag.split("=", 1)[0] not in given)
+    # What it does is not said in errors: the words may hold a password (--user root:…), or etcdctl asks for one.
+    secret = bool(given & {"--user", "--password"}) or next(_plain(words), "") == "user"
+    script = INSTALLED + ("" if "--endpoints" in given else WHERE_IT_LISTENS) + 'exec "$@"'
+    command = Command(script, (base[0], *kept, *words), about="etcdctl", secret=secret)
+    refused = False
+
+    def watch(data: bytes) -> None:
+        nonlocal refused
+        refused = refused or b"connection refused" in data
+        err(data)
+
+    code = host.stream(command, stdin, out, watch)
+    others = [name for name in session.fleet.hosts if name != host.name]
+    if code and refused and others and not given & {"--endpoints", "--cluster"}:
+        err(
+            f"{host.name}'s etcd does not answer (connection refused); another node: --node {' or '.join(others)}\n".encode()
+        )
+    return code
+
+
+def split(arguments: str) -> tuple[str, ...]:
+    """Split arguments as a shell would; refuse those that go past the gate."""
+    try:
+        words = tuple(shlex.split(arguments))
+    except ValueError as error:
+        raise UsageError(
+            f"-c {arguments!r} cannot be split into arguments: {error}", "balance the quotes"
+        ) from error
+    if words[:1] == ("etcdctl",):  # a whole command line, pasted
+        words = words[1:]
+    if not words:
+        raise UsageError("no etcdctl arguments were given", "for example: -c 'member list -w table'")
+    if asked := _gated(words):
+        raise UsageError(
+            f"etcdctl's `{asked}` would go past the gate and the lock; nothing was sent",
+            f"`{GATED[asked]}` does it behind them; in an emergency `sudo {PathsSpec().bin}/etcdctl.sh {asked} …` on "
+            "a node does what it is told (it lies in `paths.bin`)",
+        )
+    return words
+
+
+def _gated(words: Iterable[str]) -> str:
+    """Name what is asked for if a task does it behind the gate; etcdctl takes `mem rem`, too."""
+    plain = tuple(itertools.islice(_plain(words), 2))
+    for asked in GATED:
+        verbs = asked.split()
+        if len(verbs) <= len(plain) and all(map(str.startswith, verbs, plain)):
+            return asked
+    return ""
+
+
+def _plain(words: Iterable[str]) -> Iterator[str]:
+    """Yield what is neither a flag nor the value of one: so etcdctl finds its verb (cobra's `stripFlags`)."""
+    left = iter(words)
+    for word in left:
+        if word == "--":
+            return
+        if not word.startswith("-"):
+            if word:
+                yield word
+        elif "=" not in word and word not in SWITCHES and (word.startswith("--") or len(word) == 2):
+            next(left, None)
+
+
+def verb(arguments: str) -> str:
+    """Return the first word for the journal; none of the others, and no flag: it may hold a password."""
+    first = next((word for word in arguments.split() if word != "etcdctl"), "")
+    return first if first[:1].isalpha() and first.replace("-", "").isalpha() else ""
+
+
+def choose(session: Session, node: str) -> str:
+    """Return the node asked for, or the first of the inventory that can be reached."""
+    names = [spec.name for spec in session.cluster.nodes]
+    if node and node not in names:
+        raise UsageError(
+            f"there is no node {node} in {session.cluster.source}", f"choose one of {', '.join(names)}"
+        )
+    if node in session.unreachable:
+        raise on(node, session.unreachable[node])
+    reachable = [name for name in names if name in session.fleet.hosts]
+    if not reachable:
+        raise none_reached(session.unreachable)
+    return node or reachable[0]

@@ -1,0 +1,136 @@
+"""One table of what is, once it stands still. Only observes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from ...errors import NotOurs, Problem, Unreachable, none_reached
+from ...observed.certificates.fitness import bundle
+from ...observed.certificates.on_node import read
+from ...observed.data_loss import bare
+from ...observed.report import Status
+from ...observed.report import status as report
+from ...observed.state import ClusterState
+from ...pki.generation import State
+from ...pki.profiles import Kind
+from ...pki.rotation import waits
+from ...plan import bearing
+from ...preflight import checks
+from ...remote.host import Host
+from ..deploy import moved_aside
+from ..ownership import kept_path
+from ..rollout import begun, halfway, lost_certificates
+from ..rollout.membership import misnamed
+from ..rollout.stability import GLANCE, settled
+from ..session import Session
+
+_LEAVES = frozenset(f"{kind.stem}.crt" for kind in Kind)
+
+
+def status(session: Session) -> Status:
+    """Describe every member; unreachable nodes and members of no inventory are in it too."""
+    if not session.fleet.hosts:
+        raise none_reached(session.unreachable)
+    cluster = session.cluster
+    paths = {node.name: (kept_path(cluster),) for node in cluster.nodes}
+    dials = _dials(session)
+    now = settled(lambda: session.observe(paths, dials), len(cluster.nodes), GLANCE)
+    now = halfway.outlived(session, now)
+    days = session.fleet.each(lambda host: _days(session, host), doing="read certificates")
+    found = report(cluster, now, days, _served(session, now))
+    if found.tolerates is not None:
+        found = replace(found, tolerates=bearing.bears(now))
+    beside = _beside(session, now) if now.has_quorum else ()
+    advice = () if halfway.cut_off(cluster, now) and halfway.apart(cluster, now) else found.advice
+    if theirs := [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]:
+        # with nothing of ours there yet, what brings a cluster up would come in the place of theirs
+        advice = advice if now.formed else tuple(" ".join(line.split()) for line in theirs)
+    advice = (*begun.first(found.members, begun.of(session)), *advice) if advice else ()
+    return replace(
+        found, advice=(*_first(session, now), *_apart(session, now), *advice, *beside, *_waiting(session))
+    )
+
+
+def _waiting(session: Session) -> tuple[str, ...]:
+    """Say that new CAs do not sign yet: nobody else remembers. Once they do, the old ones may stay on purpose."""
+    with suppress(Problem):
+        held = session.held()
+        if held and held.rotation and held.rotation.state is State.TRUST_BOTH:
+            return waits(held)
+    return ()
+
+
+def _dials(session: Session) -> tuple[str, ...]:
+    """Name the hosts whose members are asked for their links: all, where there are certificates to ask with."""
+    with suppress(Problem):
+        session.held()
+        return tuple(session.fleet.hosts)
+    return ()
+
+
+def _apart(session: Session, now: ClusterState) -> Iterator[str]:
+    """Say which members that serve do not reach each other, and what opens the port between them: tried now."""
+    said, held = bearing.told(now), session.held() if bearing.cuts(now) else None
+    if not said or held is None:
+        return
+    nodes = {name for cut in bearing.cuts(now) for name in (cut.one, cut.other) if name in now.hosts}
+    serving = [name for name, host in now.hosts.items() if host.serving]
+    found = checks.cut_off(session.cluster, held, session.fleet, nodes, serving, leaves=True)
+    yield f"{said}: {'open it' if found else f'see `logs --node {min(nodes)}`'}"
+    yield from (f"{finding.node}: {finding.message}" for finding in found)
+
+
+def _first(session: Session, now: ClusterState) -> Iterator[str]:
+    """Say what comes before all other advice: half a restore, other names, blank hosts of a cluster with backups."""
+    with suppress(Unreachable):  # lost since we looked: the next run tells
+        if past := halfway.cut_off(session.cluster, now):
+            yield halfway.told(session, now, past)
+    yield from (f"{name} {what}" for name, what in misnamed(session.cluster, now).items())
+    if now.formed and lost_certificates.gone(session):
+        way = lost_certificates.way(session.cluster)
+        yield f"the certificates of {session.cluster.name} are gone from this computer: {way}"
+    if now.has_quorum and lost_certificates.keyless(session):
+        yield f"nothing can be signed, for the keys of the CAs are lost: {lost_certificates.NEW_KEYS}"
+    if now.hosts and len(bare(now)) == len(now.hosts) and (backups := moved_aside.backed_up(session.cluster)):
+        yield backups
+
+
+def _beside(session: Session, now: ClusterState) -> Iterator[str]:
+    """Say what nobody uses of what lies in the data directories; a host that does not tell has nothing.
+
+    For a cluster that serves only: else it may be all that is left.
+    """
+
+    def look(host: Host) -> dict[str, int]:
+        told = now.hosts[host.name].told if host.name in now.hosts else None
+        try:
+            return moved_aside.look(host, tuple(filter(None, (told.data, told.wal)))) if told else {}
+        except Problem:
+            return {}
+
+    yield from moved_aside.advise(session.fleet.each(look, doing="look for what was moved aside"))
+
+
+def _served(session: Session, now: ClusterState) -> str:
+    """Say what the laptop remembers of a cluster of which no host knows; nothing where it remembers none."""
+    if now.formed or now.unreachable:
+        return ""
+    try:
+        held = session.held()
+    except Problem:
+        return ""
+    return str(held.formed) if held and held.formed else ""
+
+
+def _days(session: Session, host: Host) -> int | None:
+    """Days to the first expiry among the node's own leaves, as they lie on its disk."""
+    try:
+        found = read(session.cluster, host).files
+    except Problem:
+        return None
+    leaves = [bundle(file.pem)[:1] for name, file in found.items() if name in _LEAVES]
+    ends = [leaf.not_after for first in leaves for leaf in first]
+    return (min(ends) - datetime.now(UTC)).days if ends else None

@@ -1,0 +1,134 @@
+"""What runs on each node, what is wanted, what is newest, and which advisories concern it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from ...desired.etcd import advisories, upgrade_path, versions
+from ...desired.etcd.advisories import Hit
+from ...desired.inventory.model import ClusterSpec, Version
+from ...errors import Refused, none_reached
+from ...observed.advice import together, under_way
+from ...observed.state import ClusterState
+from ..rollout.release_checks import instead, release_of, version_of
+from ..rollout.safety_checks import refuse_unseen
+from ..session import Session
+
+
+@dataclass(frozen=True)
+class NodeVersion:
+    """One node."""
+
+    name: str
+    runs: Version | None
+    """None: nothing runs or is installed, or nobody could see."""
+    error: str = ""
+    odd: str = ""
+    """What it runs where that is no release X.Y.Z: a release candidate, say."""
+
+
+@dataclass(frozen=True)
+class Versions:
+    """What is known of the releases of a cluster."""
+
+    cluster: str
+    wanted: Version
+    nodes: tuple[NodeVersion, ...]
+    newest: tuple[Version, ...]
+    """Of each line, oldest line first."""
+    hits: tuple[Hit, ...]
+    way: tuple[str, ...]
+    """What to do, a line each; empty if nothing is to be done, or who was not seen may run what nobody knows."""
+
+    @property
+    def running(self) -> dict[str, Version]:
+        """What is known to run, by node."""
+        return {node.name: node.runs for node in self.nodes if node.runs}
+
+
+def looked_up(session: Session) -> Versions:
+    """Look at every node that can be reached; of the others nothing is claimed."""
+    if not session.fleet.hosts:
+        raise none_reached(session.unreachable)
+    cluster = session.cluster
+    link = f"{cluster.paths.bin}/etcd"
+    now = session.observe({node.name: (link,) for node in cluster.nodes})
+    if not now.hosts:
+        refuse_unseen(now)
+    nodes = []
+    for node in cluster.nodes:
+        host = now.hosts.get(node.name)
+        if host is None:
+            nodes.append(NodeVersion(node.name, None, now.unreachable.get(node.name, "")))
+            continue
+        runs = version_of(link, host)
+        nodes.append(NodeVersion(node.name, runs, odd="" if runs else release_of(link, host) or ""))
+    running = {node.name: node.runs for node in nodes if node.runs}
+    odd = {node.name: node.odd for node in nodes if node.odd}
+    concerned = running or dict.fromkeys(now.hosts.keys() - odd.keys(), cluster.version)
+    newest = tuple(versions.newest(line) for line in versions.lines())
+    return Versions(
+        cluster.name,
+        cluster.version,
+        tuple(nodes),
+        newest,
+        advisories.hitting(concerned),
+        tuple(f"{name} {instead(link, release)}" for name, release in odd.items())
+        or _ways(running, now, cluster),
+    )
+
+
+def _ways(running: dict[str, Version], now: ClusterState, cluster: ClusterSpec) -> tuple[str, ...]:
+    """Say what to do; nothing where nobody runs that is seen, and others may."""
+    if not running and len(now.hosts) < len(cluster.nodes):
+        return ()
+    return *under_way(now), *_way(running, cluster.version)
+
+
+def _way(running: dict[str, Version], wanted: Version) -> tuple[str, ...]:
+    """Say how to get to a release without known holes."""
+    lines = []
+    found = sorted(set(running.values())) or [wanted]
+    if found != [wanted]:
+        known = " and ".join(map(str, found))
+        way = together(found, wanted) if len(found) > 1 else _to(running, wanted)
+        lines.append(f"the inventory wants {wanted}, members run {known}: {way}")
+    if found[-1].line not in versions.lines():
+        return (
+            *lines,
+            f"etcd {found[-1]} is of a line that is not known here: a newer version of this program may",
+        )
+    low = next(version for version in found if version.line == found[-1].line)
+    same = versions.newest(low.line)
+    alive = low.line in versions.SAFE
+    if alive and low < same:
+        lines.append(f"newest of its line: {_to(running, same)}")
+    if not alive or low < Version.parse(versions.SAFE[low.line]):
+        lines.append(f"without known holes: {_to(running, same if alive else versions.newest('3.5'))}")
+    if clean := _clean(found[0], found[-1]):
+        lines.append(f"without any known advisory: {_to(running, clean)}")
+    return tuple(dict.fromkeys(lines))
+
+
+def _clean(low: Version, high: Version) -> Version | None:
+    """Name the next release that no advisory concerns; None if that is what runs, or there is none."""
+    if low == high and not advisories.hitting({"": low}):
+        return None
+    newest = (versions.newest(line) for line in versions.lines())
+    return min((each for each in newest if each >= high and not advisories.hitting({"": each})), default=None)
+
+
+def _to(running: dict[str, Version], target: Version) -> str:
+    """Name the task, and by which releases it goes."""
+    command = f"`upgrade --to {target}`"
+    if not running:
+        return f"nothing runs: put {target} into the inventory"
+    if target < max(running.values()):
+        same = target.line == max(running.values()).line
+        return f"`downgrade --to {target if same else target.line}`"
+    try:
+        stops = upgrade_path.upward(running, target)
+    except Refused as refusal:
+        return f"{command} would refuse: {refusal.message}"
+    over = ", ".join(map(str, stops[:-1]))
+    return f"{command}, over {over}" if over else command

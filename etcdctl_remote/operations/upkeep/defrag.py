@@ -1,0 +1,127 @@
+"""Defragment databases where that gives much back: one member at a time, the leader last.
+
+Deleted and compacted keys leave free pages; the file never shrinks by itself. Dangers, and what is done about them:
+
+- A member answers nobody while its database is copied: how long is estimated, and refused above a budget.
+- Another member fails meanwhile: the gate is asked before each, and counts who is left.
+- A full disk: there has to be room for the copy. What copies were left by runs that were cut off is removed.
+- A run that is cut off: etcd goes on to the end of its copy. The next run looks at what each member holds by then.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from dataclasses import dataclass
+
+from ...desired.inventory.model import ClusterSpec
+from ...observed.quota import wasted
+from ...observed.state import ClusterState, HostState
+from ...plan import gates
+from ...plan.permit import risks
+from ...plan.step import Fact, Plan
+from ...quantities import size
+from ..consent import Consent
+from ..members.remove import looked_at, owned
+from ..rollout import membership
+from ..rollout.canary import watched
+from ..session import Session
+from . import defrag_time
+from .defrag_steps import (
+    Known,
+    Sight,
+    one_by_one,
+    refuse_crowded,
+    refuse_long,
+    refuse_parting,
+    sight,
+    steps,
+    tidying,
+    turns,
+)
+
+
+@dataclass(frozen=True)
+class Worth:
+    """From when on a database is worth a silence of its member. The defaults are those of OpenShift's operator."""
+
+    free: int = 45
+    """Per cent of the file that nothing is in."""
+    size: int = 100
+    """MiB of the file."""
+
+    def __str__(self) -> str:
+        """Say it behind what is not worth it."""
+        return f"from {self.size} MiB and {self.free} % on"
+
+    def it(self, host: HostState) -> bool:
+        """Whether this one is."""
+        if host.endpoint is None:
+            return False
+        whole, free = host.endpoint.db_size, host.endpoint.db_size - host.endpoint.db_in_use
+        return whole >= self.size << 20 and 100 * free >= self.free * whole
+
+
+def defrag(
+    session: Session, consent: Consent, worth: Worth, budget: float, nodes: Collection[str] = ()
+) -> Plan:
+    """Defragment who is worth it, of all members or of those named; return what was planned."""
+    held = owned(session)
+    now = looked_at(session, held)
+    asked = nodes or [node.name for node in session.cluster.nodes]
+    at = sight(session, now, asked, Known.of(session, budget))
+    todo = membership.told_risks(plan(session.cluster, at, worth, asked))
+    if due := steps(todo):
+        refuse_parting(now)
+        refuse_crowded(at, todo)
+        refuse_long(due, at.known)
+    if not todo or not consent.given(todo):
+        return todo
+    with watched(session, todo):
+        if tidy := Plan(todo.title, tuple(tidying(at))):
+            session.execute(tidy)
+        names = [each.host for each in due]
+        one_by_one(session, lambda: looked_at(session, held), names, at.known, risks(todo))
+    return todo
+
+
+def plan(cluster: ClusterSpec, at: Sight, worth: Worth, asked: Collection[str]) -> Plan:
+    """Plan a turn for each member that is worth it; say of the others why they are not."""
+    due = _due(cluster, at, worth)
+    by = dict.fromkeys(defrag_time.estimate(name, 0, at.known.seen).by for name in due)
+    silent = {name: why for name in asked if (why := _silent(at.now, name))}
+    return Plan(
+        f"defragment {', '.join(due) or 'nobody'} of {cluster.name}",
+        (*tidying(at), *turns(at.now, due, at.known)),
+        (
+            *(f"how long a member answers nobody is estimated by {each}" for each in by),
+            *_left_alone(at, [name for name in asked if name not in (*due, *silent)], worth),
+            *(f"{name} is left out: {why}" for name, why in silent.items()),
+        ),
+        left_out=tuple(silent),
+        incomplete=bool(silent),
+    )
+
+
+def _silent(now: ClusterState, name: str) -> str:
+    """Say why a member cannot be defragmented; empty if it can."""
+    host = now.hosts.get(name)
+    if host and host.learns:
+        return "it is a learner, and etcd defragments none"
+    return gates.silence(now, name)
+
+
+def _due(cluster: ClusterSpec, at: Sight, worth: Worth) -> list[str]:
+    """Name who is to be defragmented: much of it is free, or it is nearly full by free pages alone."""
+    hosts = {name: at.now.hosts[name] for name in sorted(at.beside)}
+    return [
+        name
+        for name, host in hosts.items()
+        if host.serving and (worth.it(host) or wasted(cluster.node(name), host))
+    ]
+
+
+def _left_alone(at: Sight, nodes: Iterable[str], worth: Worth) -> Iterator[str]:
+    for name in nodes:
+        if found := at.now.hosts[name].endpoint:
+            free = 100 * (found.db_size - found.db_in_use) // max(found.db_size, 1)
+            yield Fact(f"{name}: {size(found.db_size)}, {free} % of it free: not worth it ({worth})")

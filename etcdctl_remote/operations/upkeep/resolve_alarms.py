@@ -1,0 +1,185 @@
+"""Have a cluster take writes again that an alarm keeps from it.
+
+NOSPACE, in the only order that lasts: history goes, each member's file shrinks, and only then the alarm is disarmed;
+else the next write raises it again. CORRUPT: no alarm is disarmed before the members were seen to hold the same; one that
+does not is named, and replaced by another task.
+
+Dangers, and what is done about them:
+
+- The history of keys is lost: the plan says so. Where every database is below its quota by now, nothing of it goes.
+- A member answers nobody while its database is copied: one at a time, behind the gate, the leader last.
+- It is still too big after that: nothing is disarmed, and it is said what helps.
+- A run that is cut off: the next one does what is left.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Failed, Refused
+from ...observed.alarms import NOSPACE
+from ...observed.quota import NEARLY, filled, full, quota_of
+from ...observed.replacement import places
+from ...observed.rows import raised
+from ...observed.state import CORRUPT, ClusterState, Data
+from ...plan.board import board
+from ...plan.may import Risk
+from ...plan.permit import Permit, risks
+from ...plan.step import Fact, Plan, Stage
+from ...plan.steps.upkeep import DisarmAlarms, ProveWrites
+from ...quantities import size
+from ..consent import Consent
+from ..members.remove import looked_at, owned
+from ..rollout import membership
+from ..rollout.restart_member import order
+from ..session import Session
+from . import compact
+from .corrupt_data import refuse_different
+from .defrag_steps import Known, Sight, one_by_one, refuse_parting, sight, tidying, turns
+
+SILENT = 10.0
+"""Seconds for all members to know that no alarm stands."""
+
+
+@dataclass(frozen=True)
+class Case:
+    """What stands, and what has to be done about it."""
+
+    kinds: frozenset[str]
+    full: tuple[str, ...]
+    """Nodes whose databases are at their quota, or nearly."""
+
+
+def resolve(session: Session, consent: Consent) -> Plan:
+    """Resolve every alarm that stands; return what was planned."""
+    held = owned(session)
+    now = looked_at(session, held)
+    case = judged(session.cluster, now)
+    if not case.kinds:
+        return Plan(_title(session.cluster, case), notes=(Fact("no alarm stands"),))
+    doubt = refuse_different(session, consent, now) if CORRUPT in case.kinds else ""
+    at = sight(session, _disarmed(now), case.full, Known.of(session))
+    owner = compact.apiserver(session, now) if case.full else ""
+    todo = plan(session.cluster, at, case, doubt, owner)
+    refuse_short(session.cluster, now, todo)
+    todo = membership.told_risks(todo)
+    if case.full:
+        refuse_parting(now)
+    if consent.insisting(doubt, owner).given(todo):
+        if first := Plan(todo.title, tuple(_first(at, case))):
+            session.execute(first)
+        _shrink(session, lambda: looked_at(session, held), order(case.full, now), risks(todo))
+        session.execute(Plan(todo.title, tuple(freeing(looked_at(session, held), case))))
+        if doubt:
+            session.ways.tell(doubt)
+    return todo
+
+
+def _shrink(
+    session: Session, look: Callable[[], ClusterState], nodes: Sequence[str], taken: Collection[Risk]
+) -> None:
+    """Defragment them; once the first has shrunk it is known whether that is enough, and the others may be spared."""
+    for some in (nodes[:1], nodes[1:]):
+        if some:
+            one_by_one(session, look, some, Known.of(session), taken)
+            refuse_full(session.cluster, look(), some)
+
+
+def judged(cluster: ClusterSpec, now: ClusterState) -> Case:
+    """Say what stands, and whose database has to shrink."""
+    kinds = frozenset(kind for each in raised(now).values() for kind in each)
+    full = [
+        node.name
+        for node in cluster.nodes
+        if (host := now.hosts.get(node.name)) and host.serving and filled(node, host) >= NEARLY
+    ]
+    return Case(kinds, tuple(full) if NOSPACE in kinds else ())
+
+
+def _disarmed(now: ClusterState) -> ClusterState:
+    """Imagine that no alarm stands: for a gate, one about data that differs is in the way of all but a replacement."""
+    hosts = {
+        name: replace(host, endpoint=replace(host.endpoint, errors=())) if host.endpoint else host
+        for name, host in now.hosts.items()
+    }
+    return replace(now, hosts=hosts)
+
+
+def plan(cluster: ClusterSpec, at: Sight, case: Case, *doubts: str) -> Plan:
+    """Plan all of it: as if the members were as big after the compaction as they are now."""
+    current, _ = compact.reached(at.now)
+    notes = [*filter(None, doubts), *([compact.lost(current, current)] if case.full else [])]
+    stages = (*_first(at, case), *turns(at.now, case.full, at.known), *freeing(at.now, case))
+    return Plan(_title(cluster, case), stages, tuple(notes))
+
+
+def _title(cluster: ClusterSpec, case: Case) -> str:
+    return f"resolve {' and '.join(sorted(case.kinds)) or 'no alarm'} of {cluster.name}"
+
+
+def _first(at: Sight, case: Case) -> Iterator[Stage]:
+    """Plan what comes before members are defragmented; etcd compacts nothing while it takes data for corrupt."""
+    if case.full and CORRUPT in case.kinds:
+        yield _disarming(at.now, agreed=True)
+    yield from tidying(at)
+    if case.full:
+        yield compact.stage(at.now, compact.reached(at.now)[0])
+
+
+def freeing(now: ClusterState, case: Case) -> Iterator[Stage]:
+    """Disarm, and see that every voter takes writes: one that is too big still would raise the alarm again."""
+    yield _disarming(now, agreed=CORRUPT in case.kinds and not case.full)
+    steps = tuple(
+        ProveWrites(name, host.told.argv)
+        for name, host in sorted(now.hosts.items())
+        if host.serving and host.told
+    )
+    yield Stage("See that every member takes writes", steps, until=_silent, deadline=SILENT)
+
+
+def _disarming(now: ClusterState, *, agreed: bool) -> Stage:
+    node, etcdctl = membership.asked(now)
+    return Stage("Disarm", (DisarmAlarms(node, etcdctl, agreed),))
+
+
+def _silent(now: ClusterState) -> str | None:
+    left = sorted({kind for each in raised(now).values() for kind in each})
+    return f"the alarm {' and '.join(left)} stands" if left else None
+
+
+def refuse_short(cluster: ClusterSpec, now: ClusterState, todo: Plan) -> None:
+    """Refuse where a voter is away, and so no other can be defragmented; say whom to bring back, or to take off the list."""
+    hopeless = any(isinstance(stage.gate, Permit) and stage.gate.hopeless for stage in todo.stages)
+    away = [voter.name for voter in board(now).voters if not voter.live]
+    if not hopeless or not away:
+        return
+    down = [name for name in away if name in now.hosts and now.hosts[name].data is Data.MEMBER]
+    lost = [name for name in away if name not in down]
+    ways = ["`start`"] if down else []
+    if lost:
+        instead = {place.lost: place.command for place in places(cluster, now)}
+        removing = ", ".join(instead.get(name) or f"`remove-node --name {name}`" for name in lost)
+        ways.append(f"bring back {' and '.join(lost)}, or if that is lost for good {removing}")
+    raise Refused(
+        f"{', '.join(away)} {'does' if len(away) == 1 else 'do'} not answer, and as long as that is so nobody else may be "
+        "away for a defragmentation: the alarm stays; nothing was changed",
+        f"{'; '.join(ways)}; then `alarms.resolve`",
+    )
+
+
+def refuse_full(cluster: ClusterSpec, now: ClusterState, nodes: Collection[str]) -> None:
+    """Refuse to disarm while a database is at its quota: the next write would raise the alarm again."""
+    over = {
+        node.name: f"{size(host.endpoint.db_size)} of {size(quota_of(node, host) or 0)}"
+        for node in cluster.nodes
+        if node.name in nodes and (host := now.hosts.get(node.name)) and host.endpoint and full(node, host)
+    }
+    if over:
+        raise Failed(
+            "what the keys hold takes all of the quota, also without history and free pages: the alarm stays",
+            "delete keys (`etcdctl -c 'del …'` works), or raise `settings.quota-backend-bytes` and `deploy`; then "
+            "`alarms.resolve` again",
+            over,
+        )

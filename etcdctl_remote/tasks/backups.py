@@ -1,0 +1,157 @@
+"""The tasks about backups; like `tasks`: arguments → operation → exit code, no logic."""
+
+from __future__ import annotations
+
+from invoke.collection import Collection
+from invoke.context import Context
+from invoke.exceptions import Exit
+
+from .flags import command, inventory_path
+from .running import screen, unasking, ways_on
+from .schedule import backup_schedule
+
+
+@unasking
+def backup_save(
+    context: Context,
+    node: str = "",
+    drill: bool = True,
+    with_pki: bool = False,
+    inventory: str = "",
+    output: str = "text",
+) -> None:
+    """Save a snapshot, restore it once to prove it, and store both it and what is known of it; exit 1 if any fails.
+
+    --no-drill leaves out the proof, and the manifest says so. --with-pki adds the certificates and keys, encrypted.
+    """
+    from ..backups.open import opened as stores_of
+    from ..backups.spool import spool
+    from ..console.backup import saved, saved_document
+    from ..console.progress import progress
+    from ..desired.inventory.reader import load
+    from ..operations.backups.save import backup as operation
+    from ..operations.backups.save import refuse_locked_out, sealed_pki
+    from ..operations.members import arguments
+    from ..operations.session import spool_dir
+    from ..session import session
+
+    out, path = screen(output), inventory_path(inventory)
+    arguments.known(path, node)
+    cluster = load(path)
+    refuse_locked_out(cluster)
+    stores = stores_of(cluster, ways_on(out).password)
+    pki = sealed_pki(cluster) if with_pki else b""
+    noted = {"node": node, "drill": drill, "with_pki": with_pki}
+    with progress(out) as listen, spool(spool_dir()) as folder:
+        ways = ways_on(out, listen)
+        with session(path, "backup", "command", partial=True, ways=ways, arguments=noted) as opened:
+            found = operation(opened, stores, folder, drill=drill, node=node, pki=pki)
+            if found.problems and opened.journal:
+                opened.journal.exit = 1
+    for problem in found.problems:
+        out.warn(problem)
+    out.result(saved(found), saved_document(found))
+    if found.problems:
+        raise Exit(code=1)
+
+
+@unasking
+def backup_verify(
+    context: Context, name: str = "", all_: bool = False, inventory: str = "", output: str = "text"
+) -> None:
+    """Restore once more what is stored: the newest of each store, --name NAME, or --all; exit 1 if one fails."""
+    from ..backups.open import opened as stores_of
+    from ..backups.spool import spool
+    from ..console.backup import verified, verified_document
+    from ..console.progress import progress
+    from ..operations.backups.verify import verify as operation
+    from ..operations.session import spool_dir
+    from ..session import session
+
+    out, path = screen(output), inventory_path(inventory)
+    noted = {"name": name, "all": all_}
+    with progress(out) as listen, spool(spool_dir()) as folder:
+        ways = ways_on(out, listen)
+        with session(path, "backup.verify", "command", partial=True, ways=ways, arguments=noted) as opened:
+            found = operation(opened, stores_of(opened.cluster, ways.password), folder, name, everything=all_)
+            if not found.well and opened.journal:
+                opened.journal.exit = 1
+    for silent in found.silent:
+        out.warn(silent)
+    out.result(verified(found), verified_document(found))
+    if not found.well:
+        raise Exit(code=1)
+
+
+@command
+def backup_list(
+    context: Context, inventory: str = "", output: str = "text", check: bool = False, metrics: str = ""
+) -> None:
+    """Every backup: where, how old, drilled or not, and what the policy keeps it for.
+
+    --check exits 1 if a place has no drilled backup as young as `backup.max_age`: for monitoring.
+    """
+    from datetime import UTC, datetime
+    from pathlib import Path
+
+    from ..backups.open import opened
+    from ..console.backups import BackupsView, document
+    from ..desired.inventory.reader import load
+    from ..operations.backups.list import listed, write_metrics
+    from ..operations.prometheus import writable
+
+    out = screen(output)
+    file = Path(metrics).expanduser() if metrics else None
+    if file:
+        writable(file)
+    cluster = load(inventory_path(inventory))
+    report = listed(cluster, opened(cluster, ways_on(out).password), datetime.now(UTC))
+    out.result(BackupsView(report), document(report))
+    if file:
+        write_metrics(file, report)
+    if report.silent or (check and not report.well):
+        raise Exit(code=1)
+
+
+@command
+def backup_prune(
+    context: Context, inventory: str = "", output: str = "text", yes: bool = False, dry_run: bool = False
+) -> None:
+    """Delete the backups that `backup.keep` does not: never the newest, nor the newest drilled one.
+
+    The newest that has certificates beside it stays, too.
+    """
+    from datetime import UTC, datetime
+
+    from ..backups.open import opened
+    from ..console.ask import Asker
+    from ..console.backups import BackupsView, pruned, question
+    from ..operations.backups.list import listed
+    from ..operations.backups.prune import Pruned, prune, staying
+    from ..session import recorded
+
+    out = screen(output)
+    ways, noted = ways_on(out), {"yes": yes, "dry_run": dry_run}
+    with recorded(inventory_path(inventory), "backup.prune", noted, ways) as (cluster, journal):
+        stores = opened(cluster, ways.password)
+        report = listed(cluster, stores, datetime.now(UTC))
+        for line in staying(report):
+            out.warn(line)
+        (out.show if dry_run else out.inform)(BackupsView(report, going=True))
+        done = Pruned((), tuple(report.silent.values()))
+        if not dry_run:
+            done = prune(report, stores, lambda: yes or Asker(out).confirm(question(report)), journal)
+        journal.exit = 1 if done.problems else 0
+    for problem in done.problems:
+        out.warn(str(problem))
+    out.result(*pruned(report, done, dry_run=dry_run))
+    if done.problems:
+        raise Exit(code=1)
+
+
+namespace = Collection("backup")
+namespace.add_task(backup_save, name="save", default=True)
+namespace.add_task(backup_list, name="list")
+namespace.add_task(backup_verify, name="verify")
+namespace.add_task(backup_prune, name="prune")
+namespace.add_task(backup_schedule, name="schedule")

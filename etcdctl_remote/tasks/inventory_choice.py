@@ -1,0 +1,83 @@
+"""Which inventory a task works with: the flag, the environment, or inventory.yaml here."""
+
+from __future__ import annotations
+
+import os
+import stat
+from pathlib import Path
+
+from ..errors import UsageError
+
+ENVIRONMENT = "ETCDCTLREMOTE_INVENTORY"
+FORMER = "ETCDCTL_REMOTE_INVENTORY"
+"""Its older name, of which every plain etcdctl says that it does not know it: it takes all `ETCDCTL_…` for its own."""
+DEFAULT = "inventory.yaml"
+
+
+def inventory_path(given: str) -> Path:
+    """Return the inventory to use; UsageError where it is no file, or an example."""
+    set_ = {os.environ[name] for name in (ENVIRONMENT, FORMER) if os.environ.get(name)}
+    if not given and len(set_) > 1:
+        raise UsageError(
+            f"${ENVIRONMENT} and ${FORMER} name different inventories: {' and '.join(sorted(set_))}",
+            f"unset one of them, or name the inventory with -i: `unset {FORMER}`",
+        )
+    named = given or next(iter(set_), "")
+    try:
+        path = Path(named or DEFAULT).expanduser()
+        mode = path.stat().st_mode
+    except (FileNotFoundError, NotADirectoryError):
+        raise UsageError(f"{path}: no such file", _instead(path)) from None
+    except OSError as error:
+        raise UsageError(f"{path}: cannot be read: {error.strerror}") from error
+    except RuntimeError as error:
+        raise UsageError(f"{named}: {error}") from error
+    if stat.S_ISDIR(mode):
+        raise UsageError(f"{path} is a folder", _inside(path))
+    if stat.S_ISREG(mode):
+        _refuse_example(path)
+    return path
+
+
+def _instead(path: Path) -> str:
+    """Say what helps where there is no such file: one of nearly that name, or a new one."""
+    from ..desired.inventory.suggest import nearest
+
+    near = nearest(path.name, (each.name for each in _inventories(path.parent)))
+    way = "make one with `init`, or name it with --inventory"
+    return f"did you mean {path.with_name(near)}? Or {way}" if near else way
+
+
+def _inside(folder: Path) -> str:
+    """Say which files of a folder may have been meant."""
+    found = _inventories(folder)
+    best = [each for each in found if each.name == DEFAULT] or found
+    if not best:
+        return f"`init --inventory {folder / DEFAULT}` writes one in it"
+    return f"name the file: {' or '.join(f'-i {each}' for each in best[:3])}"
+
+
+def _inventories(folder: Path) -> list[Path]:
+    try:
+        return sorted(each for each in folder.iterdir() if each.suffix in (".yaml", ".yml"))
+    except OSError:
+        return []
+
+
+def _refuse_example(path: Path) -> None:
+    """Refuse the example of a checkout, which lies where a task looks first, and copies of it."""
+    from ..desired.inventory.encoding import decoded, whole
+    from ..desired.inventory.examples import nobodys
+    from ..desired.inventory.reader import LARGEST
+
+    try:
+        host = nobodys(decoded(whole(path, LARGEST))[0])
+    except (OSError, UnicodeDecodeError):
+        return  # who reads it next says it at its place
+    if host:
+        labs = sorted(Path(".lab").glob(f"*/{DEFAULT}"))
+        lab = f"; that of a lab here: -i {labs[0]}" if labs else ""
+        raise UsageError(
+            f"{path} is an example, and no cluster of yours: {host} is a name that only examples have",
+            f"name your inventory with -i or ${ENVIRONMENT}, or write one: `init --inventory FILE`{lab}",
+        )

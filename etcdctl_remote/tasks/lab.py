@@ -1,0 +1,113 @@
+"""The tasks of local labs: nodes that are real hosts, to try things on; like `tasks`: no logic."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from invoke.collection import Collection
+from invoke.context import Context
+
+from ..errors import UsageError
+from ..installed import adding
+from .flags import command
+from .running import screen, unasking
+
+if TYPE_CHECKING:
+    from pathlib import Path
+    from types import ModuleType
+
+    from ..lab.nodes import Lab
+
+
+@unasking
+def lab_up(
+    context: Context, nodes: int = 3, os: str = "debian12", name: str = "lab", output: str = "text"
+) -> None:
+    """Start local nodes that are real hosts (systemd, sshd), and write an inventory for them."""
+    lab = _lab_nodes()
+
+    out = screen(output)
+    before = lab.find(name)
+    if before is None:
+        _writable(lab.DEFAULT_STATE)
+    kept = before is not None and before.inventory.is_file()
+    found = lab.up(name, lab.Shape(nodes=nodes, os=os), say=out.note)
+    done = "kept as it was" if kept else "written"
+    out.result(f"{found.inventory} {done}. Next: `deploy -i {found.inventory}`.", _lab_document(found))
+
+
+@command
+def lab_list(context: Context, output: str = "text") -> None:
+    """List the labs that were made in this folder, and their nodes."""
+    lab = _lab_nodes()
+
+    out = screen(output)
+    found, others = _by_folder(lab)
+    rows = (f"{each.name}  {node.name}  {node.address}" for each in found for node in each.nodes)
+    for each in others:
+        out.note(_elsewhere(each))
+    out.result("\n".join(rows) or "there is no lab", {"labs": [_lab_document(each) for each in found]})
+
+
+@unasking
+def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
+    """Remove a lab that was made in this folder: its nodes, its network, its files."""
+    lab = _lab_nodes()
+
+    out = screen(output)
+    gone = lab.down(name, say=out.note)
+    for each in [] if gone else _by_folder(lab)[1]:
+        if each.name == name:
+            out.note(_elsewhere(each))
+    out.result(f"{name} is gone" if gone else f"there is no lab {name}", {"lab": name, "removed": gone})
+
+
+def _lab_nodes() -> ModuleType:
+    """Import the lab, which is an extra: an operator of real hosts does not need it."""
+    from importlib.util import find_spec
+
+    if find_spec("docker") is None:
+        raise UsageError("the lab needs the docker package", adding("lab"))
+    from ..lab import nodes
+
+    return nodes
+
+
+def _writable(folder: Path) -> None:
+    """Refuse before anything is made: a lab's files are in a folder here."""
+    import os
+
+    place = folder if folder.exists() else folder.absolute().parent
+    if not os.access(place, os.W_OK | os.X_OK):
+        raise UsageError(
+            f"{folder.absolute()} is for the lab's files, and {place.absolute()} cannot be written to",
+            "run it in a folder of yours",
+        )
+
+
+def _by_folder(lab: ModuleType) -> tuple[list[Lab], list[Lab]]:
+    """Part the labs into those that were made in this folder, and those of other folders."""
+    here = lab.DEFAULT_STATE.resolve()
+    found: list[Lab] = lab.list_labs()
+    ours = [each for each in found if each.state.resolve().parent == here]
+    return ours, [each for each in found if each not in ours]
+
+
+def _elsewhere(found: Lab) -> str:
+    """Say whose another folder's lab is: it is removed there, or by hand where that folder was deleted."""
+    names = " ".join(node.container for node in (*found.nodes, *filter(None, [found.jump])))
+    return (
+        f"lab {found.name} was made in {found.state.parent.parent}: `lab.down --name {found.name}` there removes it; "
+        f"if that folder was deleted, `docker rm -fv {names}; docker network prune`"
+    )
+
+
+def _lab_document(found: Lab) -> dict[str, object]:
+    nodes = {node.name: node.address for node in found.nodes}
+    return {"lab": found.name, "inventory": str(found.inventory), "nodes": nodes}
+
+
+namespace = Collection("lab")
+namespace.add_task(lab_up, name="up")
+namespace.add_task(lab_list, name="list")
+namespace.add_task(lab_down, name="down")

@@ -1,0 +1,146 @@
+"""The tasks about members; like `tasks`: arguments → operation → exit code, no logic."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from invoke.context import Context
+from invoke.exceptions import Exit
+
+from .flags import command, inventory_path
+from .running import Asked, change, changing, look, screen
+
+if TYPE_CHECKING:
+    from ..operations.consent import Consent
+    from ..operations.session import Session
+    from ..plan.step import Plan
+
+
+@command
+def members(context: Context, inventory: str = "", output: str = "text") -> None:
+    """Every listed member and every node that is none, with what to do; exit 1 if no member tells."""
+    from ..console.members import members_document, members_table
+    from ..operations.status.members import members as operation
+
+    found = look("members", operation, inventory, output)
+    screen(output).result(members_table(found), members_document(found))
+    if not found.told:
+        raise Exit(code=1)
+
+
+@changing
+def move_leader(context: Context, asked: Asked, to: str = "") -> None:
+    """Hand leadership to --to NODE, or to the follower that has applied the most."""
+    from ..operations.members import arguments as mistakes
+
+    mistakes.known(inventory_path(asked.inventory), to)
+
+    def run(opened: Session, consent: Consent) -> Plan:
+        from ..operations.members.move_leader import move_leader as operation
+
+        return operation(opened, consent, to)
+
+    change("move-leader", run, asked, f"{to or 'another member'} leads", partial=True, noted={"to": to})
+
+
+@changing
+def add_node(
+    context: Context,
+    asked: Asked,
+    name: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
+) -> None:
+    """Add nodes of the inventory that are no members: as learners, promoted once they have caught up."""
+    from ..operations.members import arguments as mistakes
+
+    mistakes.known(inventory_path(asked.inventory), *name)
+
+    def run(opened: Session, consent: Consent) -> Plan:
+        from ..operations.members.add import add_node as operation
+
+        return operation(opened, consent, tuple(dict.fromkeys(name)))
+
+    done = "they vote and serve: seen by a majority. Next: `members`"
+    change("add-node", run, asked, done, partial=True, noted={"name": name})
+
+
+@changing
+def promote(context: Context, asked: Asked, name: str = "") -> None:
+    """Make a learner a voter; etcd itself refuses one that has not caught up, and nothing overrides it."""
+    from ..operations.members import arguments as mistakes
+
+    mistakes.known(inventory_path(asked.inventory), name)
+
+    def run(opened: Session, consent: Consent) -> Plan:
+        from ..operations.members.promote import promote as operation
+
+        return operation(opened, consent, name)
+
+    change("promote", run, asked, "it votes", partial=True, noted={"name": name})
+
+
+@changing
+def remove_node(context: Context, asked: Asked, name: str = "") -> None:
+    """Remove --name NODE (or a member of no node, by name or id): off the list, off its host, out of the inventory.
+
+    Data is moved aside. What leaves just a quorum needs --confirm CLUSTER, given or typed.
+    """
+    from ..operations.members import arguments as mistakes
+
+    mistakes.remove_node(inventory_path(asked.inventory), name)
+
+    def run(opened: Session, consent: Consent) -> Plan:
+        from ..operations.members.remove import remove_node as operation
+
+        return operation(opened, consent, name)
+
+    noted = {"name": name}
+    done = "it is no member any more: seen by a majority"
+    change("remove-node", run, asked, done, partial=True, noted=noted)
+
+
+@changing
+def replace_node(context: Context, asked: Asked, name: str = "", with_: str = "") -> None:
+    """Replace --name NODE: a dead disk by the same host, a dead host by --with NEW of the inventory."""
+    from ..operations.members import arguments as mistakes
+
+    mistakes.replace_node(inventory_path(asked.inventory), name, with_)
+
+    def run(opened: Session, consent: Consent) -> Plan:
+        from ..operations.members.replace import replace_node as operation
+
+        return operation(opened, consent, name, with_)
+
+    noted = {"name": name, "with": with_}
+    done = "the new member votes and serves: seen by a majority"
+    change("replace-node", run, asked, done, partial=True, noted=noted)
+
+
+@changing
+def readdress(context: Context, asked: Asked, name: str = "", address: str = "") -> None:
+    """Take all members, or --name NODE, to where the inventory has them; or that one to --address IP of its host.
+
+    One at a time. Where the old addresses are gone, and nobody finds anybody, all together, and all data is kept.
+    """
+    from ..backups.spool import spool
+    from ..operations.members import arguments as mistakes
+    from ..operations.rollout.halfway import for_good
+    from ..operations.session import spool_dir
+
+    mistakes.readdress(inventory_path(asked.inventory), name, address)
+
+    def run(opened: Session, consent: Consent) -> Plan:
+        from ..operations.members.readdress import readdress as one
+        from ..operations.members.relocate import ahead, relocate
+
+        if address and not ahead(opened.cluster, name, address):
+            return one(opened, consent, name, address)
+        with spool(spool_dir()) as folder:
+            return relocate(opened, consent, folder, name)
+
+    noted = {"name": name, "address": address}
+    done = "who moved serves there, and all others have their links to it. Next: give applications those endpoints"
+    with for_good("readdress"):
+        change("readdress", run, asked, done, noted=noted)
+
+
+TASKS = (members, move_leader, add_node, promote, remove_node, replace_node, readdress)

@@ -1,0 +1,116 @@
+"""The tasks that bring a whole cluster back; like `tasks`: arguments → operation → exit code, no logic."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from invoke.context import Context
+
+from .running import Asked, change, changing, consent_on, screen, ways_on
+
+if TYPE_CHECKING:
+    from ..operations.consent import Consent
+    from ..operations.session import Session
+    from ..plan.step import Plan
+
+
+@changing
+def restore(
+    context: Context, asked: Asked, from_: str = "", undo: bool = False, foreign: bool = False
+) -> None:
+    """Restore a whole cluster from a backup, onto the same hosts or blank ones: --from latest, a file, an address.
+
+    Everything is checked and prepared before anybody stops. Needs --confirm CLUSTER, given or typed.
+    --undo puts back what was there before. Another cluster's backup takes --foreign.
+    """
+    from dataclasses import replace
+    from datetime import UTC, datetime
+
+    from ..backups.spool import spool
+    from ..console.arriving import arriving
+    from ..desired.inventory import reader
+    from ..desired.inventory.model import CaKeySpec
+    from ..errors import UsageError
+    from ..operations.backups.fetch import Fetching, located
+    from ..operations.recovery import restore as operations
+    from ..operations.recovery.undo import undo as back
+    from ..operations.rollout.halfway import for_good
+    from ..operations.rollout.safety_checks import refuse_beyond_quota
+    from ..operations.session import spool_dir
+    from ..pki.keyring import Keyring
+    from ..pki.store import Store
+    from .flags import inventory_path
+
+    if undo and from_:
+        raise UsageError(
+            "--undo and --from: one at a time", "--undo puts back what was there before the last restore"
+        )
+    if undo and foreign:
+        raise UsageError("--undo and --foreign: one at a time", "--foreign belongs to --from")
+    if not (undo or from_):
+        raise UsageError("which backup?", "--from latest, --from FILE, --from sftp://…; or --undo alone")
+    if undo:
+        done = "what was there before the restore serves again. Next: `health`, `backup`"
+        with spool(spool_dir()) as folder, for_good("restore --undo"):
+
+            def undone(opened: Session, consent: Consent) -> Plan:
+                return back(opened, consent, folder)
+
+            change("restore", undone, asked, done, noted={"undo": True})
+        return
+    cluster, out = reader.load(inventory_path(asked.inventory)), screen(asked.output)
+
+    def told(todo: Plan) -> None:
+        if asked.confirm:  # else the question says it
+            out.warn(todo.title)
+
+    with spool(spool_dir()) as folder:
+        stores, name = located(cluster, from_, ways_on(out).password)
+        with arriving(out, "fetch the backup") as sent:
+            fetching = Fetching(cluster, stores, folder, sent, foreign=foreign)
+            source = fetching.take(name, with_pki=Store.beside(cluster).load() is None)
+        operations.refuse_newer(cluster, source)
+        refuse_beyond_quota(cluster, source.name, source.path.stat().st_size)
+        keys = Keyring(CaKeySpec(identity=cluster.backup.identity))
+        consent = consent_on(out, yes=asked.yes, dry_run=asked.dry_run)
+        # No host was looked at yet: no answer comes too late.
+        insisting = replace(consent, show=told, confirm=asked.confirm, clock=lambda: 0.0)
+        if done := operations.bring_certificates(cluster, source, keys, datetime.now(UTC), insisting):
+            out.note(done)
+
+        def run(opened: Session, consent: Consent) -> Plan:
+            return operations.restore(opened, consent, source, foreign=foreign)
+
+        done = "every member serves what the backup holds. Next: `health`, `backup`"
+        with for_good("restore"):
+            change("restore", run, asked, done, noted={"from": source.name, "foreign": foreign})
+
+
+@changing
+def recover(context: Context, asked: Asked, node: str = "") -> None:
+    """Bring a cluster back whose quorum is lost for good, out of the data that goes furthest, or that of --node.
+
+    The question says what may be lost. Needs --confirm CLUSTER, given or typed.
+    """
+    from ..backups.spool import spool
+    from ..operations.members import arguments
+    from ..operations.recovery.recover import recover as operation
+    from ..operations.rollout.halfway import for_good
+    from ..operations.session import spool_dir
+    from .flags import inventory_path
+
+    path = inventory_path(asked.inventory)
+    arguments.known(path, node)
+    with spool(spool_dir()) as folder, for_good("recover"):
+
+        def run(opened: Session, consent: Consent) -> Plan:
+            return operation(opened, consent, folder, node)
+
+        change(
+            "recover",
+            run,
+            asked,
+            "every member serves. Next: `health`, `backup`",
+            partial=asked.dry_run,
+            noted={"node": node},
+        )

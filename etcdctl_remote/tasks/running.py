@@ -1,0 +1,246 @@
+"""How a task runs an operation: what is asked, shown, noted, and how it ends on the screen.
+
+Everything heavy is imported inside, as in `tasks.py`.
+"""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from dataclasses import dataclass, replace
+from functools import wraps
+from inspect import Parameter, Signature, signature
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from invoke.context import Context
+
+from .flags import Command, command, inventory_path
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterator, Mapping
+
+    from ..console.output import Output
+    from ..operations.consent import Consent
+    from ..operations.session import Session, Ways
+    from ..plan.canary import Report
+    from ..plan.events import Event, Listener
+    from ..plan.journal import Journal
+    from ..plan.step import Plan
+    from ..session import Mode
+
+    Operation = Callable[[Session, Consent], Plan]
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Asked:
+    """The flags that every task which changes something has."""
+
+    inventory: str
+    output: str
+    yes: bool
+    dry_run: bool
+    confirm: str = ""
+    """The cluster's name, where more is at stake than `yes` is enough for."""
+    canary: bool = True
+    """Whether to measure what applications see, where a plan disturbs them."""
+
+    @property
+    def noted(self) -> dict[str, object]:
+        """Tell what of it goes into the journal: that a name was given, not which."""
+        return {"yes": self.yes, "dry_run": self.dry_run, "confirm": bool(self.confirm)}
+
+
+FLAGS = {"inventory": "", "output": "text", "confirm": "", "yes": False, "dry_run": False, "no_canary": False}
+"""Of a task that may disturb a member; with what each is if it is not given."""
+
+
+def changing(body: Callable[..., None]) -> Command:
+    """Make a function a task that has these flags beside its own; they are given to it as `asked`."""
+
+    @wraps(body)
+    def run(context: Context, **given: Any) -> None:
+        flags: dict[str, Any] = {name: given.pop(name, default) for name, default in FLAGS.items()}
+        canary = not flags.pop("no_canary")
+        body(context, Asked(**flags, canary=canary), **given)
+
+    shared = [Parameter(name, Parameter.KEYWORD_ONLY, default=default) for name, default in FLAGS.items()]
+    own = [each for name, each in signature(body).parameters.items() if name != "asked"]
+    run.__dict__["__signature__"] = Signature([*own, *shared])
+    return command(run)
+
+
+def unasking(body: Callable[..., None]) -> Command:
+    """Make a function a task that changes something and asks nobody: --yes, out of habit or in a script, is no mistake."""
+
+    @wraps(body)
+    def run(context: Context, **given: Any) -> None:
+        given.pop("yes", None)
+        body(context, **given)
+
+    yes = Parameter("yes", Parameter.KEYWORD_ONLY, default=False)
+    run.__dict__["__signature__"] = Signature([*signature(body).parameters.values(), yes])
+    return command(run)
+
+
+def screen(output: str) -> Output:
+    """Give the output in the format that was asked for."""
+    from ..console.output import Output
+
+    return Output("json" if output == "json" else "text")
+
+
+def look(task: str, operation: Callable[[Session], T], inventory: str, output: str) -> T:
+    """Run an operation that changes nothing, and goes on without the hosts that cannot be reached."""
+    from ..session import session
+
+    ways = ways_on(screen(output))
+    with session(inventory_path(inventory), task, partial=True, ways=ways) as opened:
+        return operation(opened)
+
+
+def change(
+    task: str,
+    operation: Operation,
+    asked: Asked,
+    done: str,
+    *,
+    partial: bool = False,
+    noted: Mapping[str, object] | None = None,
+    quiet: bool = False,
+) -> None:
+    """Run an operation that changes something: progress, consent, journal, a closing line.
+
+    `quiet` says nothing where there is nothing to do: for cron.
+    """
+    from ..console.progress import progress
+    from ..plan.events import broadcast
+    from ..session import session
+
+    out = screen(asked.output)
+    path = inventory_path(asked.inventory)
+    with progress(out) as listen, heard(out) as seen:
+        ways = replace(ways_on(out, broadcast(listen, seen)), canary=asked.canary)
+        if quiet:
+            ways = replace(ways, tell=lambda line: None)
+        mode: Mode = "read" if asked.dry_run else "change"
+        arguments = {**asked.noted, **(noted or {})}
+        with session(path, task, mode, partial=partial, ways=ways, arguments=arguments) as opened:
+            consent = replace(
+                consent_on(out, yes=asked.yes, dry_run=asked.dry_run, journal=opened.journal),
+                cluster=opened.cluster.name,
+                confirm=asked.confirm,
+                unedited=opened.unedited,
+            )
+            todo = agreed(operation, opened, consent)
+            if (todo.incomplete or (seen.report and seen.report.grave)) and opened.journal:
+                opened.journal.exit = 1
+    if quiet and not todo and not todo.incomplete and asked.output != "json":
+        return
+    if asked.dry_run:
+        show_plan(out, todo)
+    else:
+        finish(out, todo, done, seen.report, seen.stopped)
+
+
+def agreed(operation: Operation, session: Session, consent: Consent) -> Plan:
+    """Run an operation; where somebody agreed late, plan anew, and do only what is still the same."""
+    from ..operations.consent import Late
+
+    while True:
+        try:
+            return operation(session, consent)
+        except Late as late:
+            session.ways.tell("the question stood for a while: looking at the hosts again")
+            consent = replace(consent, agreed=late.plan)
+
+
+class Heard:
+    """Listens for what a canary saw, and for whom it was told to expect that of."""
+
+    report: Report | None = None
+
+    def __init__(self) -> None:
+        self.stopped: set[str] = set()
+        """The hosts whose etcd some step stopped or restarted."""
+
+    def __call__(self, event: Event) -> None:
+        from ..plan.events import StepStarted, Watched
+
+        if isinstance(event, Watched):
+            self.report = event.report
+        if isinstance(event, StepStarted) and event.stops:
+            self.stopped.add(event.host)
+
+
+@contextmanager
+def heard(out: Output) -> Iterator[Heard]:
+    """Listen while a task runs; where it fails, what was seen until then is told before the error."""
+    seen = Heard()
+    try:
+        yield seen
+    except BaseException:
+        if seen.report:
+            from ..console.canary import told
+
+            out.note(told(seen.report, seen.stopped))
+        raise
+
+
+def finish(
+    out: Output, todo: Plan, done: str, seen: Report | None = None, stopped: Collection[str] = ()
+) -> None:
+    """Say how it ended, and what a canary saw; exit 1 if a host that was seen had to be left out."""
+    from invoke.exceptions import Exit
+
+    from ..console import canary
+    from ..console.plans import document
+    from ..plan.step import Fact
+
+    if todo.left_out or not todo:
+        for note in todo.notes:
+            tell = out.note if isinstance(note, Fact) else out.warn
+            tell(note)
+    end = done if todo else "nothing to do"
+    if todo.left_out:
+        end = f"{done if todo else 'nothing was started'}; left out: {' '.join(todo.left_out)}"
+    found = canary.document(seen) if seen else {}
+    lines = [f"{todo.title}: {end}", *([canary.told(seen, stopped)] if seen else [])]
+    out.result("\n".join(lines), {**document(todo), **found})
+    if todo.incomplete or (seen and seen.grave):
+        raise Exit(code=1)
+
+
+def ways_on(out: Output, listen: Listener | None = None) -> Ways:
+    """Give an operation its ways to the person at the screen: told, asked for a password if present."""
+    from ..console.ask import Asker
+    from ..operations.session import Ways
+
+    asker = Asker(out)
+    password = asker.password if asker.present else None
+    return Ways(tell=out.note, password=password, listen=listen or (lambda event: None))
+
+
+def consent_on(out: Output, *, yes: bool, dry_run: bool, journal: Journal | None = None) -> Consent:
+    """Show the plan before asking, and note it: one that is declined is history too."""
+    from ..console.ask import Asker
+    from ..console.plans import PlanView
+    from ..operations.consent import Consent
+
+    def show(todo: Plan) -> None:
+        out.inform(PlanView(todo, diffs=False))
+        if journal:
+            journal.plan(todo)
+
+    return Consent(show, Asker(out), yes=yes, dry_run=dry_run)
+
+
+def show_plan(out: Output, todo: Plan) -> None:
+    """Show a whole plan, diffs included; exit 1 where carrying it out would leave a member out or silent."""
+    from invoke.exceptions import Exit
+
+    from ..console.plans import PlanView, document
+
+    out.result(PlanView(todo), document(todo))
+    if todo.incomplete:
+        raise Exit(code=1)

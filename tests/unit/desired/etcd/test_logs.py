@@ -1,0 +1,94 @@
+"""Where etcd logs to: what the inventory may say, and what follows for the host."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.desired.etcd import logs
+from etcdctl_remote.desired.host.hostspec import Membership, host_spec
+from etcdctl_remote.desired.host.spec import DirSpec
+from etcdctl_remote.errors import UsageError
+from tests.unit.desired.wishes import pki, wish
+
+FILE = "/var/log/etcd/etcd.log"
+
+
+@pytest.mark.parametrize(
+    ("value", "files", "unheard"),
+    [
+        ("stderr", (), ()),
+        ("null", (), ()),
+        ("systemd/journal", (), ()),
+        (FILE, (FILE,), (FILE,)),
+        (f"[stderr, {FILE}]", (FILE,), ()),
+        (f"'stdout,{FILE}'", (FILE,), ()),
+        (f"[{FILE}, /data/log/b.log]", (FILE, "/data/log/b.log"), (FILE, "/data/log/b.log")),
+    ],
+)
+def test_streams_and_files(value: str, files: tuple[str, ...], unheard: tuple[str, ...]) -> None:
+    """However they are written; the journal has nothing only where no stream is named."""
+    (node, *_) = wish(extra=f"settings: {{log-outputs: {value}}}\n").nodes
+    assert logs.files(node.settings) == files
+    assert logs.unheard(node.settings) == unheard
+
+
+def test_the_old_name_of_the_setting() -> None:
+    """3.4 has both."""
+    (node, *_) = wish(version="3.4.45", extra=f"settings: {{log-output: {FILE}}}\n").nodes
+    assert logs.directories(node.settings) == ("/var/log/etcd",)
+
+
+def test_only_the_nodes_that_log_there_get_the_directory() -> None:
+    """Made for etcd's user, once, and left as it is where it exists."""
+    own = "{address: 10.0.0.1, settings: {log-outputs: [/var/log/kv/a, /var/log/kv/b]} }"
+    cluster = wish(
+        f'cluster: c\nversion: "3.6.14"\nuser: kv\nnodes: {{n1: {own}, n2: 10.0.0.2, n3: 10.0.0.3}}\n'
+    )
+    one, two, _ = (
+        host_spec(cluster, node, Membership("token-1", "new"), pki()).dirs for node in cluster.nodes
+    )
+    assert set(one) - set(two) == {DirSpec("/var/log/kv", 0o750, "kv", "kv", kept=True)}
+
+
+@pytest.mark.parametrize(
+    ("extra", "said"),
+    [
+        ("settings: {log-outputs: /var/log/etcd.log}", "5:12: `log-outputs`: /var/log belongs to the system"),
+        (
+            "settings: {log-outputs: [stderr, etcd.log]}",
+            "'etcd.log' is no stream and no file; expected one such as",
+        ),
+        ("settings: {log-outputs: /var/log/etcd/}", "'/var/log/etcd/' is no stream and no file"),
+        ("settings: {log-outputs: 'stderr, /var/log/etcd/x'}", "' /var/log/etcd/x' is not usable as a path"),
+        ("settings: {log-outputs: /run/etcd/etcd.log}", "does not outlive a reboot"),
+        ("settings: {log-outputs: /home/ann/log/x}", "the unit hides /home/ (ProtectHome)"),
+        (
+            "settings: {log-outputs: /var/lib/etcd/etcd.log}",
+            "/var/lib/etcd and /var/lib/etcd (`paths.data`) overlap",
+        ),
+        ("settings: {log-outputs: /etc/etcd/log/x}", "/etc/etcd/log and /etc/etcd (`paths.config`) overlap"),
+        ("paths: {data: /data/kv/db}\nsettings: {log-outputs: /data/kv/x}", "(`paths.data`) overlap"),
+        ("settings: {log-outputs: [default, stderr]}", "etcd takes `default` only alone"),
+        ("settings: {log-outputs: [stderr, systemd/journal]}", "etcd takes `systemd/journal` only alone"),
+        ("settings: {enable-log-rotation: true}", "5:12: etcd rotates one file, `log-outputs` names none"),
+        (
+            f"settings: {{enable-log-rotation: true, log-outputs: [{FILE}, /var/log/kv/x]}}",
+            "`log-outputs` names 2",
+        ),
+        (
+            f"settings: {{enable-log-rotation: true, log-outputs: {FILE}, log-rotation-config-json: 'maxsize: 1'}}",
+            "`log-rotation-config-json` is no JSON object",
+        ),
+    ],
+)
+def test_what_would_keep_etcd_from_starting_is_refused(extra: str, said: str) -> None:
+    """Each with its place and the way out, before a host is touched."""
+    with pytest.raises(UsageError) as caught:
+        wish(extra=extra + "\n")
+    assert said in caught.value.message
+
+
+def test_what_the_unit_does_not_hide_may_be_used() -> None:
+    """An option of the operator's opens it."""
+    wish(extra="settings: {log-outputs: /home/ann/log/x}\nservice: {ProtectHome: false}\n")
+    wish(extra=f"settings: {{enable-log-rotation: true, log-outputs: [stderr, {FILE}]}}\n")

@@ -1,0 +1,137 @@
+"""By which releases a cluster is brought to another: every pair, and every half-done upgrade."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import product
+
+import pytest
+
+from etcdctl_remote.desired.etcd import upgrade_path, versions
+from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.errors import Refused, UsageError
+
+RELEASES = [
+    Version(3, int(line[2:]), patch)
+    for line in versions.lines()
+    for patch in range(versions.newest(line).patch + 1)
+]
+PATCHES = {"3.4": (0, 23, 45), "3.5": (0, 16, 31, 32, 33), "3.6": (0, 10, 11, 14), "3.7": (0, 1)}
+SAMPLE = [Version(3, int(line[2:]), patch) for line, patches in PATCHES.items() for patch in patches]
+
+
+def index(version: Version) -> int:
+    return versions.lines().index(version.line)
+
+
+def hops(start: Version, stops: tuple[Version, ...]) -> list[tuple[Version, Version]]:
+    return list(zip((start, *stops), stops, strict=False))
+
+
+def lawful(old: Version, new: Version) -> bool:
+    """What etcd's guides ask of one hop."""
+    if new <= old or index(new) - index(old) > 1:
+        return False
+    floors = {"3.6": Version(3, 5, 32), "3.7": Version(3, 6, 11)}
+    return old.line == new.line or old >= floors.get(new.line, old)
+
+
+@pytest.mark.parametrize("target", RELEASES, ids=str)
+def test_every_pair(target: Version) -> None:
+    """Each hop is lawful, the last one ends at the target, and no stop is made without need."""
+    for start in RELEASES:
+        if start > target:
+            with pytest.raises(Refused):
+                upgrade_path.upward({"n1": start, "n2": start}, target)
+            continue
+        stops = upgrade_path.upward({"n1": start, "n2": start}, target)
+        assert (stops == ()) is (start == target)
+        assert not stops or stops[-1] == target
+        assert all(lawful(*hop) for hop in hops(start, stops))
+        assert all(stop == versions.newest(stop.line) for stop in stops[:-1])
+        needed = index(target) - index(start)
+        floor = upgrade_path.FLOORS.get(start.line)
+        extra = bool(floor and start.line != target.line and start < Version.parse(floor[0]))
+        assert len(stops) == (needed + extra if needed else int(start != target))
+
+
+def test_every_half_done_upgrade_is_gone_on_with() -> None:
+    """Members on two releases come together on one, or it is said why not; nobody ever goes back."""
+    for low, high, target in product(SAMPLE, repeat=3):
+        if not low < high:
+            continue
+        running = {"n1": low, "n2": high, "n3": high}
+        torn = index(high) - index(low) > 1
+        if target < high or torn or (low.line != high.line and not lawful(low, high)):
+            with pytest.raises(Refused):
+                upgrade_path.upward(running, target)
+            continue
+        stops = upgrade_path.upward(running, target)
+        assert stops[-1] == target
+        for start in (low, high):
+            assert all(stop >= start for stop in stops)
+            assert all(lawful(*hop) for hop in hops(start, stops) if hop[0] != hop[1]), (low, high, stops)
+
+
+def test_why_a_way_stops_over() -> None:
+    """Where nobody asked for a release, it is said what it is for."""
+    running = {"n1": Version(3, 5, 30)}
+    way = upgrade_path.stop_overs(running, upgrade_path.upward(running, Version(3, 7, 1)))
+    assert [str(stop) for stop in way] == ["3.5.33", "3.6.14"]
+    assert way[Version(3, 5, 33)].startswith(
+        "every member has to run 3.5.32 or newer before the next line: 3.6 takes"
+    )
+    assert way[Version(3, 6, 14)] == "etcd goes one minor line at a time"
+
+
+def test_the_issue() -> None:
+    """From Debian's releases to the newest."""
+    newest = tuple(map(versions.newest, ("3.5", "3.6", "3.7")))
+    assert upgrade_path.upward({"n1": Version(3, 4, 23)}, newest[-1]) == newest
+    assert upgrade_path.upward({"n1": Version(3, 5, 16)}, newest[-1]) == newest
+    assert upgrade_path.upward({"n1": Version(3, 5, 33), "n2": Version(3, 6, 14)}, newest[-1]) == newest[1:]
+    assert upgrade_path.upward({"n1": Version(3, 6, 10)}, newest[-1]) == newest[1:]
+
+
+@pytest.mark.parametrize("text", ["3.8.0", "3.6", "newest", "3.6.14-rc.1", ""])
+def test_no_release_that_is_known(text: str) -> None:
+    """Wrong usage, with what is known."""
+    with pytest.raises(UsageError, match="--to"):
+        upgrade_path.asked_for(text)
+
+
+def test_a_patch_that_came_after_our_table() -> None:
+    """It is taken, as the inventory takes it; the lines between are entered from the newest that is known."""
+    new = replace(versions.newest("3.6"), patch=99)
+    assert upgrade_path.asked_for("3.6.99") == new
+    assert upgrade_path.upward({"n1": versions.newest("3.6")}, new) == (new,)
+    assert upgrade_path.upward({"n1": Version(3, 5, 16)}, new) == (versions.newest("3.5"), new)
+    assert upgrade_path.upward({"n1": new}, versions.newest("3.7")) == (versions.newest("3.7"),)
+
+
+@pytest.mark.parametrize("text", ["3.3", "3.6.14", "4", "", "3.8"])
+def test_a_downgrade_goes_to_a_line(text: str) -> None:
+    with pytest.raises(UsageError, match="--to"):
+        upgrade_path.line_of(text)
+
+
+@pytest.mark.parametrize(
+    ("running", "line", "said"),
+    [
+        ("3.7.1 3.7.1", "3.6", True),
+        ("3.7.1 3.6.14", "3.6", True),
+        ("3.6.14 3.6.14", "3.6", False),
+        ("3.6.14 3.5.33", "3.5", True),
+        ("3.7.1 3.7.1", "3.5", "one line at a time"),
+        ("3.5.33 3.5.33", "3.4", "from 3.5 to 3.4 is not supported here"),
+        ("3.5.33 3.5.33", "3.6", "is `upgrade`"),
+    ],
+)
+def test_downward(running: str, line: str, said: bool | str) -> None:
+    """One line at a time, and to 3.4 not at all."""
+    nodes = {f"n{i}": Version.parse(text) for i, text in enumerate(running.split())}
+    if isinstance(said, bool):
+        assert upgrade_path.downward(nodes, versions.newest(line)) is said
+        return
+    with pytest.raises(Refused, match=said):
+        upgrade_path.downward(nodes, versions.newest(line))

@@ -1,0 +1,323 @@
+"""What nodes run to take backups: whose turn it is, what stays, what a killed run leaves. In real shells."""
+
+from __future__ import annotations
+
+import hashlib
+import itertools
+import shutil
+import subprocess
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+from hypothesis import HealthCheck, example, given, settings
+from hypothesis import strategies as st
+
+from etcdctl_remote.desired.host import schedule
+from etcdctl_remote.desired.host.schedule import Schedule
+from tests.unit.desired.wishes import wish
+
+NOW = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
+KNOWN = (("sh",), ("bash", "--posix"), ("busybox", "sh"), ("mksh",))
+SHELLS = [shell for shell in KNOWN if shutil.which(shell[0])]
+EVERY = pytest.mark.parametrize("shell", SHELLS, ids=lambda shell: shell[0])
+
+
+def functions(nodes: Sequence[str] = ("n1",), keep: int = 3, days: int = 30, max_size: int = 1 << 40) -> str:
+    """The script without its last part, which asks etcd."""
+    plan = Schedule(tuple(nodes), timedelta(hours=1), keep, days, max_size)
+    head, found, _ = schedule.files(wish(), plan, "n1")[0].data.decode().partition("\nnow=$(date")
+    assert found
+    return f"{head}\nnow={NOW.timestamp():.0f}\n"
+
+
+def sh(shell: Sequence[str], script: str) -> list[str]:
+    """Run a script to its end and return its lines; what it says of errors is shown."""
+    done = subprocess.run([*shell, "-c", script], stdout=subprocess.PIPE, text=True, check=True)
+    return done.stdout.splitlines()
+
+
+# -- whose turn it is ------------------------------------------------------------------------
+
+
+def turns(
+    shell: Sequence[str], nodes: Sequence[str], asked: Iterable[tuple[str, Collection[str], int]]
+) -> list[str]:
+    """Ask for many turns at once: who leads, who is well, the number of the firing."""
+    calls = (f"turn '{leader}' '{' '.join(well)}' {firing}; echo ." for leader, well, firing in asked)
+    answers = "\n".join(sh(shell, functions(nodes) + "\n".join(calls))).split(".")
+    return [answer.strip() for answer in answers[:-1]]
+
+
+@EVERY
+@pytest.mark.parametrize("size", [1, 2, 3, 4])
+def test_one_acts_and_one_only(shell: Sequence[str], size: int) -> None:
+    """Whoever is well, whoever leads. Where some do not see each other, whose turn it is acts all the same."""
+    nodes = [f"n{number}" for number in range(1, size + 1)]
+    groups = [group for count in range(1, size + 1) for group in itertools.combinations(nodes, count)]
+    asked = [
+        (leader, well, firing) for leader in ("", *nodes) for well in groups for firing in range(4 * size)
+    ]
+    found = dict(zip(asked, turns(shell, nodes, asked), strict=True))
+    assert all(whose in well for (_, well, _), whose in found.items())
+    for (leader, well, firing), whose in found.items():
+        seen = [group for group in groups if whose in group and set(group) <= set(well)]
+        assert {found[leader, group, firing] for group in seen} == {whose}
+    assert turns(shell, nodes, [("n1", (), 0)]) == [""]
+
+
+@pytest.mark.parametrize(("size", "led"), [(1, 48), (2, 24), (3, 4), (4, 3)])
+def test_no_disk_has_all_backups(size: int, led: int) -> None:
+    """They take turns while all are well; where two others are there, the leader has one only every fourth time."""
+    nodes = [f"n{number}" for number in range(1, size + 1)]
+    found = Counter(turns(SHELLS[0], nodes, [("n1", nodes, firing) for firing in range(480, 528)]))
+    others = {name: times for name, times in found.items() if name != "n1"}
+    assert found["n1"] == led
+    assert sorted(others) == nodes[1:]
+    assert max(others.values(), default=0) - min(others.values(), default=0) <= 1
+
+
+ANSWER = """"ClusterID" : 16512874659652467634
+"MemberID" : {id}
+"Revision" : 1
+"Version" : "3.6.14"
+"DBSize" : 20480
+"Leader" : {leader}
+"IsLearner" : {learner}
+"RaftIndex" : {index}
+"RaftTerm" : 2
+"RaftAppliedIndex" : {applied}
+"Errors" : []
+"Endpoint" : "https://10.0.0.11:2379"
+
+"""
+"""As etcdctl 3.4 to 3.7 writes it with `-w fields`; ids go beyond what a shell can count to."""
+IDS = {"n1": 17166044842257055393, "n2": 6037316537599810404, "n3": 6435166941914040736, "n4": 1}
+
+
+@EVERY
+def test_who_is_well(shell: Sequence[str]) -> None:
+    """Who has a leader, a vote, and has applied what it knows of; what etcdctl logs between is nobody."""
+    well: dict[str, object] = {"leader": IDS["n1"], "learner": "false", "index": 5000, "applied": 4990}
+    odd: dict[str, dict[str, object]] = {
+        "n1": {},
+        "n2": {"leader": 0},
+        "n3": {"applied": 3000},
+        "n4": {"learner": "true"},
+    }
+    said = '{"level":"warn","msg":"retrying"}\n' + "".join(
+        ANSWER.format(**(well | changed), id=IDS[name]) for name, changed in odd.items()
+    )
+    members = "".join(f'"ID" : {id}\n"Name" : "{name}"\n"PeerURL" : "x"\n\n' for name, id in IDS.items())
+    script = (
+        f"{functions(tuple(IDS))}self={IDS['n1']}\nmembers='{members}'\nwell '{said}'\nvalue '{said}' Version"
+    )
+    assert sh(shell, script) == ["n1", "3.6.14"]
+
+
+CARRIED_OUT = "/e touch owned #|nodes[$(touch owned)]|$(touch owned)|`touch owned`|x'; touch owned; '"
+NONSENSE = (
+    r"""|0|1|2|3|-1|010|0x1|1+1|true|"n1"|"n2"|n3|*|%s%n|-n|\033[2J|\|$(|${|"|'|9999999999999999999999999"""
+)
+VALUES = (*CARRIED_OUT.split("|"), *NONSENSE.split("|"), "\x1b[2J", "a" * 3000)
+"""What a member may say in the place of a number or a name."""
+KEYS = ("ID", "Name", "MemberID", "Leader", "IsLearner", "RaftIndex", "RaftAppliedIndex", "Errors")
+LINES = st.tuples(st.sampled_from(KEYS), st.sampled_from(VALUES)).map(lambda pair: f'"{pair[0]}" : {pair[1]}')
+ODD = st.text(st.characters(codec="utf-8", exclude_characters="\0"), max_size=40)
+SAID = st.lists(LINES | LINES | ODD, max_size=15).map(lambda lines: "\n".join(lines))
+ROUND = """self=1 members=$2
+own='"MemberID" : 1
+"Leader" : 2
+"RaftIndex" : 9
+"RaftAppliedIndex" : 9'
+leader=$(called 2) well=$(well "$own
+$1")
+for firing in 0 1 2 3 4 5 6 7 8 9 10 11; do turn "$leader" "$well" $firing; done"""
+
+
+@EVERY
+@settings(
+    max_examples=25,
+    derandomize=True,
+    deadline=None,
+    suppress_health_check=[HealthCheck.function_scoped_fixture],
+)
+@given(said=SAID, members=SAID)
+@example(said="\n".join(f'"{key}" : {VALUES[0]}' for key in KEYS), members='"ID" : 1\n"Name" : "n1"')
+@example(said="\n".join(f'"{key}" : {VALUES[1]}' for key in KEYS), members='"ID" : 1\n"Name" : "n1"')
+@example(said='"RaftIndex" : 1\n' + '"RaftAppliedIndex" : 1\n' * 200, members='"ID" : 2\n"Name" : "n2"')
+def test_what_others_say_is_data(shell: Sequence[str], tmp_path: Path, said: str, members: str) -> None:
+    """Nothing of it is carried out, a name comes out that is one of ours, and who is well has its turn all the same."""
+    script = functions(("n1", "n2", "n3")) + ROUND
+    done = subprocess.run(
+        [*shell, "-c", script, "sh", said, members], cwd=tmp_path, capture_output=True, text=True, check=True
+    )
+    assert not list(tmp_path.iterdir())
+    assert done.stderr == ""
+    assert len(found := done.stdout.splitlines()) == 12
+    assert {"n1"} <= set(found) <= {"n1", "n2", "n3"}
+
+
+@EVERY
+@pytest.mark.parametrize(
+    ("text", "number", "release"),
+    [
+        ("18446744073709551615", True, ""),
+        ("0", True, ""),
+        ("3.6.14", False, "3.6.14"),
+        ("3.7.0-rc.1+dfsg", False, "3.7.0"),
+        ("12345.6.7", False, ""),
+        ("", False, ""),
+        ("08", False, ""),
+        ("-1", False, ""),
+        ("9" * 21, False, ""),
+        ("1\n2", False, ""),
+        ("3.6", False, ""),
+        ('3.6.14", "node": "n2', False, ""),
+        ("3.6.14-" + "a" * 65, False, ""),
+    ],
+)
+def test_a_value_is_what_it_has_to_be_or_nothing(
+    shell: Sequence[str], text: str, number: bool, release: str
+) -> None:
+    """Or it would stand in a manifest, or in a sum."""
+    script = functions() + 'echo "[$(number "$1")][$(release "$1")]"'
+    done = subprocess.run([*shell, "-c", script, "sh", text], capture_output=True, text=True, check=True)
+    assert done.stdout == f"[{text * number}][{release}]\n"
+
+
+@EVERY
+def test_what_is_shown_is_one_plain_line(shell: Sequence[str]) -> None:
+    """The journal is read on terminals: no colours, no second line that looks like another program's."""
+    said = "first\n" + '{"level":"warn"}' + "\nError: no \x1b[2J\\033[31m\r" + "x" * 9999
+    script = functions() + 'fail "no snapshot: $(plain "$1")"'
+    done = subprocess.run([*shell, "-c", script, "sh", said], capture_output=True, text=True, check=False)
+    assert done.stderr == "no snapshot: " + r"no  [2J\033[31m ".ljust(500, "x") + "\n"
+
+
+# -- what stays ------------------------------------------------------------------------------
+
+
+def backup(folder: Path, hours: float, size: int = 100, manifest: str = ".json") -> Path:
+    """Put a backup there that was taken so many hours ago."""
+    path = folder / f"demo-{NOW - timedelta(hours=hours):%Y%m%dT%H%M%SZ}.db"
+    path.write_bytes(b"x" * size)
+    path.with_name(path.name + manifest).write_text("{}")
+    return path
+
+
+def left(folder: Path) -> set[str]:
+    return {path.name for path in folder.iterdir()}
+
+
+@settings(max_examples=40, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@given(
+    others=st.dictionaries(st.integers(-50, 1500), st.integers(1, 300), max_size=8),
+    keep=st.integers(1, 5),
+    days=st.integers(1, 60),
+    most=st.integers(50, 1500),
+    free=st.integers(-200, 1500),
+)
+def test_the_newest_stays_and_the_rest_by_number_size_and_age(
+    tmp_path: Path, others: dict[int, int], keep: int, days: int, most: int, free: int
+) -> None:
+    """Also where a clock went back. A stranger's file is never touched, and what is no backup yet is not either."""
+    folder = tmp_path / "backups"
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir()
+    saved = backup(folder, 0)
+    ours = {backup(folder, hours, size): (hours, size) for hours, size in others.items() if hours}
+    strangers = {
+        "notes.txt",
+        "other-20200101T000000Z.db",
+        "other-20200101T000000Z.db.json",
+        "demo-20200101T000000Z.db",
+    }
+    for name in strangers:
+        (folder / name).write_text("theirs")
+    script = functions(keep=keep, days=days, max_size=most)
+    sh(SHELLS[0], f"{script}folder={folder}\nroom() {{ echo {free}; }}\nprune {saved} 120")
+
+    total, kept = 100, {saved}
+    room = min(most, free + 100 + sum(size for _, size in ours.values()) - 120)
+    for path, (hours, size) in sorted(ours.items(), key=lambda each: each[1]):
+        total += size
+        if len(kept) < keep and total <= room and hours <= days * 24:
+            kept.add(path)
+    assert left(folder) == strangers | {path.name + end for path in kept for end in ("", ".json")}
+
+
+FIRING = """#!/bin/sh
+# etcdctl.sh: a cluster that n{leader} leads, whose member here is n1; it saves nothing
+case $* in
+  *status*) cat <<'END'
+{status}END
+  ;;
+  *member*) printf '"ID" : %s\\n"Name" : "%s"\\n' 1 n1 2 n2 ;;
+  *save*) echo "Error: it is asked" >&2; exit 1 ;;
+esac
+"""
+
+
+@EVERY
+@pytest.mark.parametrize(
+    ("leader", "said"), [(1, "it is the turn of n2"), (2, "no snapshot: it is asked")], ids=["n2", "n1"]
+)
+def test_what_is_too_old_or_in_the_way_goes_at_each_firing(
+    shell: Sequence[str], tmp_path: Path, leader: int, said: str
+) -> None:
+    """On the leader, too, whose turn it seldom is; and before the next one is refused for want of room."""
+    folder, bin = tmp_path / "backups", tmp_path / "bin"
+    folder.mkdir()
+    bin.mkdir()
+    newest, *_ = (backup(folder, hours, 20000) for hours in (1, 2, 2000))
+    status = "".join(
+        ANSWER.format(id=id, leader=leader, learner="false", index=9, applied=9) for id in (1, 2)
+    )
+    (bin / "etcdctl.sh").write_text(FIRING.format(leader=leader, status=status))
+    (bin / "etcdctl.sh").chmod(0o755)
+    df = f"df() {{ echo head; echo 0 $((50000 - $(cat {folder}/*.db | wc -c))); }}"
+    script = schedule.files(wish(), Schedule(("n1", "n2", "n3"), timedelta(hours=1)), "n1")[0].data.decode()
+    for place, there in (("folder=/var/backups/etcd-demo", folder), ("bin=/usr/local/bin", bin)):
+        assert place in script
+        script = script.replace(place, f"{place.partition('=')[0]}={there}")
+    script = script.replace("now=$(date +%s)", f"now={NOW.timestamp():.0f}")
+    done = subprocess.run([*shell, "-c", f"{df}\n{script}"], capture_output=True, text=True, check=False)
+    assert said in done.stdout + done.stderr
+    assert {name for name in left(folder) if name.endswith(".db")} == {newest.name}
+
+
+@pytest.mark.parametrize(
+    ("files", "whole"),
+    [
+        ([".part.part"], False),
+        ([".part"], False),
+        ([".part", ".json.part"], False),
+        (["", ".json.part"], True),
+        (["", ".json"], True),
+    ],
+)
+def test_what_a_killed_run_left_is_whole_or_gone(tmp_path: Path, files: list[str], whole: bool) -> None:
+    """At each of the moments at which it can be killed; what others put there stays."""
+    name = "demo-20261121T050000Z.db"
+    for end in files:
+        (tmp_path / f"{name}{end}").write_text("{}")
+    (tmp_path / "theirs.db.part").write_text("")
+    sh(SHELLS[0], f"{functions()}folder={tmp_path}\ntidy")
+    assert left(tmp_path) == {"theirs.db.part"} | ({name, f"{name}.json"} if whole else set())
+
+
+@EVERY
+def test_a_snapshot_is_what_its_last_bytes_say(shell: Sequence[str], tmp_path: Path) -> None:
+    """A flipped byte, a cut, an empty file, and a sum that fits what is no database."""
+    pages = bytes(range(256)) * 8
+    good = pages + hashlib.sha256(pages).digest()
+    flipped = bytes([good[0] ^ 1]) + good[1:]
+    odd = pages[:-1] + hashlib.sha256(pages[:-1]).digest()
+    found = []
+    for content in (good, flipped, good[:-512], good[:-1], b"", odd):
+        (tmp_path / "db").write_bytes(content)
+        found += sh(shell, f"{functions()}if sound {tmp_path}/db; then echo yes; else echo no; fi")
+    assert found == ["yes", *["no"] * 5]

@@ -1,0 +1,158 @@
+"""Files of a node have the lines of their templates, whatever the values are; else none is written."""
+
+from __future__ import annotations
+
+import json
+import shlex
+import subprocess
+from collections.abc import Callable
+from dataclasses import replace
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdctl_remote.desired.etcd import settings
+from etcdctl_remote.desired.host import render, schedule, service
+from etcdctl_remote.desired.host.hostspec import UNIT_PATH, Membership, host_spec
+from etcdctl_remote.desired.host.identity import Marker
+from etcdctl_remote.desired.inventory import words
+from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
+from tests.unit import hostile
+from tests.unit.desired import systemd
+from tests.unit.desired.wishes import pki, wish
+
+CLUSTER = wish()
+SHOWN = hostile.TEXT.filter(lambda text: "\ud800" not in text and "\udc80" not in text)
+"""What can be written into a file."""
+
+
+FOUNDING = Membership("token-1", "new")
+
+
+def unit(cluster: ClusterSpec, membership: Membership = FOUNDING) -> str:
+    """Render the unit of the first node."""
+    spec = host_spec(cluster, cluster.nodes[0], membership, pki())
+    return next(file.data.decode() for file in spec.files if file.path == UNIT_PATH)
+
+
+def keys(text: str) -> list[tuple[str, str]]:
+    """Name the lines of a unit."""
+    return [(section, key) for section, key, _ in systemd.lines(text)]
+
+
+@hostile.few
+@given(SHOWN)
+def test_a_setting_stays_one_argument(text: str) -> None:
+    """Whatever the inventory allows there comes to etcd as it was typed, and the unit has no line more."""
+    allowed = not settings.check({"log-rotation-config-json": text}, CLUSTER.version)
+    nodes = tuple(
+        replace(node, settings={**node.settings, "log-rotation-config-json": text}) for node in CLUSTER.nodes
+    )
+    if not allowed:
+        with pytest.raises(ValueError, match="control character"):
+            unit(replace(CLUSTER, nodes=nodes))
+        return
+    found = unit(replace(CLUSTER, nodes=nodes))
+    assert keys(found) == keys(unit(CLUSTER))
+    (command,) = (value for _, key, value in systemd.lines(found) if key == "ExecStart")
+    assert f"--log-rotation-config-json={text}" in systemd.arguments(command)
+
+
+@hostile.few
+@given(SHOWN)
+def test_a_list_of_members_stays_one_argument(text: str) -> None:
+    """It holds what others call themselves."""
+    joining = Membership("token-1", "existing", initial_cluster=f"{text}=https://10.0.0.1:2380")
+    found, why = hostile.refused(lambda: unit(CLUSTER, joining), ValueError)
+    if found is None:
+        assert "control character" in why
+        return
+    assert keys(found) == keys(unit(CLUSTER))
+    (command,) = (value for _, key, value in systemd.lines(found) if key == "ExecStart")
+    assert f"--initial-cluster={joining.initial_cluster}" in systemd.arguments(command)
+
+
+@hostile.few
+@given(
+    st.sampled_from(["Environment", "ReadWritePaths", "UnsetEnvironment", "Nice", "MemoryMax"]),
+    SHOWN.filter(str.strip),
+)
+def test_an_option_of_the_unit_stays_one_line(key: str, text: str) -> None:
+    """The operator's words go there as they are, `%` included: as long as they are one line to systemd."""
+    if any(not found.warning for found in service.check({key: text})):
+        return
+    plain, cluster = (replace(CLUSTER, service=service.resolve({key: value})) for value in ("x", text))
+    assert keys(unit(cluster)) == keys(unit(plain))
+
+
+@pytest.mark.parametrize("text", ["A=b\\", "A=b\\\\\\"])
+def test_a_line_that_takes_the_next_one_along(text: str) -> None:
+    """systemd joins a line that ends in a backslash with the one after it."""
+    (found,) = service.check({"Environment": text})
+    assert "ends in a backslash" in found.text
+    assert service.check({"Environment": "A=b\\\\"}) == []
+
+
+PLAIN: tuple[Callable[[str], str], ...] = (
+    words.name,
+    words.address,
+    words.advertised,
+    words.remote_path,
+    words.own_path,
+    words.log_file,
+    words.user,
+)
+"""What checks the values of all other lines: of units, scripts, the environment and the timer."""
+
+
+@pytest.mark.parametrize("check", PLAIN, ids=lambda check: check.__name__)
+@hostile.few
+@given(SHOWN)
+def test_all_other_values_are_plain(check: Callable[[str], str], text: str) -> None:
+    """An inventory lets nothing in there that a shell would not take for one word, or systemd for more than text."""
+    found = hostile.read(check, text)
+    assert found is None or (shlex.quote(found) == found and "%" not in found)
+
+
+@hostile.few
+@given(st.text("a \"'%$", max_size=4), st.sampled_from([*hostile.ENDS[:7], "\0", "\x7f", "\x1b"]))
+def test_no_file_takes_a_control_character(text: str, end: str) -> None:
+    """Should one get past all checks it is a bug, and ends there: no template gains a line."""
+    odd = f"{text}{end}{text}"
+    plan = schedule.Schedule(tuple(node.name for node in CLUSTER.nodes))
+    for cluster in (replace(CLUSTER, name=odd), replace(CLUSTER, user=odd)):
+        with pytest.raises(ValueError, match="control character"):
+            schedule.files(cluster, plan, "n1")
+        with pytest.raises(ValueError, match="control character"):
+            unit(cluster)
+
+
+def test_shells_read_the_scripts() -> None:
+    """The wrapper and its environment, as `sh` does."""
+    for text in (render.etcdctl_sh(CLUSTER), render.etcdctl_env(CLUSTER, CLUSTER.nodes[0])):
+        subprocess.run(["sh", "-n"], input=text.encode(), check=True)
+
+
+@hostile.few
+@given(hostile.damaged(Marker("demo", "ab12", "cd34", "n1").encode().decode()) | hostile.TEXT)
+def test_a_marker_is_one_or_none(text: str) -> None:
+    """What it names may be shown, and compared; whatever else lies there is no marker."""
+    found = hostile.read(Marker.decode, text.encode("utf-8", "replace"))  # type: ignore[arg-type]
+    if found:
+        assert all(shlex.quote(word) == word for word in hostile.texts(found))
+        assert int(found.cluster_id, 16) < 1 << 64
+        assert Marker.decode(found.encode()) == found
+        assert json.loads(found.encode())["name"] == found.name
+
+
+@pytest.mark.parametrize("text", hostile.DEEP, ids=lambda text: text[:5])
+def test_a_marker_beyond_what_python_reads(text: str) -> None:
+    """That is none, and no crash."""
+    with pytest.raises(ValueError, match="not a member marker"):
+        Marker.decode(f'{{"cluster": {text}'.encode())
+
+
+def test_versions_are_numbers() -> None:
+    """A release becomes part of paths."""
+    assert hostile.read(Version.parse, "3.6.14/../../x") is None

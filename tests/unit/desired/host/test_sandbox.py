@@ -1,0 +1,79 @@
+"""What the unit hides or closes: the same table is held against a real systemd in `tests/matrix/deploy/test_hosts.py`."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.desired.host import sandbox, service
+from etcdctl_remote.errors import UsageError
+from tests.cluster.walls import WALLS
+from tests.unit.desired.wishes import wish
+
+
+@pytest.mark.parametrize(("path", "options", "sees", "writes"), WALLS)
+def test_what_etcd_sees_and_may_write(path: str, options: dict[str, str], sees: bool, writes: bool) -> None:
+    """As systemd has it."""
+    lines = {key: (value,) for key, value in options.items()}
+    assert (sandbox.wall(path, lines, writes=False) is None) == sees
+    assert (sandbox.wall(path, lines, writes=True) is None) == writes
+
+
+def test_several_lines_and_one_that_takes_back() -> None:
+    """A list grows by each line; an empty one begins it anew."""
+    lines = {"InaccessiblePaths": ("/srv -/mnt", "/data")}
+    assert all(sandbox.wall(f"{path}/etcd", lines, writes=True) for path in ("/srv", "/mnt", "/data"))
+    lines = {"InaccessiblePaths": ("/srv -/mnt", "", "/data")}
+    assert sandbox.wall("/srv/etcd", lines, writes=True) is None
+
+
+def test_our_own_defaults_hide_what_they_are_said_to() -> None:
+    """/var/tmp is private, too, though it is on a disk and outlives a reboot."""
+    for path, option in (
+        ("/var/tmp/etcd", "PrivateTmp"),
+        ("/home/kv", "ProtectHome"),
+        ("/root/kv", "ProtectHome"),
+    ):
+        found = sandbox.wall(path, service.resolve({}), writes=True)
+        assert found
+        assert found.option == option
+    assert sandbox.wall("/var/lib/etcd", service.resolve({}), writes=True) is None
+
+
+@pytest.mark.parametrize(
+    ("extra", "said"),
+    [
+        (
+            "paths: {data: /var/tmp/etcd}",
+            ":5:15: the unit hides /var/tmp/ (PrivateTmp); expected another directory",
+        ),
+        ("paths: {wal: /var/tmp/etcd}", "the unit hides /var/tmp/ (PrivateTmp)"),
+        (
+            "service: {ReadOnlyPaths: /var/lib/etcd}",
+            ":5:10: /var/lib/etcd: the unit may only read /var/lib/etcd/",
+        ),
+        ("service: {InaccessiblePaths: [/etc]}", "/etc/etcd: the unit hides /etc/ (InaccessiblePaths)"),
+    ],
+)
+def test_an_inventory_that_hides_etcds_own_directories(extra: str, said: str) -> None:
+    """Each task warns, with the option that does it; a host may have a drop-in against it, and `check` decides there."""
+    assert any(said in line for line in wish(extra=f"{extra}\n").warnings)
+
+
+@pytest.mark.parametrize(
+    ("extra", "said"),
+    [
+        ("settings: {log-outputs: /var/tmp/log/x}", "the unit hides /var/tmp/ (PrivateTmp)"),
+        ("paths: {data: /home/kv}\nservice: {ProtectHome: true}", "the unit hides /home/ (ProtectHome)"),
+    ],
+)
+def test_a_place_with_which_no_cluster_lives(extra: str, said: str) -> None:
+    """No release of ours took it."""
+    with pytest.raises(UsageError) as caught:
+        wish(extra=f"{extra}\n")
+    assert said in caught.value.message
+
+
+def test_an_option_that_lets_etcd_in_is_taken() -> None:
+    """Read-only homes are opened by the line that the data directory has anyway."""
+    wish(extra="paths: {data: /home/kv}\nservice: {ProtectHome: read-only}\n")
+    wish(extra="paths: {data: /var/tmp/kv}\nservice: {PrivateTmp: false}\n")

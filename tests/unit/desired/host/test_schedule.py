@@ -1,0 +1,101 @@
+"""The schedule of backups: its times, its files, and what they tell of it."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+import pytest
+
+from etcdctl_remote.desired.host import schedule
+from etcdctl_remote.desired.host.schedule import Schedule
+from etcdctl_remote.errors import UsageError
+from tests.unit.desired.wishes import wish
+
+HOUR = timedelta(hours=1)
+
+
+@pytest.mark.parametrize(
+    ("every", "times"),
+    [
+        (HOUR / 4, "*-*-* *:00/15:00 UTC"),
+        (HOUR, "*-*-* *:00:00 UTC"),
+        (6 * HOUR, "*-*-* 00/6:00:00 UTC"),
+        (24 * HOUR, "*-*-* 00:00:00 UTC"),
+    ],
+)
+def test_all_nodes_meet_at_the_same_times(every: timedelta, times: str) -> None:
+    """In UTC, whatever zone a node is in."""
+    assert schedule.calendar(every) == times
+
+
+@pytest.mark.parametrize("every", [timedelta(0), HOUR / 60, 5 * HOUR, 1.5 * HOUR, 48 * HOUR])
+def test_other_intervals_are_refused(every: timedelta) -> None:
+    """A timer would fire at other times than the number of the firing changes."""
+    with pytest.raises(UsageError, match="--every"):
+        schedule.calendar(every)
+
+
+@pytest.mark.parametrize(("text", "size"), [("500M", 500 << 20), ("10G", 10 << 30), ("1t", 1 << 40)])
+def test_sizes_are_read(text: str, size: int) -> None:
+    assert schedule.size_of(text, "--max-size") == size
+
+
+@pytest.mark.parametrize("text", ["", "10", "0G", "-1G", "10GB", "1.5G", "G"])
+def test_what_is_no_size_is_refused(text: str) -> None:
+    """Without a unit it could be anything."""
+    with pytest.raises(UsageError, match="--max-size"):
+        schedule.size_of(text, "--max-size")
+
+
+def test_the_script_tells_its_schedule() -> None:
+    """So a run without flags changes nothing, from whatever laptop."""
+    plan = Schedule(("a.b", "n-1", "n_2"), 2 * HOUR, 3, 4, 5 << 30)
+    script, _, _ = schedule.files(wish(), plan, "n-1")
+    assert schedule.read(script.data.decode()) == plan
+    assert schedule.read("#!/bin/sh\necho somebody else's\n") is None
+
+
+FORMER = """#!/bin/sh
+cluster=demo
+folder=/var/backups/etcd-demo
+bin=/usr/local/bin
+nodes="n1 n2 n3"
+every=3600 keep=5 days=30 max_size=10737418240
+"""
+"""The head of a script as releases wrote it that had no `name=` yet."""
+
+
+def test_a_former_script_tells_its_schedule() -> None:
+    """So it is brought up to date as it was wanted."""
+    assert schedule.read(FORMER) == Schedule(("n1", "n2", "n3"), HOUR, 5)
+
+
+@pytest.mark.parametrize(
+    ("was", "said"),
+    [
+        ("n1 n2", "n1 $(reboot)"),
+        ("every=3600", "every=3601"),
+        ("every=3600", f"every={'9' * 40}"),
+        ("keep=5", "keep=0"),
+        ("days=30", "days=0"),
+        ("days=30", "days=٣"),
+        ("max_size=1", f"max_size={'1' * 5000}"),
+    ],
+)
+def test_what_no_run_wrote_is_no_schedule(was: str, said: str) -> None:
+    """A node that has fallen would give it to the others."""
+    assert was in FORMER
+    assert schedule.read(FORMER.replace(was, said)) is None
+
+
+def test_the_service_has_the_walls_of_etcds() -> None:
+    """As the operator has them, and none of what a member needs to run; the member's data is not for it."""
+    walled = wish(extra="paths: {data: /srv/data, wal: /srv/wal}\nservice: {ProtectHome: null, Nice: -5}\n")
+    text = schedule.files(walled, Schedule(("n1",)), "n1")[1].data.decode()
+    lines = text.splitlines()
+    assert {"ProtectSystem=strict", "NoNewPrivileges=true", "CapabilityBoundingSet="} <= set(lines)
+    assert {"InaccessiblePaths=-/srv/data", "InaccessiblePaths=-/srv/wal"} <= set(lines)
+    assert [line for line in lines if line.startswith(("ProtectHome", "Nice", "Restart=", "IOSched"))] == [
+        "Nice=19",
+        "IOSchedulingClass=idle",
+    ]

@@ -1,0 +1,397 @@
+"""An inventory is changed in place: what was meant, and nothing else, least of all a comment."""
+
+from __future__ import annotations
+
+import itertools
+import os
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdctl_remote.desired.inventory import editing, reader
+from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
+from etcdctl_remote.desired.inventory.respelling import respell
+from etcdctl_remote.errors import Failed, UsageError
+
+EXAMPLE = Path(__file__).parents[4] / "inventory.yaml"
+TAG = re.compile(r"#c\d+")
+
+Edit = Callable[[Path], bool]
+
+
+@pytest.fixture
+def file(tmp_path: Path) -> Callable[[str], Path]:
+    """Write an inventory of these nodes."""
+
+    def write(nodes: str) -> Path:
+        path = tmp_path / "inventory.yaml"
+        path.write_text("cluster: demo\nversion: 3.6.14\n" + nodes)
+        return path
+
+    return write
+
+
+def addresses(cluster: ClusterSpec) -> dict[str, str | None]:
+    """Name to address, in the order of the file."""
+    return {node.name: node.address for node in cluster.nodes}
+
+
+@st.composite
+def layouts(draw: st.DrawFn) -> tuple[str, list[str]]:
+    """Write an inventory in one of the ways people do, each comment with a number of its own."""
+    count = itertools.count(1)
+
+    def comment(lead: str = "  ") -> str:
+        return f"{lead}#c{next(count)} of old" if draw(st.booleans()) else ""
+
+    def block(name: str, at: int) -> list[str]:
+        quote = draw(st.sampled_from(["", "'", '"']))
+        address = draw(st.sampled_from([f"10.0.0.{at}", f'"10.0.0.{at}"', f"'fd00::{at}'"]))
+        above = [line for line in [comment("  ")] if line]
+        forms = [
+            [f"  {quote}{name}{quote}: {address}{comment()}"],
+            [f"  {name}: {{address: {address}, names: [x{at}.example]}}{comment()}"],
+            [f"  {name}: {{address: {address},{comment()}", f"    names: [x{at}.example]}}{comment()}"],
+            [
+                f"  {name}:{comment()}",
+                f"    address: {address}{comment()}",
+                f"    names:{comment()}",
+                f"      - x{at}.example{comment()}",
+                *filter(None, [comment("    ")]),
+            ],
+            [f"  {name}:", f"    ssh:{comment()}", "      port: 22", f"    address: {address}{comment()}"],
+        ]
+        return above + draw(st.sampled_from(forms)) + [""] * draw(st.integers(0, 1))
+
+    def flow(names: list[str]) -> list[str]:
+        items = [f"{name}: 10.0.0.{at}" for at, name in enumerate(names, 1)]
+        if draw(st.booleans()):
+            return [f"nodes: {{{', '.join(items)}}}{comment()}"]
+        lines = [f"  {item},{comment()}" for item in items[:-1]]
+        last = f"  {items[-1]}{draw(st.sampled_from(['', ',']))}{comment()}"
+        end = [last, "}"] if draw(st.booleans()) else [f"  {items[-1]}}}"]
+        return ["nodes: {", *lines, *end]
+
+    names = [f"n{at}" for at in range(1, draw(st.integers(2, 5)) + 1)]
+    body = [line for at, name in enumerate(names, 1) for line in block(name, at)]
+    nodes = flow(names) if draw(st.booleans()) else [f"nodes:{comment()}", *body]
+    version = draw(st.sampled_from(["3.6.14", '"3.6.14"', "'v3.6.14'"]))
+    head = [f"#c{next(count)} head", "cluster: demo", f"version: {version}{comment()}"]
+    tail = ["", f"#c{next(count)} tail", "ssh:", f"  user: ops{comment()}"]
+    parts = [head, nodes, tail] if draw(st.booleans()) else [head, ["ssh: {user: ops}"], nodes]
+    ending = draw(st.sampled_from(["\n", "\r\n"]))
+    text = ending.join(line for part in parts for line in part)
+    return text + draw(st.sampled_from(["", ending])), names
+
+
+@pytest.fixture(scope="module")
+def scratch(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """One file that every example writes anew."""
+    return tmp_path_factory.mktemp("editing") / "inventory.yaml"
+
+
+def edited(path: Path, text: str, edit: Edit) -> tuple[ClusterSpec, ClusterSpec, str]:
+    """The model before and after, and the text after."""
+    path.write_bytes(text.encode())
+    before = reader.load(path)
+    assert edit(path)
+    return before, reader.load(path), path.read_bytes().decode()
+
+
+@given(layouts(), st.data())
+def test_a_node_goes_with_its_lines(
+    scratch: Path, layout: tuple[str, list[str]], data: st.DataObject
+) -> None:
+    """The others stay as they were, in their order, and every line that stays is one that was there."""
+    text, names = layout
+    gone = data.draw(st.sampled_from(names))
+    before, after, now = edited(scratch, text, lambda path: editing.drop_node(path, gone))
+    assert after.nodes == tuple(node for node in before.nodes if node.name != gone)
+    whole = "nodes: {n1" in text or "}" in text.splitlines()[-1]
+    old = TAG.findall(text)
+    assert [tag for tag in old if tag in TAG.findall(now)] == TAG.findall(now)
+    if not whole:
+        own = re.compile(rf"\b{gone}\b")
+        lost = [line for line in text.splitlines() if line and line not in now.splitlines()]
+        assert any(own.search(line) for line in lost)
+        kept = [
+            line for line in text.splitlines() if re.match(r" {2}['\"]?n\d", line) and not own.search(line)
+        ]
+        assert all(line.rstrip(",}") in now for line in (line.partition("#")[0].rstrip() for line in kept))
+
+
+@given(layouts(), st.data())
+def test_an_address_changes(scratch: Path, layout: tuple[str, list[str]], data: st.DataObject) -> None:
+    """That one, and no other character of the file."""
+    text, names = layout
+    name = data.draw(st.sampled_from(names))
+    before, after, now = edited(scratch, text, lambda path: editing.set_address(path, name, "10.9.9.9"))
+    assert addresses(after) == addresses(before) | {name: "10.9.9.9"}
+    assert TAG.findall(now) == TAG.findall(text)
+    assert len(now.splitlines()) == len(text.splitlines())
+    changed = [pair for pair in zip(text.splitlines(), now.splitlines(), strict=True) if len(set(pair)) > 1]
+    assert len(changed) == 1
+
+
+@given(layouts(), st.data())
+def test_an_address_changes_and_the_old_one_stays_a_name(
+    scratch: Path, layout: tuple[str, list[str]], data: st.DataObject
+) -> None:
+    """In the short form as in the long one, with names and without; and back."""
+    text, names = layout
+    name = data.draw(st.sampled_from(names))
+    kept = data.draw(st.sampled_from([["10.0.0.1"], ["db.example", "fd00::7"]]))
+    before, after, now = edited(scratch, text, lambda path: editing.set_address(path, name, "10.9.9.9", kept))
+    assert addresses(after) == addresses(before) | {name: "10.9.9.9"}
+    assert {node.name: list(node.names) for node in after.nodes} == {
+        node.name: kept if node.name == name else list(node.names) for node in before.nodes
+    }
+    assert TAG.findall(now) == TAG.findall(text)
+    old = addresses(before)[name]
+    _, back, again = edited(scratch, now, lambda path: editing.set_address(path, name, old or "10.0.0.9", []))
+    assert not back.node(name).names
+    assert set(TAG.findall(again)) <= set(TAG.findall(text))
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ("n1: 10.0.0.1  # rack A\n", "n1: {address: 10.0.0.7, names: [10.0.0.1]}  # rack A\n"),
+        (
+            "n1: {address: 10.0.0.1, host: a}\n",
+            "n1: {address: 10.0.0.7, host: a, names: [10.0.0.1]}\n",
+        ),
+        (
+            "n1:\n    names:\n      - db\n    address: 10.0.0.1\n",
+            "n1:\n    names:\n      [10.0.0.1]\n    address: 10.0.0.7\n",
+        ),
+        ("n1:\n    address: 10.0.0.1\n", "n1:\n    address: 10.0.0.7\n    names: [10.0.0.1]\n"),
+    ],
+)
+def test_how_names_are_written(file: Callable[[str], Path], before: str, after: str) -> None:
+    """In one line, behind what is there."""
+    path = file(f"nodes:\n  {before}")
+    head = path.read_text().removesuffix(before)
+    assert editing.set_address(path, "n1", "10.0.0.7", ["10.0.0.1"])
+    assert path.read_text() == head + after
+    assert not editing.set_address(path, "n1", "10.0.0.7", ["10.0.0.1"])
+
+
+@given(layouts(), st.data())
+def test_a_node_has_a_line(scratch: Path, layout: tuple[str, list[str]], data: st.DataObject) -> None:
+    """The one that names it first; of a file that cannot be read, the file."""
+    text, names = layout
+    name = data.draw(st.sampled_from(names))
+    scratch.write_bytes(text.encode())
+    file, _, line = editing.line_of(scratch, name).partition(":")
+    assert file == scratch.name
+    assert re.search(rf"\b{name}\b", text.splitlines()[int(line) - 1])
+    assert editing.line_of(scratch.with_name("gone.yaml"), name) == "gone.yaml"
+
+
+@given(layouts())
+def test_the_version_changes(scratch: Path, layout: tuple[str, list[str]]) -> None:
+    """In the quotes that stand there."""
+    text, _ = layout
+    before, after, now = edited(scratch, text, lambda path: respell(path, Version(3, 7, 1)))
+    assert (str(after.version), addresses(after)) == ("3.7.1", addresses(before))
+    assert now == re.sub(r"(version: ['\"]?)v?3[.]6[.]14", r"\g<1>3.7.1", text)
+
+
+def test_the_example(tmp_path: Path) -> None:
+    """Of the example that shows every key nothing goes but the lines of the node."""
+    path = tmp_path / "inventory.yaml"
+    text = EXAMPLE.read_text()
+    path.write_text(text)
+    assert editing.drop_node(path, "kube-node2")
+    start, end = text.index("  kube-node2:"), text.index("  kube-node3:")
+    assert path.read_text() == text[:start] + text[end:]
+    assert respell(path, Version(3, 6, 13))
+    assert path.read_text() == (text[:start] + text[end:]).replace('version: "3.6.14"', 'version: "3.6.13"')
+
+
+def test_comments_above(file: Callable[[str], Path]) -> None:
+    """A comment above goes only if it names the node and no other; a deeper one behind it goes."""
+    path = file(
+        "nodes:\n  # rack A\n  n1: 10.0.0.1\n  # n2: a slow disk,\n  # to be replaced\n  n2: 10.0.0.2\n"
+        "    # host: slow.example\n  # n2 and n3 share a switch\n  n3: 10.0.0.3\n"
+    )
+    assert editing.drop_node(path, "n2")
+    assert "slow" not in path.read_text()
+    assert "share a switch" in path.read_text()
+    assert editing.drop_node(path, "n1")
+    assert "rack A" in path.read_text()
+
+
+def test_a_second_time_is_no_change(file: Callable[[str], Path]) -> None:
+    """What is there already, or gone already, leaves the file alone: its very inode."""
+    path = file("nodes:\n  n1: 10.0.0.1\n  n2: {address: 10.0.0.2}\n")
+    inode = path.stat().st_ino
+    assert not respell(path, Version(3, 6, 14))
+    assert not editing.drop_node(path, "n9")
+    assert not editing.set_address(path, "n1", "10.0.0.1")
+    assert path.stat().st_ino == inode
+
+
+def test_a_trial_writes_nothing_and_finds_what_stands_in_the_way(file: Callable[[str], Path]) -> None:
+    """Before a member goes: an inventory that could not follow is no surprise at the end."""
+    path = file("nodes:\n  n1: {address: 10.0.0.1, ssh: &s {port: 22}}\n  n2: {address: 10.0.0.2, ssh: *s}\n")
+    inode = path.stat().st_ino
+    assert editing.drop_node(path, "n2", trial=True)
+    assert editing.set_address(path, "n1", "10.0.0.7", trial=True)
+    with pytest.raises(Failed, match="could not be changed"):
+        editing.drop_node(path, "n1", trial=True)
+    with pytest.raises(Failed, match="could not be changed"):
+        editing.set_address(path, "n1", "10.0.0.2", trial=True)
+    assert path.stat().st_ino == inode
+
+
+UNCLEAR: list[tuple[str, Edit, int, str]] = [
+    ("nodes:\n  n1: 10.0.0.1\n", lambda path: editing.drop_node(path, "n1"), 4, "no inventory"),
+    (
+        "nodes:\n  n1: {address: 10.0.0.1, ssh: &s {port: 22}}\n  n2: {address: 10.0.0.2, ssh: *s}\n",
+        lambda path: editing.drop_node(path, "n1"),
+        4,
+        "no inventory",
+    ),
+    (
+        "nodes:\n  n1: 10.0.0.1\n  n2: {interface: wg0, host: x}\n",
+        lambda path: editing.set_address(path, "n2", "10.0.0.2"),
+        5,
+        "alter more",
+    ),
+    ("nodes:\n  n1: 10.0.0.1\n", lambda path: editing.set_address(path, "n3", "10.0.0.3"), 3, "alter more"),
+    (
+        "nodes:\n  n1:\n    address: 10.0.0.1\n    names:\n      - a  # why\n      - b\n",
+        lambda path: editing.set_address(path, "n1", "10.0.0.7", ["10.0.0.1"]),
+        4,
+        "alter more",
+    ),
+    (
+        "nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n",
+        lambda path: editing.set_address(path, "n1", "10.0.0.2"),
+        4,
+        "no inventory",
+    ),
+]
+
+
+@pytest.mark.parametrize(("nodes", "edit", "line", "why"), UNCLEAR)
+def test_what_cannot_be_changed_stays(
+    file: Callable[[str], Path], nodes: str, edit: Edit, line: int, why: str
+) -> None:
+    """The message names the line to change by hand, and the file is as it was."""
+    path = file(nodes)
+    text = path.read_text()
+    with pytest.raises(Failed) as caught:
+        edit(path)
+    assert caught.value.message.startswith(f"{path}:{line}: could not be changed")
+    assert why in caught.value.message
+    assert f"by hand, line {line} (`" in caught.value.hint
+    assert path.read_text() == text
+    assert [one.name for one in path.parent.iterdir()] == ["inventory.yaml"]
+
+
+def test_a_release_that_does_not_know_a_setting(file: Callable[[str], Path]) -> None:
+    """An inventory that would not load with the new release is not written."""
+    path = file("nodes:\n  n1: 10.0.0.1\n")
+    path.write_text(path.read_text().replace("3.6.14", "3.5.33") + "settings: {enable-v2: true}\n")
+    with pytest.raises(Failed, match="enable-v2"):
+        respell(path, Version(3, 6, 14))
+    assert "3.5.33" in path.read_text()
+
+
+def test_a_file_that_broke_meanwhile(file: Callable[[str], Path]) -> None:
+    """What is no inventory any more is told as ever."""
+    with pytest.raises(UsageError):
+        editing.drop_node(file("nodes: 3\n"), "n1")
+
+
+def test_mode_owner_and_link_stay(file: Callable[[str], Path], tmp_path: Path) -> None:
+    """A symbolic link stays one; the file behind it keeps its mode and its owner."""
+    path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
+    path.chmod(0o640)
+    owner = (1234, 1234) if os.geteuid() == 0 else (path.stat().st_uid, path.stat().st_gid)
+    os.chown(path, *owner)
+    link = tmp_path / "link.yaml"
+    link.symlink_to("inventory.yaml")
+    assert editing.drop_node(link, "n1")
+    assert link.is_symlink()
+    now = path.stat()
+    assert (now.st_mode & 0o777, now.st_uid, now.st_gid) == (0o640, *owner)
+    assert "n1" not in path.read_text()
+
+
+def test_a_file_of_somebody_else_becomes_ours(
+    file: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Only root gives files away; who may write to the folder may replace what lies in it all the same."""
+    path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
+    path.chmod(0o640)
+
+    def denied(*_: int) -> None:
+        raise PermissionError(1, "Operation not permitted")
+
+    monkeypatch.setattr(os, "fchown", denied)
+    assert editing.drop_node(path, "n1")
+    assert path.stat().st_mode & 0o777 == 0o640
+    assert "n1" not in path.read_text()
+
+
+def test_a_trial_fails_where_only_the_owner_may_replace_a_file(
+    file: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """As in /tmp; root may."""
+    path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
+    path.parent.chmod(0o1777)
+    assert editing.drop_node(path, "n1", trial=True)
+    monkeypatch.setattr(os, "geteuid", lambda: path.stat().st_uid + 1)
+    with pytest.raises(Failed, match="somebody else's"):
+        editing.drop_node(path, "n1", trial=True)
+    path.parent.chmod(0o777)
+    assert editing.drop_node(path, "n1", trial=True)
+
+
+def test_somebody_else_writes_it(file: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch) -> None:
+    """What an editor saved between our reading and our writing is not lost."""
+    path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
+    parse = reader.parse
+
+    def saved_meanwhile(text: str, where: Path) -> ClusterSpec:
+        found = parse(text, where)
+        if "n1" not in text:
+            path.write_text("# mine\n" + text)
+        return found
+
+    monkeypatch.setattr(reader, "parse", saved_meanwhile)
+    with pytest.raises(Failed, match="somebody else"):
+        editing.drop_node(path, "n1")
+    assert path.read_text().startswith("# mine")
+
+
+@pytest.mark.parametrize("newline", ["\n", "\r\n"])
+@pytest.mark.parametrize(
+    ("mark", "encoding"),
+    [
+        (b"\xff\xfe", "utf-16-le"),  # Out-File of Windows PowerShell
+        (b"\xfe\xff", "utf-16-be"),
+        (b"", "utf-16-le"),
+        (b"\xef\xbb\xbf", "utf-8"),
+        (b"\xff\xfe\0\0", "utf-32-le"),
+    ],
+)
+def test_a_file_stays_in_its_encoding(mark: bytes, encoding: str, newline: str, tmp_path: Path) -> None:
+    """Read as YAML says, and written back with its mark and its line ends; only what was meant is another."""
+    path = tmp_path / "inventory.yaml"
+    text = 'cluster: demo\nversion: "3.6.14" # für alle\nnodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2 # Keller\n'
+    path.write_bytes(mark + text.replace("\n", newline).encode(encoding))
+    assert addresses(reader.load(path)) == {"n1": "10.0.0.1", "n2": "10.0.0.2"}
+    assert editing.set_address(path, "n2", "10.0.0.9")
+    assert editing.drop_node(path, "n1")
+    assert respell(path, Version(3, 7, 1))
+    wanted = 'cluster: demo\nversion: "3.7.1" # für alle\nnodes:\n  n2: 10.0.0.9 # Keller\n'
+    assert path.read_bytes() == mark + wanted.replace("\n", newline).encode(encoding)

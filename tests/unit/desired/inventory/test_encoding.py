@@ -1,0 +1,59 @@
+"""Files that somebody names: one that is far too big to be meant is refused by its size."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory import reader as inventory
+from etcdctl_remote.desired.inventory.encoding import whole
+from etcdctl_remote.desired.inventory.model import ExternalSpec
+from etcdctl_remote.errors import LoginFailed, Problem, UsageError
+from etcdctl_remote.operations.certificates import revocation_lists
+from etcdctl_remote.pki import importing, keyring, trust
+from etcdctl_remote.remote import login
+from etcdctl_remote.tasks import inventory_choice
+
+READERS: dict[str, Callable[[Path], object]] = {
+    "-i": inventory.load,
+    "--crl": lambda path: revocation_lists._read(str(path)),
+    "an identity": keyring.identities,
+    "pki.external.trust": lambda path: trust.read(ExternalSpec(trust=path)),
+    "ssh.key": lambda path: login.read_key(path, None),
+}
+
+
+@pytest.fixture
+def backup(tmp_path: Path) -> Path:
+    """A gigabyte, of which the disk has nothing."""
+    path = tmp_path / "demo-20261221T000000Z.db"
+    with path.open("wb") as file:
+        file.truncate(1 << 30)
+    return path
+
+
+@pytest.mark.parametrize("reader", READERS)
+def test_a_backup_named_by_mistake(backup: Path, reader: str) -> None:
+    """It is said how big it is, which no inventory, list or key would be; nobody waits for it to be read."""
+    with pytest.raises((UsageError, LoginFailed)) as caught:
+        READERS[reader](backup)
+    assert "it has 1 GiB, and at most" in str(caught.value)
+
+
+def test_a_ca_named_by_mistake(backup: Path) -> None:
+    """Together with what else is wrong."""
+    found = importing.Candidate()
+    importing._certificates(backup, found)
+    assert "it has 1 GiB" in found.wrong[0]
+
+
+def test_what_has_no_end(tmp_path: Path) -> None:
+    """A device, or a pipe: its size says nothing."""
+    endless = Path("/dev/zero")
+    with pytest.raises(Problem, match="at most 1 MiB are read"):
+        inventory.load(endless)
+    inventory_choice._refuse_example(endless)
+    with pytest.raises(OSError, match="at most 3 B are read"):
+        whole(endless, 3)

@@ -1,0 +1,68 @@
+"""Inventories as web pages, word processors, templates and git leave them."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.errors import UsageError
+
+GOOD = 'cluster: prod\nversion: "3.6.14"\nnodes:\n  n1: 10.0.0.11\n  n2: 10.0.0.12\n  n3: 10.0.0.13\n'
+
+
+def mistakes(text: str) -> list[str]:
+    with pytest.raises(UsageError) as caught:
+        reader.parse(text, Path("i"))
+    return caught.value.message.splitlines()
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "told"),
+    [
+        ("n1: ", "n1:\u00a0", "i:4:6: a no-break space"),
+        ("10.0.0.11", "10.0.0.11\u00a0", "i:4:16: a no-break space"),
+        ("10.0.0.11", "10.0.0.11\u200b", "i:4:16: an invisible character"),
+        ('"3.6.14"', "“3.6.14”", "i:2:10: a typographic quotation mark"),
+        ("cluster: prod", "cluster:prod\n\n# the rest:", "i:1:8: no space behind the colon"),
+        ("prod", "{{ .Values.name }}", "i:1:11: this is a template"),
+        ("10.0.0.11", '"{{ ansible_host }}"', "i:4:9: this is a template"),
+        ('"3.6.14"', '"3.6.14', "i:2:10: not YAML: while scanning a quoted scalar"),
+    ],
+)
+def test_the_cause_is_named_and_not_what_follows_from_it(old: str, new: str, told: str) -> None:
+    """One line, where the character is; the parser complains of the next."""
+    found = mistakes(GOOD.replace(old, new))
+    assert len(found) == 1
+    assert found[0].startswith(told)
+
+
+def test_marks_of_pages_and_merges() -> None:
+    """All of them at once: behind the first nothing else is read."""
+    assert [line.split(":")[1] for line in mistakes(f"```yaml\n{GOOD}```\n")] == ["1", "8"]
+    merge = GOOD.replace("nodes", "<<<<<<< HEAD\nnodes").replace("  n2", "=======\n  n2") + ">>>>>>> other\n"
+    assert [line.split(":")[1] for line in mistakes(merge)] == ["3", "6", "9"]
+
+
+def test_what_stands_in_comments_and_elsewhere_is_no_cause() -> None:
+    """A French comment hides no mistake, and a slip none on another line."""
+    found = mistakes(GOOD.replace("10.0.0.11", "10.0.0  # n’est\u00a0: pas"))
+    assert found == ["i:4:7: '10.0.0' is not an IP address; expected IPv4 or IPv6"]
+    both = mistakes(GOOD.replace('"3.6.14"', "“3.6.14”").replace("10.0.0.12", "10.0.0"))
+    assert [line.split(":")[1] for line in both] == ["2", "5"]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "way"),
+    [
+        ("  n2", "   n2", "in the same column"),
+        ("  n2", " n2", "in the same column"),
+        ("nodes:", "nodes", "`name: value`"),
+        ("  n", "\tn", "not tabs"),
+        ("  n3", "---\n  n3", "one inventory in a file"),
+    ],
+)
+def test_what_yaml_says_comes_with_a_way_out(old: str, new: str, way: str) -> None:
+    """Its own words are for who wrote it."""
+    assert way in mistakes(GOOD.replace(old, new))[0]

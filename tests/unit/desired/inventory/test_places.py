@@ -1,0 +1,96 @@
+"""Where backups go: each kind of address taken apart, and what is none refused with the way it is written."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.desired.inventory.places import Place, copying, parse, place
+
+
+@pytest.mark.parametrize(
+    ("text", "found"),
+    [
+        ("sftp://nas/srv/etcd", Place("sftp", "nas", "/srv/etcd")),
+        ("sftp://ops@nas.example:2222/~/a%20b", Place("sftp", "nas.example", "/~/a b", "ops", 2222)),
+        ("sftp://[fd00::1]:22/x", Place("sftp", "fd00::1", "/x", None, 22)),
+        ("s3://bucket", Place("s3", "bucket", "")),
+        ("S3://bucket/a/b/", Place("s3", "bucket", "a/b")),
+        ("gs://bucket/a", Place("gs", "bucket", "a")),
+        ("az://container/a", Place("az", "container", "a")),
+        (
+            "s3://b1/p?endpoint=https://minio:9000&region=eu-1",
+            Place("s3", "b1", "p", options={"endpoint": "https://minio:9000", "region": "eu-1"}),
+        ),
+    ],
+)
+def test_an_address_is_taken_apart(text: str, found: Place) -> None:
+    """Server or bucket, path, and what else is said of the way there."""
+    assert parse(text) == found
+    assert place(text) == text
+
+
+@pytest.mark.parametrize("text", ["backups", "../b", "/srv/etcd backups", "~/b", "C", "a/b:c"])
+def test_a_folder_is_left_as_it_is(text: str) -> None:
+    """Whatever is no address is a folder."""
+    assert place(text) == text
+
+
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        (
+            "ftp://h/x",
+            "nobody here handles ftp:// addresses; expected a folder, sftp://.*s3://.*gs://.*az://",
+        ),
+        ("https://h/x", "nobody here handles https://"),
+        ("nas:/srv/etcd", "written as for scp; expected sftp://nas/srv/etcd"),
+        ("ops@nas:etcd", "written as for scp; expected sftp://ops@nas/~/etcd"),
+        ("s3:/b/etcd", "lacks a slash; expected s3://bucket/prefix"),
+        ("", "no place for backups"),
+        ("sftp://nas", "names no folder there"),
+        ("sftp:///srv", "names no server"),
+        ("sftp://-oProxyCommand=x/srv", "names no server"),
+        ("sftp://nas:x/srv", "cannot be read"),
+        ("s3:///x", "names no bucket"),
+        ("s3://b@c/x", "names no bucket"),
+        ("gs://b/x?region=a", "`region` behind the `\\?` of gs://…; expected nothing"),
+        ("s3://b/x?endpoint=minio", "the endpoint 'minio' is no address; expected https://host"),
+    ],
+)
+def test_what_is_none_is_refused(text: str, said: str) -> None:
+    """With the way it would be written."""
+    with pytest.raises(ValueError, match=said):
+        place(text)
+
+
+@pytest.mark.parametrize(
+    "text", ["sftp://ops:hunter2@nas/x", "s3://AKIA:hunter2@b/x", "s3://b/x?key=hunter2"]
+)
+def test_secrets_are_refused_and_not_repeated(text: str) -> None:
+    """An inventory lies in a repository, and a message in a log."""
+    with pytest.raises(ValueError, match="expected") as caught:
+        place(text)
+    assert "hunter2" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("address", "command"),
+    [
+        ("sftp://ops@nas:2222/srv/etcd/", "scp -P 2222 ops@nas:/srv/etcd/x.age ."),
+        ("sftp://nas/~/my%20backups", "scp 'nas:my backups/x.age' ."),
+        ("s3://bucket", "aws s3 cp s3://bucket/x.age ."),
+        (
+            "s3://bucket/etcd?endpoint=https://minio:9000&region=eu-1",
+            "aws s3 cp s3://bucket/etcd/x.age . --endpoint-url https://minio:9000 --region eu-1",
+        ),
+        ("gs://bucket/etcd", "gcloud storage cp gs://bucket/etcd/x.age ."),
+        (
+            "az://box/etcd",
+            "az storage blob download -c box -n etcd/x.age -f x.age --account-name "
+            '"$AZURE_STORAGE_ACCOUNT_NAME"',
+        ),
+    ],
+)
+def test_how_a_file_is_copied_from_there(address: str, command: str) -> None:
+    """By hand, with what comes with each kind of place."""
+    assert copying(address, "x.age") == command

@@ -1,0 +1,118 @@
+"""Links that members claim: of those whose port is closed by now none counts."""
+
+from dataclasses import dataclass, field, replace
+
+import pytest
+
+from etcdctl_remote.errors import TimedOut
+from etcdctl_remote.observed import closed_links
+from etcdctl_remote.observed.closed_links import MOST, Doubter, claimed
+from etcdctl_remote.observed.links import AGAIN
+from etcdctl_remote.plan.may import Act, Intent, may
+from etcdctl_remote.remote.fleet import Fleet
+from tests.unit.plan.clusters import Voter
+
+from .test_links import ALL, N2, N3, seen
+
+
+class Tunnel:
+    def close(self):
+        pass
+
+
+@dataclass
+class Dials:
+    """A host from which each address answers as it is told; the others let it in."""
+
+    name: str
+    answers: dict = field(default_factory=dict)
+    dialled: list = field(default_factory=list)
+
+    def dial(self, address, port, timeout):
+        self.dialled.append(address)
+        answer = self.answers.get(address)
+        if answer:
+            raise answer
+        return Tunnel()
+
+
+def linked(now, name):
+    return now.hosts[name].wire.links
+
+
+@pytest.mark.parametrize(
+    ("answer", "stands"),
+    [
+        (None, True),
+        (ConnectionRefusedError(), False),
+        (OSError("no route to host"), False),
+        (TimeoutError(), True),
+        (PermissionError("sshd forbids it"), True),
+        (TimedOut("n1: late"), True),
+    ],
+)
+def test_what_a_new_connection_tells(answer, stands):
+    """Only who is surely turned away has no link; a timeout that comes at once is another's."""
+    host = Dials("n1", {N2: answer})
+    now = Doubter(Fleet({"n1": host})).doubted(seen({}))
+    assert linked(now, "n1") == ({2, 3} if stands else {3})
+    assert sorted(host.dialled) == [N2, N3]
+
+
+@dataclass
+class Passing(Dials):
+    """A host behind whose firewall time passes."""
+
+    now: float = 0.0
+
+    def dial(self, address, port, timeout):
+        self.now += timeout if self.answers.get(address) else 0.0
+        return super().dial(address, port, timeout)
+
+
+def test_packets_that_are_dropped(monkeypatch):
+    """That takes two tries, and then is not tried again for some seconds; until then the answer holds."""
+    host = Passing("n1", {N2: TimeoutError()})
+    monkeypatch.setattr(closed_links, "clock", lambda: host.now)
+    doubter, now = Doubter(Fleet({"n1": host})), seen({"n1": frozenset((2,))})
+    for _ in range(2):
+        assert linked(doubter.doubted(now), "n1") == set()
+        assert host.dialled == [N2, N2]
+    host.now += AGAIN
+    host.answers.clear()
+    assert linked(doubter.doubted(now), "n1") == {2}
+
+
+def test_one_lost_packet_closes_nothing(monkeypatch):
+    """Nor does a busy host."""
+    host = Passing("n1", {N2: TimeoutError()})
+    monkeypatch.setattr(closed_links, "clock", lambda: host.now)
+    dial = host.dial
+
+    def once(*words):
+        try:
+            return dial(*words)
+        finally:
+            host.answers.clear()
+
+    host.dial = once
+    assert linked(Doubter(Fleet({"n1": host})).doubted(seen({"n1": frozenset((2,))})), "n1") == {2}
+
+
+def test_the_gate_counts_it():
+    """Two followers that do not reach each other: the leader stays where it is."""
+    hosts = {"n2": Dials("n2", {N3: ConnectionRefusedError()}), "n3": Dials("n3")}
+    now = seen({})
+    assert not may([Intent(Act.RESTART, "n1")], now).refusals
+    now = Doubter(Fleet(hosts)).doubted(now)
+    assert "n2 has no link to n3" in may([Intent(Act.RESTART, "n1")], now).refusals[0]
+
+
+def test_who_is_asked():
+    """Members that serve and tell of their links, as long as they are few."""
+    assert len(list(claimed(seen({})))) == 6
+    assert len(list(claimed(seen({"n1": None})))) == 4
+    assert len(list(claimed(seen({}, Voter(), Voter(alive=False), Voter())))) == 2
+    many = seen({}, *([Voter()] * (MOST + 1)))
+    wide = {n: replace(h, wire=replace(h.wire, links=ALL)) for n, h in many.hosts.items()}
+    assert list(claimed(replace(many, hosts=wide))) == []

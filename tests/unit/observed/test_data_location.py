@@ -1,0 +1,148 @@
+"""A member's data is found where it was put, wherever its unit sends etcd: by the script, in a real shell."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.host.identity import Marker
+from etcdctl_remote.desired.inventory.model import ClusterSpec, PathsSpec, Version
+from etcdctl_remote.observed import wal
+from etcdctl_remote.observed.data_loss import lacking
+from etcdctl_remote.observed.observe import Question, command, parse
+from etcdctl_remote.observed.state import Astray, Data, HostState
+from tests.unit.observed.test_observe_script import NODE, SYSTEMCTL
+
+UNIT = "/etc/systemd/system/etcd.service"
+MINE, OTHERS = (0xC1, 0xA1), (0xC2, 0xA1)
+
+
+def member(place: Path, ids: tuple[int, int], log: Path | None = None) -> None:
+    """Have a member's data there, and its log, perhaps elsewhere."""
+    (place / "member" / "snap").mkdir(parents=True)
+    (place / "member" / "snap" / "db").write_bytes(b"something")
+    log = log / "wal" if log else place / "member" / "wal"
+    log.mkdir(parents=True)
+    head, _ = wal._record(wal.METADATA, wal._message({1: ids[1], 2: ids[0]}), 0)
+    (log / "0000000000000000-0000000000000000.wal").write_bytes(head + b"entries" * 1000)
+
+
+def look(
+    tmp_path: Path,
+    sent: str,
+    log: str = "",
+    dropin: str = "",
+    guard: str = "",
+    inventory: str = "",
+    certificates: str = "",
+) -> HostState:
+    """Look at a host whose data is to be in `data`, and whose unit names `sent`."""
+    (tmp_path / "bin").mkdir()
+    stub = tmp_path / "bin" / "systemctl"
+    stub.write_text(SYSTEMCTL)
+    stub.chmod(0o755)
+    config = tmp_path / "config"
+    config.mkdir()
+    (config / "identity").write_bytes(Marker("demo", f"{MINE[0]:x}", f"{MINE[1]:x}", "n1").encode())
+    (config / "member").symlink_to("identity")
+    lines = [
+        f"AssertPathIsSymbolicLink=|!{config}/member",
+        f"AssertPathExistsGlob=|{guard or tmp_path / 'data/member'}/wal/*.wal",
+        "Environment=ETCDCTL_REMOTE_DIGEST=1",
+        "ExecStart=/usr/local/bin/etcd \\",
+        f"  --cert-file={certificates or config}/pki/current/server.crt \\",
+        *([f"  --wal-dir={log}/wal \\"] if log else []),
+        f"  --data-dir={sent}",
+    ]
+    (tmp_path / "etcd.service").write_text("\n".join(lines) + "\n")
+    if dropin:
+        (tmp_path / "mine.conf").write_text(
+            f"[Service]\nExecStart=\nExecStart=/usr/local/bin/etcd \\\n  {dropin}\n"
+        )
+    paths = PathsSpec(config=str(config), data=inventory or f"{tmp_path}/data", wal=None, bin="/nowhere")
+    cluster = ClusterSpec("demo", Version(3, 6, 14), (NODE,), Path("i.yaml"), paths=paths)
+    asked = command(cluster, Question(NODE, ()))
+    text = asked.script.replace(UNIT, f"{tmp_path}/etcd.service")
+    path = f"{tmp_path}/bin:/usr/bin:/bin"
+    done = subprocess.run(
+        ["sh", "-c", text, "sh", *asked.args],
+        env={"PATH": path, "LC_ALL": "C"},
+        capture_output=True,
+        text=True,
+        check=True,
+    )
+    assert done.stderr == ""
+    return parse("n1", done.stdout)
+
+
+@pytest.mark.parametrize("there", ["nothing", "an empty directory", "another's member", "a log of its own"])
+def test_a_unit_that_names_another_directory(tmp_path: Path, there: str) -> None:
+    """What lies there is none of this member's; its data is where it was, and the way back is said."""
+    member(tmp_path / "data", MINE)
+    if there == "another's member":
+        member(tmp_path / "wrong", OTHERS)
+    elif there == "an empty directory":
+        (tmp_path / "wrong").mkdir()
+    log = f"{tmp_path}/log" if there == "a log of its own" else ""
+    seen = look(tmp_path, f"{tmp_path}/{'data' if log else 'wrong'}", log)
+    assert seen.told is not None
+    assert (seen.told.data, seen.told.wal, seen.data, seen.former) == (
+        f"{tmp_path}/data",
+        "",
+        Data.MEMBER,
+        (),
+    )
+    assert seen.astray == Astray(f"{tmp_path}/data and {log}" if log else f"{tmp_path}/wrong")
+    assert seen.missing[-1] == "the right --data-dir or --wal-dir in etcd.service"
+    assert lacking(seen).endswith(f"and its data is in {tmp_path}/data; `deploy` puts that right")
+
+
+def test_a_drop_in_that_names_another_directory(tmp_path: Path) -> None:
+    """It is not ours to change: the command that takes it away is named."""
+    member(tmp_path / "data", MINE)
+    seen = look(tmp_path, f"{tmp_path}/data", dropin=f"--name=n1 --data-dir={tmp_path}/wrong")
+    assert seen.told is not None
+    assert (seen.told.data, seen.data) == (f"{tmp_path}/data", Data.MEMBER)
+    assert seen.astray == Astray(f"{tmp_path}/wrong", f"{tmp_path}/mine.conf")
+    assert f"`sudo mv {tmp_path}/mine.conf {tmp_path}/mine.conf.off` on n1; then `deploy`" in lacking(seen)
+
+
+def test_where_the_inventory_was_changed_as_well(tmp_path: Path) -> None:
+    """The unit's own guard still names the place."""
+    member(tmp_path / "data", MINE)
+    seen = look(tmp_path, f"{tmp_path}/new", inventory=f"{tmp_path}/new")
+    assert seen.told is not None
+    assert (seen.told.data, seen.data) == (f"{tmp_path}/data", Data.MEMBER)
+
+
+def test_a_member_that_has_gone_on_elsewhere(tmp_path: Path) -> None:
+    """What it has acknowledged since is there only: the older state is known, and not taken for its data."""
+    member(tmp_path / "data", MINE)
+    member(tmp_path / "wrong", MINE)
+    seen = look(tmp_path, f"{tmp_path}/wrong")
+    assert seen.told is not None
+    assert (seen.told.data, seen.data, seen.astray) == (f"{tmp_path}/wrong", Data.MEMBER, None)
+    assert seen.former == (f"{tmp_path}/data",)
+
+
+def test_a_unit_that_names_other_certificates(tmp_path: Path) -> None:
+    """Whose the host is stands where its guard says, and the unit is put right."""
+    member(tmp_path / "data", MINE)
+    seen = look(tmp_path, f"{tmp_path}/data", certificates="/wrong")
+    assert seen.told is not None
+    assert (seen.told.config, seen.marker is not None) == (f"{tmp_path}/config", True)
+
+
+def test_data_that_is_gone_is_gone(tmp_path: Path) -> None:
+    """Nowhere a member of this host's: nothing is made up."""
+    member(tmp_path / "data", OTHERS)
+    seen = look(tmp_path, f"{tmp_path}/wrong")
+    assert seen.told is not None
+    assert (seen.told.data, seen.data, seen.astray, seen.former) == (
+        f"{tmp_path}/wrong",
+        Data.ABSENT,
+        None,
+        (),
+    )

@@ -1,0 +1,43 @@
+"""Whether a release on a host is as it was unpacked: what the shell says."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.observed.release_files import UNPACKED
+
+
+def whole(release: Path) -> bool:
+    script = f'{UNPACKED}\nunpacked "$1"'
+    return subprocess.run(["sh", "-c", script, "sh", str(release)], check=False).returncode == 0
+
+
+@pytest.mark.parametrize(
+    "harm",
+    [
+        lambda etcd: etcd.unlink(),
+        lambda etcd: etcd.write_bytes(b""),
+        lambda etcd: etcd.write_bytes(b"half of i"),
+        lambda etcd: etcd.chmod(0o644),
+        lambda etcd: (etcd.parent / ".complete").unlink(),
+    ],
+    ids=["deleted", "emptied", "overwritten", "not executable", "cut off"],
+)
+def test_a_release_that_is_not_whole_any_more(tmp_path: Path, harm: Callable[[Path], object]) -> None:
+    """Then `deploy` unpacks it anew: nobody else would put its programs back."""
+    for name in ("etcd", "etcdctl"):
+        program = tmp_path / name
+        program.write_bytes(b"program")
+        program.chmod(0o755)
+        os.utime(program, (0, 0))
+    mark = tmp_path / ".complete"
+    mark.touch()
+    os.utime(mark, (1, 1))
+    assert whole(tmp_path)
+    harm(tmp_path / "etcd")
+    assert not whole(tmp_path)

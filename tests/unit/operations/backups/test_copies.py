@@ -1,0 +1,230 @@
+"""Which backup is the latest where others may write into a store: one of ours, or one that is said to be anybody's."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pyrage
+import pytest
+
+from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.manifest import Manifest, pki_of
+from etcdctl_remote.backups.store import Sent
+from etcdctl_remote.backups.witness import signed
+from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.operations.backups.copies import SHOWN
+from etcdctl_remote.operations.backups.fetch import Fetching, Source
+from etcdctl_remote.pki.signing import Signer
+from etcdctl_remote.plan.events import BackedUp
+from etcdctl_remote.plan.journal import Journal, beside
+from etcdctl_remote.plan.steps.snapshot import Damaged
+from tests.unit.backups.stored import NOW, keyed, manifest
+from tests.unit.operations import here
+from tests.unit.operations.backups.test_fetch import content, damage, put, sized
+
+HOUR = timedelta(hours=1)
+
+
+@pytest.fixture
+def cluster(tmp_path: Path) -> ClusterSpec:
+    """One whose backups are encrypted: anybody can do that for its recipients, and a plain file is none the less taken."""
+    identity = pyrage.x25519.Identity.generate()
+    (tmp_path / "identity").write_text(str(identity))
+    backup = BackupSpec(encrypt=(str(identity.to_public()),), identity=tmp_path / "identity")
+    return replace(here.cluster(), source=tmp_path / "inventory.yaml", backup=backup)
+
+
+@pytest.fixture
+def signer(cluster: ClusterSpec) -> Signer:
+    return keyed(cluster.source.parent / "certs" / "demo")
+
+
+@pytest.fixture
+def stores(tmp_path: Path) -> tuple[Folder, Folder]:
+    return Folder(tmp_path / "one"), Folder(tmp_path / "two")
+
+
+def ours(folder: Folder, found: Manifest, signer: Signer) -> Manifest:
+    """Store a backup that is signed."""
+    return put(folder, signed(sized(found), signer))
+
+
+def take(cluster: ClusterSpec, *stores: Folder, name: str = "latest") -> Source:
+    """Bring a backup to a folder of its own."""
+    own = cluster.source.parent / "spool"
+    own.mkdir(exist_ok=True)
+    for left in own.iterdir():
+        left.unlink()
+    return Fetching(cluster, stores, own).take(name)
+
+
+def test_a_forged_one_is_not_the_latest(
+    cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
+) -> None:
+    """However good its manifest says it is: who restores says which, as it may be a colleague's, and the newest there is."""
+    known = ours(stores[0], manifest(), signer)
+    older = put(stores[0], manifest(NOW - HOUR))
+    found = take(cluster, *stores)
+    assert (found.manifest, found.doubt, found.passed) == (known, "", ())
+    forged = put(stores[0], manifest(NOW + HOUR))
+    stranger = put(stores[1], signed(sized(manifest(NOW + 2 * HOUR)), keyed(cluster.source.parent / "x")))
+    untried = ours(stores[0], manifest(NOW + HOUR / 2, drilled=None), signer)
+    with pytest.raises(
+        Refused, match=f"who made {stranger.name}, and it is newer than {known.name}, the last"
+    ) as caught:
+        take(cluster, *stores)
+    assert caught.value.hosts == {untried.name: "nobody has restored it yet"}
+    assert f"`restore --from {known.name}`" in caught.value.hint
+    assert f"`restore --from {stranger.name}`" in caught.value.hint
+    assert take(cluster, *stores, name=known.name).doubt == ""
+    assert take(cluster, *stores, name=forged.name).doubt == "it is not signed"
+    assert take(cluster, *stores, name=stranger.name).doubt == "it is signed with another key than ours"
+    assert take(cluster, *stores, name=older.name).doubt == "it is not signed"
+
+
+def test_where_nobody_speaks_for_any(cluster: ClusterSpec, stores: tuple[Folder, Folder]) -> None:
+    """As with all that was made before backups were signed: the newest is taken, and that is said."""
+    put(stores[0], manifest(NOW - HOUR))
+    newest = put(stores[1], manifest())
+    found = take(cluster, *stores)
+    assert (found.manifest, found.doubt, found.passed) == (newest, "it is not signed", ())
+
+
+def test_where_those_that_were_signed_are_gone(
+    cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
+) -> None:
+    """Whoever may delete there has left what he made: the operator has to say that he wants it."""
+    put(stores[0], manifest(NOW - HOUR))
+    newest = put(stores[1], manifest())
+    with pytest.raises(
+        Refused, match=f"who made {newest.name}, and none of those that were signed"
+    ) as caught:
+        take(cluster, *stores)
+    assert f"if you know who made this one, `restore --from {newest.name}`" in caught.value.hint
+    assert take(cluster, *stores, name=newest.name).doubt == "it is not signed"
+
+
+def test_older_ones_that_were_never_signed(
+    cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
+) -> None:
+    """After an update, where the first that is signed could not be restored: the newest that could is taken, as before."""
+    old = put(stores[0], manifest(NOW - HOUR))
+    failed = ours(stores[0], manifest(drilled=False), signer)
+    found = take(cluster, *stores)
+    assert (found.manifest, found.doubt) == (old, "it is not signed")
+    assert found.passed[0].startswith(f"{failed.name} is newer, and was not taken: it could not be restored")
+
+
+def test_an_old_one_is_not_made_young(
+    cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
+) -> None:
+    """By a manifest in another store that gives it today's date."""
+    old = ours(stores[0], manifest(NOW - 99 * HOUR), signer)
+    newest = ours(stores[0], manifest(), signer)
+    put(stores[1], replace(old, taken_at=NOW + HOUR, signature=""))
+    assert take(cluster, *stores).manifest == newest
+
+
+def test_one_of_ours_and_a_forged_one_of_the_same_name(
+    cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
+) -> None:
+    """Ours is taken, or none: where it is damaged, the other does not step in for it."""
+    known = ours(stores[1], manifest(), signer)
+    put(stores[0], manifest())
+    for name in ("latest", known.name):
+        found = take(cluster, *stores, name=name)
+        assert (found.manifest, found.doubt) == (known, "")
+        assert found.passed == (f"{stores[0].url}: its copy of {known.name} was not taken: it is not signed",)
+    damage(stores[1].path / known.name)
+    with pytest.raises(Damaged):
+        take(cluster, *stores)
+    assert take(cluster, stores[0], name=known.name).doubt == "it is not signed", "asked for by its place"
+
+
+class TwoFaced(Folder):
+    """A store that gives another manifest once the first was believed."""
+
+    asked = 0
+
+    def get(self, name: str, into: Path, sent: Sent) -> None:
+        super().get(name, into, sent)
+        if name.endswith(".json"):
+            self.asked += 1
+            (self.path / name).write_bytes(sized(manifest()).encode())
+
+
+def test_a_store_that_says_this_and_then_that(
+    cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
+) -> None:
+    """What was chosen because it is ours has to be so when it is fetched."""
+    ours(stores[0], manifest(), signer)
+    store = TwoFaced(stores[0].path)
+    with pytest.raises(Refused, match="was changed while it was looked at; nothing was changed"):
+        take(cluster, store)
+    assert store.asked == 2
+
+
+def test_any_number_of_forged_ones(
+    cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
+) -> None:
+    """Do not fill a screen before the question."""
+    ours(stores[0], manifest(), signer)
+    forged = [put(stores[0], manifest(NOW + hours * HOUR, drilled=False)) for hours in range(1, SHOWN + 4)]
+    more, *told = take(cluster, *stores).passed
+    assert more == "3 more: `backup.list` has them all"
+    assert [line.partition(" ")[0] for line in told] == [each.name for each in forged[3:]]
+
+
+def test_the_certificates_are_covered(
+    cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder], tmp_path: Path
+) -> None:
+    """Whoever lays others beside a backup would give the cluster a CA of his own."""
+    known = replace(manifest(), pki=pki_of(manifest().name), pki_sha256="0" * 64)
+    known = ours(stores[0], known, signer)
+    (stores[0].path / known.pki).write_bytes(b"others")
+    (tmp_path / "own").mkdir()
+    with pytest.raises(Damaged, match=f"{known.pki} is not what was stored"):
+        Fetching(cluster, [stores[0]], tmp_path / "own").take("latest", with_pki=True)
+
+
+def test_a_file_that_has_grown(cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]) -> None:
+    """It is not fetched at all, whatever room there is; another store has it as it was."""
+    known = ours(stores[0], manifest(), signer)
+    ours(stores[1], manifest(), signer)
+    with (stores[0].path / known.name).open("r+b") as file:
+        file.truncate(1 << 40)
+    found = take(cluster, *stores)
+    assert found.path.read_bytes() == content(known)
+    assert f"has {1 << 40} bytes, and had {known.size}" in found.passed[0]
+
+
+def test_nothing_that_could_be_restored(
+    cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
+) -> None:
+    """One of ours that failed is none; a future date of a forged one is no reason either."""
+    ours(stores[0], manifest(drilled=False), signer)
+    put(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
+    with pytest.raises(Refused, match="no store has a backup of demo that could be restored"):
+        take(cluster, *stores)
+
+
+def test_a_clock_that_is_behind(cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]) -> None:
+    """All but an old one seem to be of the future: the last is taken where the journal has them, and else it asks."""
+    now = datetime.now(UTC).replace(microsecond=0)
+    made = [ours(stores[0], manifest(now + at * HOUR), signer) for at in (-9000, 1, 2)]
+    forged = put(stores[1], manifest(now + 3 * HOUR))
+    with pytest.raises(Refused, match=f"{made[-1].name} may be the newest, or not: it says") as caught:
+        take(cluster, *stores)
+    assert f"`restore --from {made[-1].name}` takes it" in caught.value.hint
+    journal = Journal(beside(cluster.source))
+    journal.start("backup", "demo", {})
+    for each in made:
+        journal(BackedUp(each.name, each.stored_sha256, each.sum))
+    found = take(cluster, *stores)
+    assert found.manifest == made[-1]
+    assert [name in said for name, said in zip((made[-1].name, forged.name), found.passed, strict=True)] == [
+        True
+    ] * 2

@@ -1,0 +1,128 @@
+"""What was restored once is held against the member it came from, whatever that does meanwhile."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdctl_remote.backups.drill import Restored
+from etcdctl_remote.backups.manifest import Content, Drill
+from etcdctl_remote.errors import CommandFailed, ConnectionLost, Problem
+from etcdctl_remote.observed.state import ClusterState, HostState, Told
+from etcdctl_remote.operations.backups.drill import Range, compared
+from etcdctl_remote.remote.host import Command, Result
+from tests.unit.operations.here import said, session
+
+MINE = Content(revision=100, compacted=10, keys=5, hash=7)
+SOURCE = HostState("n1", told=Told("", "", "", "etcdctl", ""))
+
+
+@dataclass
+class Member:
+    """A member that gives one answer after the other."""
+
+    answers: Iterator[Content | Problem]
+    name: str = "n1"
+
+    def run(self, command: Command, stdin: object = b"") -> Result:
+        answer = next(self.answers)
+        if isinstance(answer, Problem):
+            raise answer
+        header = {"revision": answer.revision + 50}
+        hashed = {"header": header, "hash": answer.hash, "compact_revision": answer.compacted}
+        lines = [[{"HashKV": hashed}], {"header": header, "count": answer.keys}]
+        return said("".join(f"{json.dumps(line)}\n" for line in lines))
+
+
+@dataclass
+class Copy:
+    """The snapshot, restored: compacted further, it has another hash."""
+
+    compacted: list[int] = field(default_factory=list)
+
+    def __call__(self, at: Range, snapshot: Path, sent: object, compact: int = 0) -> Restored:
+        self.compacted.append(compact)
+        return Restored(hashed(compact) if compact else MINE, (), False, "laptop", 1.0)
+
+
+def hashed(compacted: int) -> Content:
+    """The same data with less history."""
+    return replace(MINE, compacted=compacted, hash=MINE.hash + compacted)
+
+
+Compare = Callable[..., tuple[Restored, Drill]]
+
+
+@pytest.fixture
+def copy() -> Copy:
+    return Copy()
+
+
+@pytest.fixture
+def compare(copy: Copy, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Compare:
+    """Compare with what the member answers."""
+    monkeypatch.setattr(Range, "restore", lambda *given: copy(*given))
+    snapshot = tmp_path / "x.db"
+    snapshot.touch()
+
+    def run(*answers: Content | Problem) -> tuple[Restored, Drill]:
+        host: Any = Member(iter(answers))
+        opened = session(host)
+        at = Range(opened, ClusterState({"n1": SOURCE}), opened.cluster.version)
+        return compared(at, SOURCE, snapshot, lambda size: None)
+
+    return run
+
+
+def test_the_same(compare: Compare) -> None:
+    """Nothing is left to say."""
+    restored, drill = compare(MINE)
+    assert (drill.ok, drill.said, restored.content) == (True, "", MINE)
+
+
+@pytest.mark.parametrize("other", [replace(MINE, keys=4), replace(MINE, hash=8)])
+def test_something_else(compare: Compare, other: Content) -> None:
+    """Both sides are told."""
+    _, drill = compare(other)
+    assert not drill.ok
+    assert f"n1 has {other.keys} keys at revision 100, HashKV {other.hash:08x}" in drill.said
+
+
+def test_the_cluster_compacts_meanwhile(compare: Compare, copy: Copy) -> None:
+    """The copy is compacted likewise, to compare; what the snapshot holds stays what any later restore will find."""
+    restored, drill = compare(hashed(50), hashed(50))
+    assert (drill.ok, drill.said) == (True, "")
+    assert copy.compacted == [0, 50]
+    assert restored.content == MINE
+
+
+def test_the_cluster_compacts_all_the_time(compare: Compare) -> None:
+    """Faster than it can be restored: the keys are compared, and that the hash was not is said."""
+    _, drill = compare(hashed(50), hashed(60))
+    assert drill.ok
+    assert "HashKV was not compared: n1 compacts" in drill.said
+    _, drill = compare(hashed(50), replace(hashed(60), keys=4))
+    assert not drill.ok
+
+
+@pytest.mark.parametrize(
+    ("why", "told"),
+    [
+        (
+            CommandFailed("n1", "ask", 1, "mvcc: required revision has been compacted"),
+            "has compacted revision 100",
+        ),
+        (CommandFailed("n1", "ask", 1, "context deadline exceeded"), "context deadline exceeded"),
+        (ConnectionLost("n1: the link broke"), "the link broke"),
+    ],
+)
+def test_a_member_that_does_not_tell(compare: Compare, why: Problem, told: str) -> None:
+    """It may be dying, and this its last snapshot: that was restored, and is kept; what could not be compared is said."""
+    _, drill = compare(why)
+    assert drill.ok
+    assert told in drill.said

@@ -1,0 +1,318 @@
+"""Which backup is taken, and what of it is refused before any host hears of it."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pyrage
+import pytest
+
+from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.manifest import Manifest, pki_of
+from etcdctl_remote.backups.seal import seal
+from etcdctl_remote.backups.shelf import note
+from etcdctl_remote.desired.inventory.model import BackupSpec
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.operations.backups.copies import Certificates
+from etcdctl_remote.operations.backups.fetch import Fetching, Source, located
+from etcdctl_remote.pki.keyring import encrypt
+from etcdctl_remote.plan.steps.snapshot import Damaged
+from etcdctl_remote.secret import Secret
+from tests.unit.backups.stored import NOW, manifest
+from tests.unit.operations.here import cluster
+
+HOUR = timedelta(hours=1)
+
+
+def content(found: Manifest) -> bytes:
+    """What stands for a snapshot: pages, and their sum."""
+    body = found.name.encode().ljust(512, b"\0")
+    return body + hashlib.sha256(body).digest()
+
+
+def sized(found: Manifest) -> Manifest:
+    """Have a manifest say how large that is, and what its sum is."""
+    data = content(found)
+    sum_ = hashlib.sha256(data).hexdigest()
+    return replace(found, size=len(data), sha256=sum_, stored_size=len(data), stored_sha256=sum_)
+
+
+def put(folder: Folder, found: Manifest) -> Manifest:
+    """Store a backup with its manifest."""
+    found = sized(found)
+    folder.path.mkdir(exist_ok=True)
+    (folder.path / found.name).write_bytes(content(found))
+    note(folder, found)
+    return found
+
+
+@pytest.fixture
+def stores(tmp_path: Path) -> tuple[Folder, Folder]:
+    return Folder(tmp_path / "one"), Folder(tmp_path / "two")
+
+
+@pytest.fixture
+def own(tmp_path: Path) -> Path:
+    path = tmp_path / "spool"
+    path.mkdir()
+    return path
+
+
+def latest(own: Path, *stores: Folder) -> Source:
+    return Fetching(cluster(), stores, own).take("latest")
+
+
+def test_latest_is_the_newest_that_could_be_restored(stores: tuple[Folder, Folder], own: Path) -> None:
+    """In whichever store; not one of a cluster whose name begins the same, nor one whose file is gone."""
+    one, two = stores
+    put(one, manifest(NOW - 3 * HOUR))
+    wanted = put(two, manifest(NOW - 2 * HOUR))
+    put(one, manifest(NOW - 4 * HOUR, drilled=False))
+    put(one, manifest(NOW, cluster="demo-eu"))
+    (one.path / put(one, manifest(NOW - HOUR / 2)).name).unlink()
+    found = latest(own, one, two)
+    assert (found.manifest, found.path.read_bytes()) == (wanted, content(wanted))
+    assert found.passed == ()
+
+
+def test_what_may_be_newer_is_told(stores: tuple[Folder, Folder], own: Path) -> None:
+    """A store that does not answer, what nobody has tried, or has no manifest: whoever restores loses what came since."""
+    one, two = stores
+    put(one, manifest(NOW - HOUR))
+    (one.path / manifest(NOW).name).touch()
+    untried = put(one, manifest(NOW + HOUR, drilled=None))
+    (one.path / manifest(NOW - 2 * HOUR).name).touch()
+    two.path.touch()
+    found = latest(own, two, one)
+    assert found.name == manifest(NOW - HOUR).name
+    silent, bare, new = found.passed
+    assert silent.startswith(f"{two.url} did not answer, and may have a newer one: ")
+    assert bare == f"{manifest(NOW).name} is newer, and was not taken: it has no manifest"
+    assert new == f"{untried.name} is newer, and was not taken: nobody has restored it yet"
+
+
+def test_one_that_claims_to_be_taken_in_the_future(stores: tuple[Folder, Folder], own: Path) -> None:
+    """The clock here may be behind, or another was ahead: it asks, and never takes an older one by itself."""
+    ahead = put(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
+    known = put(stores[1], manifest())
+    with pytest.raises(Refused, match=f"{ahead.name} may be the newest, or not: it says that") as caught:
+        latest(own, *stores)
+    assert (
+        f"`restore --from {ahead.name}` takes it, `restore --from {known.name}` the newest"
+        in caught.value.hint
+    )
+
+
+def test_nothing_that_could_be_restored(stores: tuple[Folder, Folder], own: Path) -> None:
+    """Which may be as a store does not answer: that is said."""
+    one, two = stores
+    put(one, manifest(drilled=None))
+    two.path.touch()
+    with pytest.raises(Refused, match="no store has a backup of demo that could be restored") as caught:
+        latest(own, one, two)
+    assert list(caught.value.hosts) == [two.url, manifest().name]
+    assert caught.value.hint.endswith("`--from NAME` takes one that was never tried")
+
+
+def test_a_store_whose_disk_is_not_mounted(tmp_path: Path, own: Path) -> None:
+    """Where that is the only one, no list and no other backup helps."""
+    gone = Folder(tmp_path / "disk" / "backups")
+    with pytest.raises(Refused) as caught:
+        latest(own, gone)
+    assert caught.value.hosts == {gone.url: f"{tmp_path / 'disk'} is not there"}
+    assert caught.value.hint == "is it a disk that is not mounted?"
+
+
+def test_by_its_name(stores: tuple[Folder, Folder], own: Path) -> None:
+    """From the first store that has it, drilled or not; a manifest that speaks of another backup is refused."""
+    one, two = stores
+    known = put(two, manifest(drilled=None))
+    assert Fetching(cluster(), stores, own).take(known.name).manifest == known
+    with pytest.raises(UsageError, match=r"there is no other\.db"):
+        Fetching(cluster(), stores, own).take("other.db")
+    other = put(one, manifest(cluster="other"))
+    with pytest.raises(Refused, match="is a backup of other, and this is the inventory of demo"):
+        Fetching(cluster(), stores, own).take(other.name)
+    (two.path / f"{known.name}.json").write_bytes(other.encode())
+    with pytest.raises(Refused, match=f"is the manifest of {other.name}"):
+        Fetching(cluster(), stores, own).take(known.name)
+
+
+def test_another_clusters_backup_on_purpose(stores: tuple[Folder, Folder], own: Path) -> None:
+    """The certificates beside it are the other cluster's, and stay there."""
+    there = stores[0]
+    other = manifest(cluster="other")
+    other = put(there, replace(other, pki=pki_of(other.name)))
+    (there.path / other.pki).touch()
+    found = Fetching(cluster(), [there], own, foreign=True).take(other.name, with_pki=True)
+    assert (found.manifest, found.pki) == (other, None)
+
+
+def damage(file: Path) -> None:
+    """Change one bit."""
+    content = file.read_bytes()
+    file.write_bytes(content[:99] + bytes([content[99] ^ 1]) + content[100:])
+
+
+@pytest.mark.parametrize("by_name", [True, False])
+def test_a_damaged_copy_is_passed_over(stores: tuple[Folder, Folder], own: Path, by_name: bool) -> None:
+    """Another store has a sound one: it is taken, and the damage is told. Nothing is left of the first."""
+    known = manifest()
+    for folder in stores:
+        put(folder, known)
+    damage(stores[0].path / known.name)
+    found = Fetching(cluster(), stores, own).take(known.name if by_name else "latest")
+    assert found.path.read_bytes() == content(known)
+    (said,) = found.passed
+    assert said.startswith(
+        f"{stores[0].url}: its copy of {known.name} was not taken: {known.name} is no whole snapshot"
+    )
+    assert "nothing was changed" not in said
+    assert list(own.iterdir()) == [found.path]
+
+
+def test_what_was_drilled_well_comes_first(stores: tuple[Folder, Folder], own: Path) -> None:
+    """A copy that nobody could restore is the last resort."""
+    one, two = stores
+    put(one, manifest(drilled=False))
+    known = put(two, manifest())
+    found = Fetching(cluster(), stores, own).take(known.name)
+    assert (found.manifest, found.passed) == (known, ())
+    found.path.unlink()
+    damage(two.path / known.name)
+    found = Fetching(cluster(), stores, own).take("latest")
+    assert found.manifest
+    assert not found.manifest.drilled
+    assert found.passed[-1].startswith(f"{two.url}: its copy of {known.name} was not taken")
+
+
+def test_no_copy_is_sound(stores: tuple[Folder, Folder], own: Path) -> None:
+    """What each store said is told, also of one that does not answer."""
+    one, two = stores
+    known = put(one, manifest())
+    put(two, manifest())
+    damage(one.path / known.name)
+    (two.path / f"{known.name}.json").write_bytes(b"{")
+    silent = Folder(own / "file")
+    silent.path.touch()
+    with pytest.raises(
+        Refused, match=f"no store has a sound copy of {known.name}; nothing was changed"
+    ) as caught:
+        Fetching(cluster(), (*stores, silent), own).take(known.name)
+    said = caught.value.hosts
+    assert "is no whole snapshot" in said[one.url]
+    assert "is no manifest of a backup" in said[two.url]
+    assert said[silent.url] == "cannot be listed: Not a directory"
+    assert list(own.iterdir()) == [silent.path]
+
+
+def test_damaged_certificates_are_passed_over(
+    stores: tuple[Folder, Folder], own: Path, tmp_path: Path
+) -> None:
+    """They may be all that is left of a CA: another store has sound ones. So with an encrypted snapshot."""
+    identity = pyrage.x25519.Identity.generate()
+    (tmp_path / "identity").write_text(str(identity))
+    to = [str(identity.to_public())]
+    known = put(stores[0], manifest())
+    plain, sealed = stores[0].path / known.name, tmp_path / "sealed"
+    sum_ = seal(plain, sealed, to, lambda size: None)
+    size = sealed.stat().st_size
+    known = replace(
+        known, name=f"{known.name}.age", stored_size=size, stored_sha256=sum_, pki=pki_of(known.name)
+    )
+    third = Folder(tmp_path / "three")
+    for folder in (*stores, third):
+        folder.path.mkdir(exist_ok=True)
+        (folder.path / known.name).write_bytes(sealed.read_bytes())
+        (folder.path / known.pki).write_bytes(encrypt(Secret(b"keys" * 99), to))
+        note(folder, known)
+    damage(stores[0].path / known.pki)
+    damage(stores[1].path / known.name)
+    spec = replace(cluster(), backup=BackupSpec(identity=tmp_path / "identity"))
+    found = Fetching(spec, (*stores, third), own).take(known.name, with_pki=True)
+    assert found.pki
+    assert found.pki.read_bytes() == (third.path / known.pki).read_bytes()
+    assert found.path.read_bytes() == plain.read_bytes()
+    pki, snapshot = found.passed
+    assert f"{known.pki} does not open" in pki
+    assert snapshot.endswith(f"{known.name} is not what was stored")
+
+
+def test_where_the_newest_certificates_lie(stores: tuple[Folder, Folder], own: Path, tmp_path: Path) -> None:
+    """Where none lie beside the backup: in any store; one that does not answer is passed over."""
+    one, two = stores
+    (tmp_path / "file").touch()
+    known, older = put(one, manifest()), (manifest(NOW - hours * HOUR).name for hours in (9, 5, 7))
+    two.path.mkdir()
+    for folder, name in zip((one, two, one), older, strict=True):
+        (folder.path / pki_of(name)).touch()
+    fetching = Fetching(cluster(), (Folder(tmp_path / "file"), one, two), own)
+    found = fetching.take(known.name, with_pki=True).elsewhere
+    assert found == Certificates(two.url, pki_of(manifest(NOW - 5 * HOUR).name))
+
+
+def test_a_wrong_identity_is_no_damage(stores: tuple[Folder, Folder], own: Path, tmp_path: Path) -> None:
+    """However many stores have the backup: it is what is wrong that is told."""
+    mine, other = (pyrage.x25519.Identity.generate() for _ in range(2))
+    (tmp_path / "identity").write_text(str(other))
+    known = put(stores[0], manifest())
+    for folder in stores:
+        folder.path.mkdir(exist_ok=True)
+        file = folder.path / f"{known.name}.age"
+        sum_ = seal(stores[0].path / known.name, file, [str(mine.to_public())], lambda size: None)
+        size = file.stat().st_size
+        note(folder, replace(known, name=file.name, stored_size=size, stored_sha256=sum_))
+    spec = replace(cluster(), backup=BackupSpec(identity=tmp_path / "identity"))
+    with pytest.raises(UsageError, match="was not encrypted for"):
+        Fetching(spec, stores, own).take(f"{known.name}.age")
+
+
+def test_encrypted_and_damaged_or_not_for_us(
+    stores: tuple[Folder, Folder], own: Path, tmp_path: Path
+) -> None:
+    """Two things: the sum of what is stored tells one from the other, also where no identity is at hand."""
+    one, _ = stores
+    mine, theirs = (pyrage.x25519.Identity.generate() for _ in range(2))
+    for name, identity in (("mine", mine), ("theirs", theirs)):
+        (tmp_path / name).write_text(str(identity))
+    plain = put(one, manifest())
+    sealed = replace(plain, name=f"{plain.name}.age")
+    file = one.path / sealed.name
+    sum_ = seal(one.path / plain.name, file, [str(mine.to_public())], lambda size: None)
+    note(one, replace(sealed, stored_sha256=sum_, stored_size=file.stat().st_size))
+
+    def take(identity: str) -> Source:
+        spec = replace(cluster(), backup=BackupSpec(identity=tmp_path / identity))
+        place = own / identity
+        place.mkdir(exist_ok=True)
+        for left in place.iterdir():
+            left.unlink()
+        return Fetching(spec, [one], place).take(sealed.name)
+
+    assert take("mine").path.read_bytes() == content(plain)
+    with pytest.raises(UsageError, match="was not encrypted for"):
+        take("theirs")
+    damaged = file.read_bytes()
+    file.write_bytes(damaged[:-1] + bytes([damaged[-1] ^ 1]))
+    for identity in ("mine", "theirs"):
+        with pytest.raises(Damaged, match="is not what was stored"):
+            take(identity)
+
+
+def test_where_to_look(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A path names a file; a name is one in the inventory's stores, unless such a file lies here."""
+    monkeypatch.chdir(tmp_path)
+    spec = replace(cluster(), backup=BackupSpec(to=(str(tmp_path / "backups"),)))
+    (tmp_path / "here.db").touch()
+    for text, place, name in (
+        ("./there/x.db", tmp_path / "there", "x.db"),
+        ("here.db", tmp_path, "here.db"),
+        ("latest", tmp_path / "backups", "latest"),
+    ):
+        ((store,), found) = located(spec, text)
+        assert (store.url, found) == (str(place), name)
+    with pytest.raises(UsageError, match="is a folder"):
+        located(spec, f"{tmp_path}/")

@@ -1,0 +1,272 @@
+"""`backup.list` and `backup.prune`: places that answer and such that do not, and files that are nobody's but ours."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+from pathlib import Path
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.manifest import pki_of
+from etcdctl_remote.backups.store import Store
+from etcdctl_remote.backups.witness import signed
+from etcdctl_remote.console.backups import BackupsView, document
+from etcdctl_remote.console.style import plain
+from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec, KeepSpec, Version
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.operations.backups.list import Report, listed, write_metrics
+from etcdctl_remote.operations.backups.prune import Pruned, prune
+from etcdctl_remote.operations.consent import Declined
+from etcdctl_remote.plan.events import Event, StepDone, StepFailed
+from tests.unit.backups.stored import NOW, keyed, manifest, store
+from tests.unit.memory import in_memory
+
+HOUR = timedelta(hours=1)
+LATER = NOW + 72 * HOUR
+"""When backups are pruned."""
+ONE = KeepSpec(1, 0, 0, 0, 0)
+
+
+def cluster(keep: KeepSpec = ONE) -> ClusterSpec:
+    return ClusterSpec("demo", Version(3, 6, 14), (), Path("inventory.yaml"), backup=BackupSpec(keep=keep))
+
+
+def look_at(*stores: Store, keep: KeepSpec = ONE, at: datetime = NOW) -> Report:
+    return listed(cluster(keep), stores, at)
+
+
+def pruned(*stores: Store, keep: KeepSpec = ONE, events: list[Event] | None = None) -> Pruned:
+    told = [] if events is None else events
+    return prune(look_at(*stores, keep=keep, at=LATER), stores, lambda: True, told.append)
+
+
+@pytest.fixture
+def full(tmp_path: Path) -> Folder:
+    """Five hourly backups, of which the newest two were not drilled."""
+    folder = Folder(tmp_path / "full")
+    for hours in range(5):
+        store(folder, manifest(NOW - hours * HOUR, drilled=hours > 1))
+    return folder
+
+
+def names(folder: Folder) -> set[str]:
+    return set(folder.sizes())
+
+
+def test_a_silent_place_hides_no_other(full: Folder, tmp_path: Path) -> None:
+    """It is told with its reason, and nothing is well."""
+    (tmp_path / "file").touch()
+    broken = Folder(tmp_path / "file")
+    report = look_at(broken, full)
+    assert [(place.url, len(place.verdicts)) for place in report.places] == [(broken.url, 0), (full.url, 5)]
+    assert set(report.silent) == {broken.url}
+    assert (report.late(report.places[1]), report.well) == (False, False)
+
+
+@pytest.mark.parametrize(("hours", "late"), [(24, False), (25, True)])
+def test_only_a_drilled_backup_is_young_enough(tmp_path: Path, hours: int, late: bool) -> None:
+    """One that nobody restored does not count, however young."""
+    folder = Folder(tmp_path / "backups")
+    store(folder, manifest(NOW - hours * HOUR))
+    store(folder, manifest(NOW, drilled=None))
+    assert look_at(folder).well is not late
+    assert not look_at(Folder(tmp_path / "none")).well
+
+
+def test_one_that_claims_to_be_taken_in_the_future(tmp_path: Path) -> None:
+    """It says nothing about how old the newest is; it is shown, with what was seen, and stays."""
+    folder, ahead = Folder(tmp_path / "backups"), manifest(NOW + 30000 * HOUR)
+    store(folder, ahead)
+    store(folder, manifest(NOW - 25 * HOUR))
+    report = look_at(folder)
+    assert not report.well
+    text = BackupsView(report).text(plain)
+    assert f"does not count: {ahead.name}: it says that it was taken at 2030-05-23 10:15 UTC" in text
+    assert "newest drilled backup is 25 h old, policy 24 h" in text
+    write_metrics(tmp_path / "x.prom", report)
+    taken = int((NOW - 25 * HOUR).timestamp())
+    assert (tmp_path / "x.prom").read_text("utf-8").count(f"}} {taken}\n") == 2
+    assert pruned(folder).deleted == ()
+
+
+def test_two_that_may_be_the_newest(tmp_path: Path) -> None:
+    """It is told before one has to restore: `latest` will ask."""
+    folder, dated, higher = Folder(tmp_path / "backups"), manifest(NOW), manifest(NOW - HOUR)
+    assert higher.content
+    store(folder, dated)
+    store(folder, replace(higher, content=replace(higher.content, revision=5000)))
+    report = look_at(folder)
+    told = f"{dated.name} has the later date, and {higher.name} the higher revision: `latest` asks"
+    assert told in BackupsView(report).text(plain)
+    assert report.places[0].drilled == dated
+
+
+def test_metrics(full: Folder, tmp_path: Path) -> None:
+    """Times by place; zero where there is nothing, so that an alert on the age fires."""
+    write_metrics(tmp_path / "x.prom", look_at(full, Folder(tmp_path / "none")))
+    text = (tmp_path / "x.prom").read_text("utf-8")
+    where = f'{{cluster="demo",store="{full.url}"}}'
+    newest, drilled = (int((NOW - hours * HOUR).timestamp()) for hours in (0, 2))
+    assert f"etcdctl_remote_backup_newest_timestamp_seconds{where} {newest}\n" in text
+    assert f"etcdctl_remote_backup_newest_drilled_timestamp_seconds{where} {drilled}\n" in text
+    assert f'drilled_timestamp_seconds{{cluster="demo",store="{tmp_path}/none"}} 0\n' in text
+    assert 'etcdctl_remote_backup_max_age_seconds{cluster="demo"} 86400\n' in text
+
+
+def test_what_goes_and_what_stays(full: Folder) -> None:
+    """With its manifest, the oldest first, and told step by step; a second run finds nothing."""
+    events: list[Event] = []
+    done = pruned(full, events=events)
+    gone = [manifest(NOW - hours * HOUR).name for hours in (4, 3, 1)]
+    assert [each.name for _, each in done.deleted] == gone
+    assert [each.step for each in events if isinstance(each, StepDone)] == [f"delete {name}" for name in gone]
+    stay = {manifest(NOW - hours * HOUR).name for hours in (0, 2)}
+    assert names(full) == stay | {f"{name}.json" for name in stay}
+    assert pruned(full).deleted == ()
+
+
+def test_nothing_goes_unasked(full: Folder) -> None:
+    """Whoever says no keeps everything; where nothing goes, nobody is asked."""
+    before = names(full)
+    with pytest.raises(Declined):
+        prune(look_at(full), [full], lambda: False, lambda event: None)
+    assert names(full) == before
+    prune(look_at(full, keep=KeepSpec()), [full], lambda: pytest.fail("asked"), lambda event: None)
+
+
+class Locked(Folder):
+    """A store that keeps what it has."""
+
+    def remove(self, name: str) -> None:
+        raise Refused(f"{self.url}: {name} cannot be deleted")
+
+
+def test_a_place_that_refuses_does_not_keep_the_others(full: Folder, tmp_path: Path) -> None:
+    """It is told, also in the journal."""
+    locked = Locked(tmp_path / "locked")
+    for hours in range(3):
+        store(locked, manifest(NOW - hours * HOUR))
+    events: list[Event] = []
+    done = pruned(locked, full, events=events)
+    assert len(done.deleted) == 3
+    assert [str(problem) for problem in done.problems] == [
+        f"{locked.url}: {manifest(NOW - 2 * HOUR).name} cannot be deleted"
+    ]
+    assert [type(event) for event in events].count(StepFailed) == 1
+    assert len(look_at(locked).places[0].verdicts) == 3
+
+
+def test_a_killed_run_is_completed(full: Folder) -> None:
+    """It had deleted a backup, and not yet its manifest."""
+    oldest = manifest(NOW - 4 * HOUR).name
+    full.remove(oldest)
+    pruned(full, keep=KeepSpec())
+    assert not [name for name in names(full) if name.startswith(oldest)]
+    assert len(look_at(full).places[0].verdicts) == 4
+
+
+@dataclass
+class Dying(Folder):
+    """A store during whose work the run is killed."""
+
+    left: int = 0
+
+    def remove(self, name: str) -> None:
+        if not self.left:
+            raise KeyboardInterrupt
+        self.left -= 1
+        super().remove(name)
+
+
+@pytest.mark.parametrize("removed", [0, 1, 2])
+def test_keys_of_a_cluster_do_not_stay_alone(full: Folder, removed: int) -> None:
+    """They lay beside a backup that goes, as a newer one has them: wherever the run is killed, the next one deletes both."""
+    old = manifest(NOW - 9 * HOUR)
+    for each in (old, manifest(NOW + HOUR)):
+        store(full, replace(each, pki=pki_of(each.name)))
+        (full.path / pki_of(each.name)).touch()
+    with pytest.raises(KeyboardInterrupt):
+        pruned(Dying(full.path, left=removed))
+    pruned(full)
+    assert not [name for name in names(full) if name.startswith(old.name)]
+
+
+def test_a_manifest_that_names_a_file_of_ours(full: Folder, tmp_path: Path) -> None:
+    """Whoever may write to a store says nothing about what lies elsewhere: it is no backup, and nothing of it goes."""
+    (tmp_path / "inventory.yaml").touch()
+    store(full, replace(manifest(NOW - 9 * HOUR), pki="../inventory.yaml"))
+    pruned(full)
+    assert (tmp_path / "inventory.yaml").exists()
+    assert [name for name in names(full) if name.startswith(manifest(NOW - 9 * HOUR).name)]
+
+
+STRANGERS = st.sampled_from(
+    [
+        "film.db",
+        "demo.db",
+        "demo-20261220T101500Z.db.bak",
+        "demo-20261220T101500Z.txt",
+        "demo-20261220.db",
+        "demo-20261219T081500Z.db",
+        "other-20261219T081500Z.db",
+        "other-20261219T081500Z.db.json",
+        "demo-2-20261219T081500Z.db",
+        "notes.json",
+    ]
+)
+
+
+@settings(deadline=None, max_examples=60)
+@given(st.sets(STRANGERS), st.lists(st.integers(0, 4000), unique=True, max_size=12), st.integers(0, 3))
+def test_never_a_strangers_file(
+    tmp_path_factory: pytest.TempPathFactory, strangers: set[str], ages: Sequence[int], last: int
+) -> None:
+    """Whatever lies there: other clusters' backups, and what is named like ours and has no manifest."""
+    with in_memory(tmp_path_factory.mktemp("store")) as place:
+        folder = Folder(place / "backups")
+        folder.path.mkdir()
+        for age in ages:
+            store(folder, manifest(NOW + timedelta(minutes=1 + age)))
+        store(folder, manifest(NOW, cluster="demo-3"))
+        for name in strangers:
+            (folder.path / name).write_text(f"{name} is mine")
+        before = names(folder)
+        done = pruned(folder, keep=replace(ONE, last=last))
+        ours = {f"{each.name}{suffix}" for _, each in done.deleted for suffix in ("", ".json")}
+        assert before - names(folder) == ours
+        assert ours.isdisjoint(strangers)
+        assert all((folder.path / name).read_text() == f"{name} is mine" for name in strangers)
+
+
+def test_what_nobody_speaks_for_is_shown_and_does_not_count(tmp_path: Path) -> None:
+    """Before there is a key nobody can tell, and all count as ever; then a place with nothing of ours is not well."""
+    folder, spec = Folder(tmp_path / "backups"), replace(cluster(), source=tmp_path / "inventory.yaml")
+    for hours in range(5):
+        store(folder, manifest(NOW - hours * HOUR))
+    report = listed(spec, [folder], NOW)
+    names = ", ".join(manifest(NOW - hours * HOUR).name for hours in range(3))
+    told = f"nothing proves who made {names} and 2 more"
+    assert report.well
+    assert f"\n{told}\n" in BackupsView(report).text(plain)
+
+    signer = keyed(tmp_path / "certs" / "demo")
+    report = listed(spec, [folder], NOW)
+    text = BackupsView(report).text(plain)
+    assert not report.well
+    assert f"does not count: {told}" in text
+    assert "there is no drilled backup that our key has signed" in text
+    assert json.dumps(document(report)).count('"doubt": "it is not signed"') == 5
+
+    store(folder, signed(ours := manifest(NOW - 26 * HOUR), signer))
+    report = listed(spec, [folder], NOW)
+    assert "newest drilled backup is 26 h old" in BackupsView(report).text(plain)
+    assert ours.name not in BackupsView(report).text(plain).partition("nothing proves")[2]
+    done = prune(listed(spec, [folder], LATER), [folder], lambda: True, lambda event: None)
+    assert ours.name not in {each.name for _, each in done.deleted}
+    assert len(done.deleted) == 4

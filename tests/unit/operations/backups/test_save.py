@@ -1,0 +1,271 @@
+"""Whom a backup is taken from, and where it comes to lie."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import subprocess
+import time
+from collections.abc import Callable
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pyrage
+import pytest
+
+from etcdctl_remote.backups.drill import Restored
+from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.manifest import Content, Drill
+from etcdctl_remote.backups.shelf import look
+from etcdctl_remote.backups.store import Store
+from etcdctl_remote.backups.witness import witness
+from etcdctl_remote.console.backup import saved, saved_document
+from etcdctl_remote.desired.inventory.model import BackupSpec
+from etcdctl_remote.errors import Failed, Refused, UsageError
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.operations.backups import save as operation
+from etcdctl_remote.operations.backups.save import Saved, backup, chosen, refuse_locked_out, sealed_pki
+from etcdctl_remote.operations.progress import Doing
+from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.pki.signing import Signer
+from etcdctl_remote.pki.store import Store as PkiStore
+from etcdctl_remote.plan.journal import Journal, beside
+from etcdctl_remote.plan.steps import snapshot
+from tests.unit.operations.here import Canned, Local, cluster, said, session
+from tests.unit.operations.rollout.test_planner import deployed, wish
+
+BODY = b"all that was written"
+
+
+def applied(now: ClusterState, **entries: int) -> ClusterState:
+    """Have members that have applied so much of the log; all know how far it is committed."""
+    hosts = dict(now.hosts)
+    for name, index in entries.items():
+        found = hosts[name].endpoint
+        assert found
+        hosts[name] = replace(hosts[name], endpoint=replace(found, raft_applied=index))
+    ends = {name: host.endpoint for name, host in hosts.items()}
+    last = max(end.raft_applied for end in ends.values() if end)
+    known = {name: end and replace(end, raft_index=last) for name, end in ends.items()}
+    return replace(now, hosts={name: replace(host, endpoint=known[name]) for name, host in hosts.items()})
+
+
+def running(now: ClusterState, version: str) -> ClusterState:
+    """Have all members say that they run this."""
+    ends = {name: host.endpoint for name, host in now.hosts.items()}
+    told = {name: end and replace(end, version=version) for name, end in ends.items()}
+    return replace(now, hosts={name: replace(host, endpoint=told[name]) for name, host in now.hosts.items()})
+
+
+def test_a_follower_that_has_kept_up(tmp_path: Path) -> None:
+    """The furthest of them; the leader where nobody else is left; who is named, if it serves."""
+    now = applied(deployed(wish(tmp_path)).observe(), n1=9000, n2=8999, n3=9000)
+    assert now.leader == "n1"
+    assert chosen(now) == "n3"
+    assert chosen(applied(now, n3=10)) == "n2"
+    assert chosen(applied(now, n2=10, n3=10)) == "n1"
+    assert chosen(applied(now, n3=10), "n3") == "n3"
+    alone = deployed(wish(tmp_path, 1)).observe()
+    assert chosen(alone) == "n1"
+
+
+def test_who_claims_to_be_far_ahead(tmp_path: Path) -> None:
+    """It is not taken for the only one that has kept up, and another is asked."""
+    now = applied(deployed(wish(tmp_path)).observe(), n1=9000, n2=8990, n3=9000)
+    end = now.hosts["n3"].endpoint
+    assert end
+    for claim in (replace(end, raft_applied=1 << 62), replace(end, raft_applied=1 << 62, raft_index=1 << 62)):
+        hosts = {**now.hosts, "n3": replace(now.hosts["n3"], endpoint=claim)}
+        assert chosen(replace(now, hosts=hosts)) == "n2"
+
+
+def test_nobody_to_ask(tmp_path: Path) -> None:
+    """Without a quorum a snapshot may lack what was acknowledged: another task takes that out."""
+    world = deployed(wish(tmp_path))
+    world.stop("n1")
+    with pytest.raises(Refused, match="n1 does not serve"):
+        chosen(world.observe(), "n1")
+    world.stop("n2")
+    with pytest.raises(Refused, match="no member can be asked") as caught:
+        chosen(world.observe())
+    assert "`recover`" in caught.value.hint
+
+
+GRANT = "user grant-role etcdctl-{} root`"
+
+
+def test_auth_that_denies_us_a_snapshot(tmp_path: Path) -> None:
+    """Some releases deny the status already, others only the snapshot: either way the role that is missing is named."""
+    now = deployed(wish(tmp_path)).observe()
+    denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
+    told = said(stderr=f'{{"level":"warn","error":"{denial}"}}\nError: {denial}\n', exit=1)
+    host = Canned("n2", {"save a snapshot": told})
+    opened = replace(session(host), ways=Ways())
+    with pytest.raises(Refused, match="users with the role root only; nothing was saved") as caught:
+        operation._fetched(opened, Doing(opened, 1), now.hosts["n2"], tmp_path, datetime.now(UTC))
+    assert caught.value.hosts == {"n2": "etcdctl-n2 has not that role (permission denied)"}
+    assert f"{GRANT.format('n2')}; the same for etcdctl-n1, etcdctl-n3" in caught.value.hint
+    silent = {name: replace(host, endpoint=None, endpoint_error=denial) for name, host in now.hosts.items()}
+    for node, wants in (("", "n1"), ("n3", "n3")):
+        with pytest.raises(Refused, match="users with the role root only") as caught:
+            chosen(replace(now, hosts=silent), node)
+        assert GRANT.format(wants) in caught.value.hint
+    assert chosen(replace(now, hosts={**silent, "n2": now.hosts["n2"]})) == "n2"
+
+
+class Broken(Folder):
+    """A store that takes nothing."""
+
+    def put(self, name: str, source: Path, sent: object) -> None:
+        raise Failed(f"{self.url}: connection reset", "look there")
+
+
+Back = Callable[..., Saved]
+
+
+@pytest.fixture
+def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
+    """Back up a cluster whose snapshot comes at once, into these stores."""
+    now = deployed(wish(tmp_path)).observe()
+
+    def fetch(host: object, etcdctl: object, into: Path, sent: object, told: int) -> snapshot.Sums:
+        into.write_bytes(BODY)
+        return snapshot.Sums(len(BODY), "0" * 64)
+
+    monkeypatch.setattr(snapshot, "fetch", fetch)
+    monkeypatch.chdir(tmp_path)
+
+    def run(
+        *stores: Store,
+        ok: bool = True,
+        told: list[str] | None = None,
+        pki: bytes = b"",
+        version: str = "3.6.14",
+        clocks: timedelta | None = None,
+    ) -> Saved:
+        at = time.time() + clocks.total_seconds() if clocks is not None else 0.0
+        seen = replace(now, hosts={name: replace(host, clock=at) for name, host in now.hosts.items()})
+        monkeypatch.setattr(Session, "observe", lambda self: running(seen, version))
+        drill = Drill(datetime(2026, 12, 20, tzinfo=UTC), "laptop", ok, 1.0, "" if ok else "n2 has 57 keys")
+        restored = Restored(Content(1, 0, 2, 3), (), False, "laptop", 1.0)
+        monkeypatch.setattr(operation, "compared", lambda *given: (restored, drill))
+        folder = tmp_path / "run"
+        folder.mkdir(exist_ok=True)
+        opened = session(*(Local(name) for name in now.hosts))
+        ways = Ways(tell=(told if told is not None else []).append)
+        journal = Journal(beside(opened.cluster.source))
+        return backup(replace(opened, ways=ways, journal=journal), stores, folder, pki=pki)
+
+    return run
+
+
+@pytest.mark.parametrize(
+    ("runs", "kept"), [("3.5.16+dfsg", "3.5.16"), ("3.7.0-rc.1", "3.7.0"), ("", "3.6.14")]
+)
+def test_the_release_of_a_distributor(save: Back, tmp_path: Path, runs: str, kept: str) -> None:
+    """It is restored with the release that it was made of; with the inventory's where a member names none."""
+    found = save(Folder(tmp_path / "folder"), version=runs)
+    assert (found.manifest.version, found.problems) == (kept, ())
+
+
+@pytest.mark.parametrize(("hours", "dated"), [(-2, -2), (0, 0), (2, 0)])
+def test_a_clock_that_differs_is_told(save: Back, tmp_path: Path, hours: int, dated: int) -> None:
+    """Ahead of the hosts, this computer takes their time: none is dated in the future. Behind them, it keeps its own."""
+    told = list[str]()
+    found = save(Folder(tmp_path / "folder"), told=told, clocks=timedelta(hours=hours)).manifest
+    wished = datetime.now(UTC) + timedelta(hours=dated)
+    assert abs(found.taken_at - wished) < timedelta(minutes=10)
+    assert any("the clock of this computer is 2 h" in line for line in told) is (hours != 0)
+
+
+def test_a_store_that_fails_keeps_no_other_from_it(save: Back, tmp_path: Path) -> None:
+    """Both are told, and what to do; what was stored is whole."""
+    broken, folder = Broken(tmp_path / "broken"), Folder(tmp_path / "folder")
+    found = save(broken, folder)
+    assert found.stored == (folder.url,)
+    assert found.problems == (
+        f"{broken.url} did not take it: {broken.url}: connection reset\n  → look there",
+    )
+    assert look(folder, "demo").manifests == (found.manifest,)
+    assert (folder.path / found.manifest.name).read_bytes() == BODY
+
+
+def test_a_folder_that_was_not_there(save: Back, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Something may not be mounted, and another disk fills up: that is said."""
+    old, new, own = Folder(tmp_path / "old"), Folder(tmp_path / "nas"), Folder(Path("backups"))
+    old.path.mkdir()
+    monkeypatch.chdir(tmp_path)
+    found = save(old, new, own)
+    assert own.made, "beside the inventory nothing is mounted"
+    assert saved(found).splitlines()[-1].startswith(f"{new.url} is a new folder: if a disk")
+    assert saved_document(found)["new_folders"] == [new.url]
+
+
+def test_who_made_it_can_be_told(save: Back, tmp_path: Path) -> None:
+    """It is signed, and the journal has its sum: either is enough, for the certificates beside it, too."""
+    folder, store = Folder(tmp_path / "folder"), PkiStore.beside(cluster())
+    store.save(store.prepare(cluster(), datetime.now(UTC)))
+    found = save(folder, pki=b"keys").manifest
+    assert found.pki_sha256 == hashlib.sha256(b"keys").hexdigest()
+    by = witness(cluster())
+    assert look(folder, "demo", by).manifests == (found,)
+    assert (by.doubt(found), replace(by, noted=frozenset()).doubt(found)) == ("", "")
+    assert replace(by, signer=Signer()).doubt(found) == ""
+    assert (
+        replace(by, noted=frozenset(), signer=Signer())
+        .doubt(found)
+        .startswith("it is signed, and there is no")
+    )
+
+
+def test_what_cannot_be_signed_is_stored_all_the_same(save: Back, tmp_path: Path) -> None:
+    """Where there are no certificates, say: it is told, and on this computer the journal speaks for it."""
+    folder, told = Folder(tmp_path / "folder"), list[str]()
+    found = save(folder, told=told)
+    assert found.problems == ()
+    assert "is not signed, and others cannot tell who made it: certs/demo holds no certificates" in told[0]
+    assert json.loads((folder.path / f"{found.manifest.name}.json").read_bytes())["format"] == 1
+    assert look(folder, "demo", witness(cluster())).doubts == {}
+    assert look(folder, "demo").doubts == {found.manifest.name: "it is not signed"}
+
+
+def test_what_is_not_what_the_member_holds(save: Back, tmp_path: Path) -> None:
+    """It is stored, as it may be all there is; it is no good backup, and the task fails."""
+    folder = Folder(tmp_path / "folder")
+    found = save(folder, ok=False)
+    assert found.problems == ("it is stored, and is not what n3 holds: n2 has 57 keys",)
+    assert [each.drilled for each in look(folder, "demo").manifests] == [False]
+
+
+def test_keys_go_along_encrypted_or_not_at_all() -> None:
+    """Nobody named for whom: exit 2."""
+    with pytest.raises(UsageError, match="--with-pki"):
+        sealed_pki(cluster())
+
+
+def test_whoever_is_to_open_it_can(tmp_path: Path) -> None:
+    """Else every backup would be green, and none of any use."""
+    mine, other = pyrage.x25519.Identity.generate(), pyrage.x25519.Identity.generate()
+    key = tmp_path / "identity.txt"
+    key.write_text(f"{mine}\n", "utf-8")
+
+    def ask(recipient: pyrage.x25519.Identity, identity: Path | None) -> None:
+        spec = BackupSpec(encrypt=(str(recipient.to_public()),), identity=identity)
+        refuse_locked_out(replace(cluster(), backup=spec))
+
+    ask(mine, key)
+    ask(other, None)
+    ask(other, tmp_path / "on a stick")
+    with pytest.raises(UsageError, match="does not open what is encrypted"):
+        ask(other, key)
+
+
+def test_an_identity_with_a_passphrase(tmp_path: Path) -> None:
+    """It is the right one, and nobody can use it so: that is said, as `restore` would."""
+    key = tmp_path / "id_ed25519"
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "secret", "-f", key], check=True)
+    spec = BackupSpec(encrypt=(key.with_suffix(".pub").read_text("utf-8"),), identity=key)
+    with pytest.raises(UsageError, match="ssh key must be decrypted first") as caught:
+        refuse_locked_out(replace(cluster(), backup=spec))
+    assert "without a passphrase" in caught.value.hint

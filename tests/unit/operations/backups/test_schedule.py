@@ -1,0 +1,285 @@
+"""The planner of backups that nodes take on their own, in a world with physics."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Literal
+
+import pyrage
+import pytest
+
+from etcdctl_remote.backups.manifest import Manifest, name_of
+from etcdctl_remote.backups.on_nodes import OnNode
+from etcdctl_remote.desired.host import schedule
+from etcdctl_remote.desired.host.schedule import Schedule
+from etcdctl_remote.desired.inventory.model import BackupSpec, CaKeySpec, PkiSpec
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.operations.backups.save import sealed_pki
+from etcdctl_remote.operations.backups.schedule import (
+    Seen,
+    Wanted,
+    asked,
+    cron,
+    is_late,
+    plan,
+    plan_removal,
+    refuse_mixed,
+    unscheduled,
+)
+from etcdctl_remote.operations.deploy import destroy
+from etcdctl_remote.operations.rollout import planner
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.pki.keyring import Keyring
+from etcdctl_remote.pki.store import Store
+from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.plan.steps.timer import ForgetTimer, TakeBackup
+from etcdctl_remote.secret import Secret
+from tests.unit.operations.rollout.test_planner import bare, deployed, wish
+from tests.unit.operations.world import Crash, World, run
+
+AT = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
+HOUR = timedelta(hours=1)
+NOTHING = Wanted()
+
+
+def manifest(at: datetime) -> Manifest:
+    """A backup that was taken then."""
+    return Manifest(name_of("demo", at), "demo", 1, "n1", 2, "3.6.14", at, 9, "", 9, "")
+
+
+def seen(want: Wish, world: World, at: datetime = AT) -> Seen:
+    """Look at the world as the operation does; a backup is there once the nodes were told to take one."""
+    cluster = want.cluster
+    paths = (schedule.folder(cluster), *schedule.installed(cluster))
+    taken = any(step == str(TakeBackup("")) for _, step in world.done)
+    kept = {}
+    for name, machine in world.machines.items():
+        script = machine.paths.get(schedule.script(cluster))
+        told = schedule.read((script.text or "") if script else "")
+        waits = schedule.UNITS[-1] in machine.paths
+        kept[name] = OnNode(
+            name, told, waits, backups=(manifest(AT),) if taken and name == max(world.machines) else ()
+        )
+    now = world.observe(dict.fromkeys(world.machines, paths))
+    return Seen(now, kept, at, want.generation.token)
+
+
+def planned(want: Wish, world: World, wanted: Wanted = NOTHING) -> Plan:
+    return plan(want.cluster, seen(want, world), wanted)
+
+
+def scheduled(want: Wish, wanted: Wanted = NOTHING) -> World:
+    """A deployed cluster whose nodes take backups."""
+    world = deployed(want)
+    run(planned(want, world, wanted), world)
+    return world
+
+
+def had(want: Wish, world: World) -> set[Schedule | None]:
+    return {each.schedule for each in seen(want, world).kept.values()}
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_installs_once_and_disturbs_nobody(tmp_path: Path, size: int) -> None:
+    """The second plan is empty, and so is a deploy's: what is there is no stranger's."""
+    want = wish(tmp_path, size)
+    world = deployed(want)
+    starts = {name: machine.starts for name, machine in world.machines.items()}
+    run(planned(want, world), world)
+    assert had(want, world) == {Schedule(tuple(sorted(world.machines)))}
+    assert not planned(want, world)
+    assert not planner.plan(want, world.observe())
+    assert {name: machine.starts for name, machine in world.machines.items()} == starts
+
+
+def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
+    """From what is seen alone."""
+    want = wish(tmp_path)
+    for cut in range(planned(want, deployed(want)).changes):
+        world = deployed(want)
+        world.budget = cut
+        with pytest.raises(Crash):
+            run(planned(want, world), world)
+        world.budget = None
+        run(planned(want, world), world)
+        assert not planned(want, world), f"killed at step {cut}"
+
+
+def test_what_is_not_said_stays_as_it_is(tmp_path: Path) -> None:
+    """A run without flags, after another laptop's, changes nothing; one flag changes one thing."""
+    want = wish(tmp_path)
+    world = scheduled(want, Wanted(HOUR, 5))
+    assert not planned(want, world)
+    run(planned(want, world, Wanted(max_size=1 << 30)), world)
+    assert had(want, world) == {Schedule(("n1", "n2", "n3"), HOUR, 5, max_size=1 << 30)}
+
+
+def test_who_was_away_is_brought_up_to_date(tmp_path: Path) -> None:
+    """What most nodes have is what was asked for last, whoever comes first by name."""
+    want = wish(tmp_path)
+    world = scheduled(want, Wanted(HOUR))
+    old = schedule.files(want.cluster, Schedule(("n1", "n2", "n3"), 6 * HOUR), "n1")
+    world.write_files("n1", old)
+    todo = planned(want, world)
+    assert {step.host for stage in todo.stages for step in stage.steps} == {"n1"}
+    run(todo, world)
+    assert had(want, world) == {Schedule(("n1", "n2", "n3"), HOUR)}
+
+
+def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
+    """With the schedule that it had, by one step a host, and no member notices."""
+    want = wish(tmp_path)
+    world = scheduled(want, Wanted(HOUR, 5))
+    for name in world.machines:
+        mine = schedule.files(want.cluster, Schedule(("n1", "n2", "n3"), HOUR, 5), name)[0]
+        former = mine.data.decode().replace(f"name={name}\n", "")
+        world.write_files(name, [replace(mine, content=former.encode())])
+    todo = planned(want, world)
+    assert [str(step) for stage in todo.stages for step in stage.steps] == ["write /etc/etcd/backup.sh"] * 3
+    run(todo, world)
+    assert had(want, world) == {Schedule(("n1", "n2", "n3"), HOUR, 5)}
+    assert not planned(want, world)
+
+
+def test_a_new_node_gets_what_the_others_have(tmp_path: Path) -> None:
+    """Until then the others let it take no turn, and `add-node` says so."""
+    want = wish(tmp_path)
+    world = scheduled(want, Wanted(HOUR))
+    for path in schedule.installed(want.cluster):
+        del world.machines["n3"].paths[path]
+    (said,) = unscheduled(world.observe(), ["n3"])
+    assert "`backup.schedule`" in said
+    assert {step.host for stage in planned(want, world).stages for step in stage.steps} == {"n3"}
+    run(planned(want, world), world)
+    assert had(want, world) == {Schedule(("n1", "n2", "n3"), HOUR)}
+    assert not list(unscheduled(world.observe(), ["n3"]))
+    assert not list(unscheduled(deployed(want).observe(), ["n3"]))
+
+
+def test_who_is_out_of_reach_keeps_its_turn_if_it_has_one(tmp_path: Path) -> None:
+    """One that never had a schedule would let its turns pass; either is said."""
+    want = wish(tmp_path)
+
+    def without_n3(world: World) -> Plan:
+        found = seen(want, world)
+        hosts = {name: host for name, host in found.now.hosts.items() if name != "n3"}
+        now = replace(found.now, hosts=hosts, unreachable={"n3": "timed out"})
+        kept = {name: each for name, each in found.kept.items() if name != "n3"}
+        return plan(want.cluster, replace(found, now=now, kept=kept), Wanted())
+
+    assert not without_n3(scheduled(want))
+    world = deployed(want)
+    todo = without_n3(world)
+    assert (todo.left_out, todo.incomplete) == (("n3",), False)
+    assert todo.notes == ("n3 is left out: timed out",)
+    run(todo, world)
+    assert {each.nodes for each in had(want, world) if each} == {("n1", "n2")}
+
+
+def test_a_node_without_a_member_is_left_out(tmp_path: Path) -> None:
+    """And a cluster without any is none to back up."""
+    want = wish(tmp_path)
+    world = deployed(want)
+    world.machines["n3"] = bare(want).machines["n3"]
+    todo = planned(want, world)
+    assert (todo.left_out, todo.incomplete) == (("n3",), True)
+    with pytest.raises(Refused, match="nothing was changed"):
+        planned(want, bare(want))
+
+
+def test_a_timer_that_was_switched_off_is_started(tmp_path: Path) -> None:
+    """Its files are as they should be all the same."""
+    want = wish(tmp_path)
+    found = seen(want, scheduled(want))
+    kept = {**found.kept, "n2": replace(found.kept["n2"], waits=False)}
+    todo = plan(want.cluster, replace(found, kept=kept), Wanted())
+    assert [(step.host, step.diff) for stage in todo.stages for step in stage.steps] == [("n2", "")]
+
+
+def test_no_backup_for_two_intervals_is_late(tmp_path: Path) -> None:
+    """Then a run has the nodes take one; a single turn that failed is made up for by the next."""
+    want = wish(tmp_path)
+    world = scheduled(want, Wanted(HOUR))
+    kept = seen(want, world).kept
+    assert [is_late(kept, Schedule((), HOUR), AT + age * HOUR) for age in (0, 2, 2.1)] == [False, False, True]
+    assert is_late({}, Schedule(()), AT)
+    todo = plan(want.cluster, seen(want, world, AT + 3 * HOUR), Wanted())
+    assert {type(step) for stage in todo.stages for step in stage.steps} == {TakeBackup}
+
+
+# -- the end of it ---------------------------------------------------------------------------
+
+
+def test_removal_takes_all_of_it(tmp_path: Path) -> None:
+    """What was there before is there after; the second plan is empty."""
+    want = wish(tmp_path)
+    before = {name: set(machine.paths) for name, machine in deployed(want).machines.items()}
+    world = scheduled(want)
+    run(plan_removal(want.cluster, seen(want, world)), world)
+    folder = schedule.folder(want.cluster)
+    assert {name: set(machine.paths) - {folder} for name, machine in world.machines.items()} == before
+    assert not plan_removal(want.cluster, seen(want, world))
+
+
+def test_destroy_takes_it_first(tmp_path: Path) -> None:
+    """Nobody begins a backup of a member that is being taken away."""
+    want = wish(tmp_path)
+    world = scheduled(want)
+    now = world.observe(destroy.installed(want.cluster))
+    todo = destroy.plan(want.cluster, now, AT, token=want.generation.token, delete_data=False)
+    first = next(step for step in todo.stages[-1].steps if step.host == "n2")
+    assert isinstance(first, ForgetTimer)
+    run(todo, world)
+    left = {path for machine in world.machines.values() for path in machine.paths}
+    assert not left & set(schedule.installed(want.cluster))
+
+
+# -- what is typed and printed ---------------------------------------------------------------
+
+
+def test_flags_that_say_two_things_are_refused() -> None:
+    for given in (
+        {"show": True, "remove": True},
+        {"show": False, "remove": True},
+        {"show": True, "remove": False},
+    ):
+        wanted = Wanted() if all(given.values()) else asked("1h", 0, 0, "")
+        with pytest.raises(UsageError, match="one at a time"):
+            refuse_mixed(wanted, **given)
+    refuse_mixed(asked("1d", 1, 2, "3G"), show=False, remove=False)
+    with pytest.raises(UsageError, match="--every"):
+        asked("5h", 0, 0, "")
+
+
+def test_the_line_for_cron(tmp_path: Path) -> None:
+    """Whole paths, quoted for the shell, and `%` for cron; often enough that one may fail."""
+    cluster = replace(wish(tmp_path).cluster, source=Path("/home/ann's/100%/inventory.yaml"))
+    assert cron(cluster, Path("/opt/x y/etcdctl-remote")) == (
+        "48 */12 * * * { '/opt/x y/etcdctl-remote' backup -i '/home/ann'\"'\"'s/100\\%/inventory.yaml' && "
+        "'/opt/x y/etcdctl-remote' backup.prune -y -i '/home/ann'\"'\"'s/100\\%/inventory.yaml'; } "
+        ">>'/home/ann'\"'\"'s/100\\%/backup.log' 2>&1"
+    )
+    encrypted = replace(cluster, backup=replace(cluster.backup, encrypt=("age1…",)))
+    assert "--with-pki" not in cron(encrypted, Path("x")), "no certificates lie there"
+    policies = {48: "3", 24: "*/12", 7: "*/3", 1: "*"}
+    for hours, when in policies.items():
+        line = cron(replace(cluster, backup=replace(cluster.backup, max_age=hours * HOUR)), Path("x"))
+        assert line.startswith(f"48 {when} * * * {{ x backup ")
+    assert cron(replace(cluster, name="prod"), Path("x")).startswith("19 "), "each at a minute of its own"
+
+
+@pytest.mark.parametrize("protect", ["none", "passphrase"])
+def test_cron_saves_the_certificates_and_asks_nobody(
+    tmp_path: Path, protect: Literal["none", "passphrase"]
+) -> None:
+    """Only for whom backups are encrypted; sealed keys of CAs go along sealed."""
+    cluster = wish(tmp_path).cluster
+    spec = replace(cluster.backup, encrypt=(str(pyrage.x25519.Identity.generate().to_public()),))
+    cluster = replace(cluster, backup=spec, pki=PkiSpec(ca_key=CaKeySpec(protect)))
+    store = Store.beside(cluster, Keyring(cluster.pki.ca_key, lambda what: Secret(b"correct horse")))
+    store.save(store.signed(store.prepare(cluster, AT), cluster, AT))
+    assert "{ x backup --with-pki -i " in cron(cluster, Path("x"))
+    assert sealed_pki(cluster)
+    assert "--with-pki" not in cron(replace(cluster, backup=BackupSpec()), Path("x"))

@@ -1,0 +1,108 @@
+"""Backups, journal and certificates of the releases that signed nothing: all stays of use, and is said to be unproven.
+
+`data/unsigned.*` is what their own code wrote, with a snapshot of 544 bytes; only names and dates were changed.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import shlex
+import shutil
+import subprocess
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pyrage
+import pytest
+
+from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.shelf import look, note
+from etcdctl_remote.backups.witness import Witness, signed, witness
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.operations.backups.fetch import Fetching
+from etcdctl_remote.pki.store import Store
+from etcdctl_remote.plan.journal import beside
+from tests.unit.backups import stored
+from tests.unit.program import PROGRAM, ROOT, Done, run
+
+DATA = Path(stored.__file__).parent / "data"
+FORMER = "09ad2a7"
+"""The last commit whose backups are not signed."""
+SNAPSHOT = b"x" * 512 + hashlib.sha256(b"x" * 512).digest()
+HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9, user: nobody}\n'
+
+
+@pytest.fixture
+def laptop(tmp_path: Path) -> Path:
+    """An inventory, its journal, a backup in the clear and a later one that is encrypted, as they were left."""
+    identity = pyrage.x25519.Identity.generate()
+    (tmp_path / "identity").write_text(str(identity))
+    backup = f"backup: {{encrypt: [{identity.to_public()}], identity: {tmp_path}/identity}}\n"
+    (tmp_path / "inventory.yaml").write_text(HEAD + backup)
+    (tmp_path / "backups").mkdir()
+    beside(tmp_path / "inventory.yaml").write_bytes((DATA / "unsigned.journal").read_bytes())
+    for file in ("unsigned.json", "unsigned.age.json"):
+        told = json.loads((DATA / file).read_bytes())
+        place = tmp_path / "backups" / told["name"]
+        place.write_bytes(SNAPSHOT)
+        if ".age" in file:  # no encryption gives the same bytes twice
+            place.write_bytes(sealed := pyrage.encrypt(SNAPSHOT, [identity.to_public()]))
+            told |= {"stored_size": len(sealed), "stored_sha256": hashlib.sha256(sealed).hexdigest()}
+        place.with_name(f"{place.name}.json").write_text(json.dumps(told, indent=1))
+    return tmp_path
+
+
+def test_they_are_taken_and_said_to_be_unproven(laptop: Path) -> None:
+    """By `latest` and by name; their journal names no backup and holds no sum, so it speaks for none."""
+    cluster = reader.load(laptop / "inventory.yaml")
+    store = Store.beside(cluster)
+    store.save(store.prepare(cluster, datetime.now(UTC)))
+    assert witness(cluster) == Witness()
+    place = Folder(laptop / "backups")
+    plain, sealed = sorted(name for name in place.sizes() if not name.endswith(".json"))
+    for number, (name, wanted) in enumerate((("latest", sealed), (sealed, sealed), (plain, plain))):
+        (own := laptop / f"own{number}").mkdir()
+        found = Fetching(cluster, [place], own).take(name)
+        assert (found.name, found.doubt, found.passed) == (wanted, "it is not signed", ())
+        assert found.path.read_bytes() == SNAPSHOT
+    done = run("backup.list", "--check", folder=laptop)
+    assert f"nothing proves who made {sealed}, {plain}\n" in done.stdout
+
+
+@pytest.fixture(scope="module")
+def former(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The sources of the last release whose backups are not signed."""
+    folder = tmp_path_factory.mktemp("former")
+    command = (
+        f"git -C {shlex.quote(str(ROOT))} archive {FORMER} etcdctl_remote templates | tar -C {folder} -x"
+    )
+    if subprocess.run(["bash", "-o", "pipefail", "-c", command], capture_output=True).returncode:
+        pytest.skip(f"commit {FORMER} is not here: this is no clone with all of its history")
+    return folder
+
+
+def test_a_colleague_with_the_former_release(laptop: Path, former: Path) -> None:
+    """His certificates are ours, and ours his, with the key in them; of a signed backup he is told to use our release."""
+
+    def his(*words: str) -> Done:
+        return run(*words, folder=laptop, program=PROGRAM, env={"PYTHONPATH": str(former)})
+
+    assert his("certs.init").returncode == 0
+    cluster = reader.load(laptop / "inventory.yaml")
+    store = Store.beside(cluster)
+    signer, held = store.signer(), store.load()
+    place = Folder(laptop / "backups")
+    (plain, *_) = look(place, "demo").manifests[1:]
+    note(place, signed(plain, signer))
+    assert f"{plain.name}.2.json: was written by a newer release of this program" in his("backup.list").stdout
+
+    recipient = (laptop / "inventory.yaml").read_text().partition("encrypt: [")[2].partition("]")[0]
+    done = his("certs.backup", "--out", "copy.age", "--recipient", recipient)
+    assert done.returncode == 0, done.stderr
+    shutil.rmtree(store.root)
+    done = his("certs.restore", "--from", "copy.age", "--identity", "identity")
+    assert done.returncode == 0, done.stderr
+    assert store.load() == held
+    assert store.signer().sign(b"x") == signer.sign(b"x")
+    assert his("certs.init").stdout == "nothing to do\n"

@@ -1,0 +1,188 @@
+"""`backup.verify`: only what is wrong with a backup is noted beside it, as `latest` goes by that."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.backups.drill import NoRoom, Restored, Unrestorable
+from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.manifest import Content, Manifest
+from etcdctl_remote.backups.shelf import look, note
+from etcdctl_remote.backups.store import Sent
+from etcdctl_remote.backups.witness import signed
+from etcdctl_remote.errors import Failed, Locked, Problem, Refused, UsageError
+from etcdctl_remote.operations.backups.drill import Range
+from etcdctl_remote.operations.backups.verify import Verified, verify
+from tests.unit.backups.stored import NOW, keyed, manifest, store
+from tests.unit.operations.here import session
+
+BODY = bytes(range(256)) * 4
+SNAPSHOT = BODY + hashlib.sha256(BODY).digest()
+
+
+def stored(folder: Folder, **wishes: object) -> Manifest:
+    """Store a backup that is a snapshot, as far as sums go."""
+    found = replace(manifest(), size=len(SNAPSHOT), sha256=hashlib.sha256(SNAPSHOT).hexdigest())
+    found = replace(found, stored_size=found.size, stored_sha256=found.sha256)
+    store(folder, replace(found, **wishes))  # type: ignore[arg-type]
+    (folder.path / found.name).write_bytes(SNAPSHOT)
+    return found
+
+
+@dataclass
+class Drills:
+    """What comes out when something is restored."""
+
+    ends: Content | Problem
+
+    def __call__(self, at: Range, snapshot: Path, sent: object, compact: int = 0) -> Restored:
+        if isinstance(self.ends, Problem):
+            raise self.ends
+        return Restored(self.ends, (), False, "laptop", 1.0)
+
+
+Drill = Callable[[Content | Problem], Verified]
+
+
+@pytest.fixture
+def folder(tmp_path: Path) -> Folder:
+    return Folder(tmp_path / "backups")
+
+
+@pytest.fixture
+def drill(folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Drill:
+    """Verify the newest backup, with an outcome."""
+
+    def run(ends: Content | Problem) -> Verified:
+        monkeypatch.setattr(Range, "restore", lambda *given: Drills(ends)(*given))
+        (found,) = verify(session(), [folder], tmp_path).backups
+        assert [path.name for path in tmp_path.iterdir()] == ["backups"], "nothing is left in the clear"
+        return found
+
+    return run
+
+
+def test_what_can_be_restored_is_noted(folder: Folder, drill: Drill) -> None:
+    """Also of one that nobody had tried."""
+    known = stored(folder, content=None, drills=())
+    assert known.content
+    assert drill(known.content).problem == ""
+    (after,) = look(folder, "demo").manifests
+    assert (after.drilled, after.content) == (True, known.content)
+
+
+def test_what_is_wrong_with_it_is_noted(folder: Folder, drill: Drill) -> None:
+    """etcd does not take it; it holds something else; bytes have changed: `latest` passes it over from then on."""
+    known = stored(folder)
+    assert known.content
+    for ends, said in (
+        (Unrestorable("etcd does not take it"), "does not take it"),
+        (replace(known.content, keys=1), "it holds 1 keys"),
+    ):
+        assert said in drill(ends).problem
+        assert not look(folder, "demo").manifests[0].drilled
+        assert drill(known.content).problem == ""
+        assert look(folder, "demo").manifests[0].drilled
+    (folder.path / known.name).write_bytes(SNAPSHOT[:-1] + b"x")
+    assert "no whole snapshot" in drill(known.content).problem
+    assert not look(folder, "demo").manifests[0].drilled
+
+
+@pytest.mark.parametrize(
+    "why",
+    [NoRoom("no room"), Refused("there is no etcd 3.6.14 to restore it with"), Locked("somebody is at work")],
+)
+def test_what_is_wrong_with_the_way_is_told_only(folder: Folder, drill: Drill, why: Problem) -> None:
+    """Nobody knows more of the backup than before: it stays the one that a disaster takes."""
+    known = stored(folder)
+    assert drill(why).problem == why.message
+    assert look(folder, "demo").manifests == (known,)
+
+
+def test_a_store_that_does_not_answer_hides_no_other(folder: Folder, drill: Drill, tmp_path: Path) -> None:
+    """It is told, and all is not well; where it is the only one, that is the error."""
+    known = stored(folder)
+    assert known.content
+    drill(known.content)
+    silent = Folder(tmp_path / "not mounted" / "backups")
+    found = verify(session(), [silent, folder], tmp_path)
+    assert [each.problem for each in found.backups] == [""]
+    assert "not mounted is not there" in found.silent[0]
+    assert not found.well
+    with pytest.raises(Failed, match="not mounted is not there"):
+        verify(session(), [silent], tmp_path)
+
+
+def test_the_newest_is_one_whose_age_is_known(folder: Folder, drill: Drill) -> None:
+    """One that claims to be taken in the future would be restored each time, and no other for years."""
+    known = stored(folder)
+    assert known.content
+    store(folder, manifest(datetime.now(UTC) + timedelta(days=1000)))
+    assert drill(known.content).manifest.name == known.name
+
+
+def test_nothing_to_verify(folder: Folder, tmp_path: Path) -> None:
+    """A name that nobody has, or another cluster's backups only."""
+    store(folder, manifest(NOW, cluster="demo-eu"))
+    for name in ("", manifest(cluster="demo-eu").name):
+        with pytest.raises(UsageError, match="no store has"):
+            verify(session(), [folder], tmp_path, name)
+
+
+def told(folder: Folder) -> tuple[bool, str]:
+    """Say whether the last drill of the one backup went well, and its signature."""
+    (found,) = look(folder, "demo").manifests
+    return found.drilled, found.signature
+
+
+def test_a_drill_makes_no_backup_ours(
+    folder: Folder, drill: Drill, tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """One that was not signed stays so, one that another has signed keeps what he has said; ours is signed anew."""
+    laptop = tmp_path_factory.mktemp("laptop")
+    monkeypatch.chdir(laptop)
+    known = stored(folder)
+    assert known.content
+    signer = keyed(laptop / "certs" / "demo")
+    for sound in (False, True):
+        found = drill(known.content if sound else Unrestorable("etcd does not take it"))
+        assert (found.doubt, told(folder)) == ("it is not signed", (sound, ""))
+
+    theirs = signed(known, keyed(laptop / "theirs"))
+    note(folder, theirs)
+    found = drill(Unrestorable("etcd does not take it"))
+    assert found.doubt == "it is signed with another key than ours"
+    assert look(folder, "demo").manifests == (theirs,)
+
+    note(folder, signed(known, signer))
+    for sound in (False, True):
+        assert drill(known.content if sound else Unrestorable("etcd does not take it")).doubt == ""
+        (after,) = look(folder, "demo").manifests
+        assert after.drilled is sound
+        assert signer.signed(after.text, after.signature)
+
+
+class TwoFaced(Folder):
+    """A store that gives another manifest once it was asked."""
+
+    def get(self, name: str, into: Path, sent: Sent) -> None:
+        super().get(name, into, sent)
+        if name.endswith(".json"):
+            told = Manifest.decode((self.path / name).read_bytes(), name)
+            (self.path / name).write_bytes(replace(told, seconds=told.seconds + 1).encode())
+
+
+def test_what_changes_meanwhile_is_not_noted(folder: Folder, drill: Drill, tmp_path: Path) -> None:
+    """What came out is of another backup than the one that somebody spoke for."""
+    known = stored(folder)
+    assert known.content
+    drill(known.content)
+    (found,) = verify(session(), [TwoFaced(folder.path)], tmp_path).backups
+    assert found.problem == "its manifest was changed meanwhile; run it again"
+    assert len(look(folder, "demo").manifests[0].drills) == 2

@@ -1,0 +1,109 @@
+"""Manifests that are damaged, or have a wrong date: they are named, the others count, and no task ends by one."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.manifest import Manifest
+from etcdctl_remote.backups.witness import Witness
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.operations.backups.copies import latest
+from etcdctl_remote.operations.backups.fetch import Fetching
+from etcdctl_remote.operations.backups.list import listed
+from etcdctl_remote.operations.backups.prune import prune, staying
+from etcdctl_remote.operations.backups.verify import verify
+from etcdctl_remote.operations.session import Ways
+from tests.unit.backups.stored import NOW, manifest, store
+from tests.unit.operations.backups.test_fetch import put
+from tests.unit.operations.backups.test_list_and_prune import ONE
+from tests.unit.operations.backups.test_list_and_prune import cluster as keeping
+from tests.unit.operations.here import session
+
+DAMAGED = {
+    "taken_at": "2026-12-20T10:15:00",
+    "size": "24",
+    "version": "three",
+    "cluster_id": 12,
+    "content": [1],
+    "drills": {"ok": True},
+    "format": None,
+}
+
+
+@pytest.fixture(params=[*DAMAGED, "missing", "a list", "half"])
+def damaged(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Folder, Manifest]:
+    """A store with three backups, the newest with a manifest that cannot be; and that one."""
+    folder, newest = Folder(tmp_path / "backups"), manifest(NOW)
+    for found in (newest, manifest(NOW - timedelta(hours=1)), manifest(NOW - timedelta(hours=2))):
+        store(folder, found)
+    paper = folder.path / f"{newest.name}.json"
+    text = paper.read_text()
+    told = json.loads(text)
+    if request.param in DAMAGED:
+        text = json.dumps(told | {request.param: DAMAGED[request.param]})
+    paper.write_text(
+        {"missing": "{}", "a list": json.dumps([told]), "half": text[:200]}.get(request.param, text)
+    )
+    return folder, newest
+
+
+def test_it_is_named_and_passed_over(damaged: tuple[Folder, Manifest], tmp_path: Path) -> None:
+    """`backup.list`, `backup.prune`, `backup.verify` and `restore --from latest`."""
+    folder, bad = damaged
+    report = listed(keeping(ONE), [folder], NOW)
+    (place,) = report.places
+    assert f"{bad.name}.json: is no manifest" in place.shelf.unknown[bad.name]
+    assert len(place.verdicts) == 2
+
+    found = latest([folder], "demo", datetime.now(UTC), Witness())
+    assert found.found[0].name == manifest(NOW - timedelta(hours=1)).name
+    assert [bad.name in passed for passed in found.passed] == [True]
+
+    said: list[str] = []
+    verified = verify(replace(session(), ways=Ways(tell=said.append)), [folder], tmp_path)
+    assert [each.manifest.taken_at for each in verified.backups] == [NOW - timedelta(hours=1)]
+    assert any(f"{bad.name} was passed over" in line for line in said)
+    with pytest.raises(Refused, match=f"{bad.name} is no backup: {bad.name}.json"):
+        verify(session(), [folder], tmp_path, bad.name)
+
+    assert [f"{bad.name} stays" in line for line in staying(report)] == [True]
+    prune(report, [folder], lambda: True, lambda event: None)
+    assert {bad.name, f"{bad.name}.json"} <= folder.sizes().keys()
+    assert manifest(NOW - timedelta(hours=2)).name not in folder.sizes()
+
+
+def test_the_latest_is_the_one_that_was_made_last(tmp_path: Path) -> None:
+    """The laptop's clock was two hours ahead when the older one was taken: that is said. Without the journal it asks."""
+    folder = Folder(tmp_path / "backups")
+    older, newer = manifest(NOW), manifest(NOW - timedelta(hours=1))
+    assert newer.content
+    store(folder, older)
+    store(folder, replace(newer, content=replace(newer.content, revision=5000)))
+    found = latest([folder], "demo", datetime.now(UTC), Witness(made=(older.name, newer.name)))
+    assert found.found[0].name == newer.name
+    assert [f"{older.name} was not taken: it was made before" in line for line in found.passed] == [True]
+    with pytest.raises(
+        Refused, match=f"{older.name} has the later date, and {newer.name} the higher"
+    ) as caught:
+        latest([folder], "demo", datetime.now(UTC), Witness())
+    assert caught.value.hosts == {older.name: "revision 1234", newer.name: "revision 5000"}
+
+
+def test_by_its_name_there_is_a_way_to_the_file(tmp_path: Path) -> None:
+    """Which may be whole: followed word for word, it is taken without the manifest."""
+    folder, own = Folder(tmp_path / "backups"), tmp_path / "own"
+    own.mkdir()
+    found = put(folder, manifest(NOW))
+    (folder.path / f"{found.name}.json").write_text("[]")
+    with pytest.raises(Refused, match="it is no JSON object") as caught:
+        Fetching(keeping(ONE), (folder,), own).take(found.name)
+    assert f"`cp {folder.path}/{found.name} .`, then `restore --from ./{found.name}`" in caught.value.hint
+    away = Folder(tmp_path)
+    (away.path / found.name).write_bytes((folder.path / found.name).read_bytes())
+    assert Fetching(keeping(ONE), (away,), own).take(found.name).doubt == "it has no manifest"

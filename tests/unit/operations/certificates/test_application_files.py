@@ -1,0 +1,160 @@
+"""Files in a folder from which an application reads, as whoever it runs as."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.operations.certificates.export import export
+from etcdctl_remote.operations.certificates.issue import issue
+from etcdctl_remote.pki import rotation
+from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki.bundle import Bundle
+from etcdctl_remote.pki.store import Store
+from tests.unit.operations.here import cluster
+
+NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
+POSTGRES = 54321
+as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files to others")
+
+
+@pytest.fixture
+def spec(tmp_path: Path) -> ClusterSpec:
+    """Three nodes, whose store holds certificates."""
+    tmp_path.chmod(0o755)
+    spec = replace(cluster(), source=tmp_path / "inventory.yaml")
+    store = Store.beside(spec)
+    store.save(store.prepare(spec, NOW))
+    return spec
+
+
+def whose(folder: Path) -> dict[str, tuple[int, int, str]]:
+    about = {path.name: path.stat() for path in folder.iterdir()}
+    return {name: (one.st_uid, one.st_gid, f"{one.st_mode & 0o7777:o}") for name, one in about.items()}
+
+
+def given_to(folder: Path, owner: int, group: int, mode: int) -> None:
+    for path in (folder, *folder.iterdir()):
+        os.chown(path, owner, group)
+    (folder / "patroni.key").chmod(mode)
+
+
+@as_root
+@pytest.mark.parametrize(("owner", "mode"), [(POSTGRES, 0o600), (0, 0o640), (POSTGRES, 0o400)])
+def test_a_new_key_has_the_readers_of_the_one_before(
+    spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, owner: int, mode: int
+) -> None:
+    """By `certs.issue` and `certs.export`; at no moment can more read it, nor fewer."""
+    out = tmp_path / "out"
+    issue(spec, Asked(kind="patroni"), NOW, out=str(out))
+    given_to(out, owner, POSTGRES, mode)
+    before, first = whose(out), (out / "patroni.key").read_bytes()
+    seen = []
+    sync = os.fsync
+
+    def synced(number: int) -> None:
+        seen.append(whose(out))
+        sync(number)
+
+    monkeypatch.setattr(os, "fsync", synced)
+    assert issue(spec, Asked(kind="patroni"), NOW, out=str(out)).notes == ()
+    assert export(spec, NOW, out=str(out), name="patroni").notes == ()
+    assert whose(out) == before
+    assert (out / "patroni.key").read_bytes() != first
+    keys = [has for names in seen for name, has in names.items() if "patroni.key" in name]
+    assert len(keys) > 4
+    assert set(keys) == {before["patroni.key"]}
+
+
+@as_root
+def test_who_has_to_read_a_key_is_told_the_first_time(spec: ClusterSpec, tmp_path: Path) -> None:
+    """With the line that lets him; typed, it is not told again."""
+    for asked, user in ((Asked(kind="patroni"), "postgres"), (Asked("billing"), "USER")):
+        out = tmp_path / user
+        (note,) = issue(spec, asked, NOW, out=str(out)).notes
+        (line,) = [part for part in note.split("`") if "chown" in part]
+        words = shlex.split(line)
+        name = asked.name or asked.kind
+        assert words[words.index("chown") + 1 :] == [user, str(out), str(out / f"{name}.key")]
+        assert "the files in the same folder" in note
+    assert export(spec, NOW, out=str(tmp_path / "own")).notes == ()
+    assert issue(spec, Asked(kind="apiserver"), NOW, out=str(tmp_path / "api")).notes == ()
+    home = tmp_path / "home"
+    home.mkdir(mode=0o700)
+    (note,) = issue(spec, Asked("billing"), NOW, out=str(home / "billing")).notes
+    assert f"({home} is not)" in note
+
+
+def test_nobody_gives_away_the_folder_that_newer_files_go_to(
+    spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Only root could write there again: anybody else copies the files."""
+    monkeypatch.setattr(os, "geteuid", lambda: POSTGRES)
+    (note,) = issue(spec, Asked(kind="patroni"), NOW, out=str(tmp_path / "out")).notes
+    assert "copy the files to each host where it runs, into a folder of that user's" in note
+    assert "chown" not in note
+
+
+@as_root
+def test_a_folder_in_which_one_may_not_look(spec: ClusterSpec, tmp_path: Path) -> None:
+    """It is refused as any other that cannot be written to."""
+    (tmp_path / "theirs").mkdir(0o700)
+    found = Bundle(tmp_path / "theirs" / "out", {"ca.crt": b""}, {}, frozenset())
+    os.setresuid(POSTGRES, POSTGRES, 0)
+    try:
+        with pytest.raises(UsageError, match="cannot be written to"):
+            found.refuse_others()
+    finally:
+        os.setresuid(0, 0, 0)
+
+
+def test_another_users_files_are_left_to_root(
+    spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Who cannot give a new key to its reader does not take the old one away; before anything is signed."""
+    out = tmp_path / "out"
+    issue(spec, Asked(kind="patroni"), NOW, out=str(out))
+    before = {path: path.read_bytes() for path in out.iterdir()}
+    monkeypatch.setattr(os, "geteuid", lambda: POSTGRES)
+    with pytest.raises(Refused, match="another user's") as caught:
+        issue(spec, Asked(kind="patroni"), NOW, out=str(out))
+    assert "`sudo cp" in caught.value.hint
+    assert {path: path.read_bytes() for path in out.iterdir()} == before
+
+
+@as_root
+def test_root_follows_nothing_that_others_have_laid(spec: ClusterSpec, tmp_path: Path) -> None:
+    """Not to another folder, and no pipe in the place of a file keeps it waiting."""
+    theirs, elsewhere = tmp_path / "theirs", tmp_path / "elsewhere"
+    theirs.mkdir()
+    elsewhere.mkdir()
+    (theirs / "out").symlink_to(elsewhere)
+    (tmp_path / "mine").symlink_to(elsewhere)
+    os.chown(theirs, POSTGRES, POSTGRES)
+    for folder in (theirs / "out", theirs / "out" / "below"):
+        with pytest.raises(UsageError, match="a link that root does not follow"):
+            issue(spec, Asked("app"), NOW, out=str(folder))
+    assert not list(elsewhere.iterdir())
+    issue(spec, Asked("app"), NOW, out=str(tmp_path / "mine"))
+    assert len(list(elsewhere.iterdir())) == 3
+    os.mkfifo(theirs / "app.key")
+    with pytest.raises(Refused, match="another file is there"):
+        issue(spec, Asked("app"), NOW, out=str(theirs))
+
+
+def test_that_some_read_cas_only_at_their_start_is_told(spec: ClusterSpec, tmp_path: Path) -> None:
+    """Where the file is written anew with others in it."""
+    out = str(tmp_path / "out")
+    export(spec, NOW, out=out)
+    assert export(spec, NOW, out=out).notes == ()
+    store = Store.beside(spec)
+    store.save(rotation.trust_both(store.prepare(spec, NOW), spec, NOW))
+    (note,) = (note for note in export(spec, NOW, out=out).notes if "ca.crt" in note)
+    assert "restart what reads it only at its start, as kube-apiserver does" in note

@@ -1,0 +1,255 @@
+"""The planner of add-node, in a world whose member list changes."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.operations.members.add import missing, plan, telling_lost
+from etcdctl_remote.operations.members.join import CatchUp, refuse_taken
+from etcdctl_remote.operations.rollout import membership, planner
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
+from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
+from tests.unit.operations.rollout.test_planner import wish
+from tests.unit.operations.roster import Entry, Peopled, founded
+from tests.unit.operations.world import Crash, run
+
+
+def grown(tmp_path: Path, start: int, end: int) -> tuple[Wish, Peopled]:
+    """A cluster of `start` members, and a wish for `end` of them."""
+    few = wish(tmp_path, start)
+    many = wish(tmp_path, end)
+    return many, founded(few, [many])
+
+
+def add(want: Wish, world: Peopled) -> None:
+    """Add all that are missing, as one run does."""
+    now = world.observe()
+    refuse_unfit_hosts(want, now, missing(want, now))
+    run(plan(want, now, missing(want, now)), world)
+
+
+def settled(want: Wish, world: Peopled) -> None:
+    """Assert that nothing is left to do: all vote and serve, and a deploy finds everything as wanted."""
+    now = world.observe()
+    assert not plan(want, now, missing(want, now))
+    assert not planner.plan(want, now)
+    assert len(world.voters()) == len(want.cluster.nodes) == len(world.roster)
+    assert all(machine.log == world.acknowledged for machine in world.machines.values())
+
+
+@pytest.mark.parametrize(("start", "end"), [(1, 2), (1, 3), (3, 5), (2, 3)])
+def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, end: int) -> None:
+    """Learners first, at most one at a time; no process of another member is touched."""
+    want, world = grown(tmp_path, start, end)
+    before = {name: machine.starts for name, machine in world.machines.items() if machine.running}
+    todo = plan(want, world.observe(), [f"n{i}" for i in range(start + 1, end + 1)])
+    assert not any(isinstance(s, RestartEtcd | StopEtcd) for stage in todo.stages for s in stage.steps)
+    run(todo, world)
+    settled(want, world)
+    assert world.most_learners == 1
+    assert {name: world.machines[name].starts for name in before} == before
+
+
+@pytest.mark.parametrize(("start", "end"), [(1, 3), (3, 5)])
+def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int, end: int) -> None:
+    """From what is seen alone: an added member that was never started is found and gone on with."""
+    want, world = grown(tmp_path, start, end)
+    total = plan(want, world.observe(), missing(want, world.observe())).changes
+    for cut in range(total):
+        world = founded(wish(tmp_path, start), [want])
+        world.budget = cut
+        with pytest.raises(Crash):
+            add(want, world)
+        world.budget = None
+        world.write("between")
+        add(want, world)
+        settled(want, world)
+
+
+def test_a_voter_that_was_added_by_hand_is_started(tmp_path: Path) -> None:
+    """Without `--learner` it votes from the first moment: there is nobody to promote."""
+    want, world = grown(tmp_path, 3, 4)
+    world.roster[0x77] = Entry(0x77, "", want.cluster.peer_url(want.cluster.node("n4")), started=False)
+    todo = plan(want, world.observe(), ["n4"])
+    assert not any(stage.title.startswith(("Add", "Promote")) for stage in todo.stages)
+    run(todo, world)
+    settled(want, world)
+
+
+def test_an_added_member_that_lost_its_data_is_added_anew(tmp_path: Path) -> None:
+    """It was a learner and had data once: what its leader counts on is gone, so it gets another id."""
+    want, world = grown(tmp_path, 3, 4)
+    todo = plan(want, world.observe(), ["n4"])
+    run(
+        replace(todo, stages=tuple(s for s in todo.stages if not s.title.startswith(("Promote", "Write")))),
+        world,
+    )
+    former = world.who["n4"]
+    world.stop("n4")
+    world.machines["n4"].log = None
+    add(want, world)
+    settled(want, world)
+    assert former not in world.roster
+    assert world.who["n4"] != former
+
+
+def test_who_is_no_member_is_named_by_deploy(tmp_path: Path) -> None:
+    """With the task that resolves it; the order of the inventory alone is no change."""
+    want, world = grown(tmp_path, 3, 5)
+    with pytest.raises(Refused) as caught:
+        planner.plan(want, world.observe())
+    assert "`add-node --name n4`" in caught.value.hosts["n4"]
+    add(want, world)
+    turned = replace(want, cluster=replace(want.cluster, nodes=want.cluster.nodes[::-1]))
+    assert not planner.plan(turned, world.observe())
+
+
+def test_a_host_with_data_is_no_newcomer(tmp_path: Path) -> None:
+    """Its data is of a member that was removed, or of nobody knows which cluster."""
+    want, world = grown(tmp_path, 3, 4)
+    add(want, world)
+    del world.roster[world.who["n4"]]
+    world.stop("n4")
+    with pytest.raises(Refused) as caught:
+        refuse_unfit_hosts(want, world.observe(), ["n4"])
+    assert "`replace-node --name n4`" in caught.value.hosts["n4"]
+
+
+def test_the_address_of_another_member_is_refused(tmp_path: Path) -> None:
+    """A second member at it would be refused by etcd, after all was installed."""
+    want, world = grown(tmp_path, 3, 4)
+    id = 0x77
+    world.roster[id] = Entry(id, "old", want.cluster.peer_url(want.cluster.node("n4")))
+    with pytest.raises(Refused, match=r"is the address of member 77 \(old\)"):
+        refuse_taken(want, world.observe(), want.cluster.node("n4"))
+
+
+def test_data_that_comes_meanwhile_is_not_begun_beside(tmp_path: Path) -> None:
+    """Nothing is added where the data directory is not proven empty right before."""
+    want, world = grown(tmp_path, 3, 4)
+    todo = plan(want, world.observe(), ["n4"])
+    world.machines["n4"].log = ["somebody's"]
+    with pytest.raises(Refused, match="must be proven empty"):
+        run(todo, world)
+    assert len(world.roster) == 3
+
+
+def test_another_learner_comes_first(tmp_path: Path) -> None:
+    """etcd has one at a time."""
+    want, world = grown(tmp_path, 3, 4)
+    world.roster[0x99] = Entry(0x99, "", "https://10.9.9.9:2380", learner=True, started=False)
+    with pytest.raises(Refused, match="99 is a learner: `promote` it, or `remove-node --name 99`"):
+        add(want, world)
+    assert len(world.roster) == 4
+
+
+def test_unknown_names_change_nothing(tmp_path: Path) -> None:
+    """A name that the inventory does not have is wrong usage."""
+    with pytest.raises(UsageError, match=r"n9: not in inventory\.yaml; nothing was changed"):
+        membership.unknown(wish(tmp_path).cluster, ["n2", "n9"])
+
+
+def test_catching_up_is_told(tmp_path: Path) -> None:
+    """How far, how fast, and how long yet."""
+    want, world = grown(tmp_path, 3, 4)
+    todo = plan(want, world.observe(), ["n4"])
+    run(
+        replace(todo, stages=tuple(s for s in todo.stages if not s.title.startswith(("Promote", "Write")))),
+        world,
+    )
+    now = world.observe()
+
+    def seen(there: int, at: float) -> str | None:
+        ahead = now.hosts["n1"].endpoint
+        assert ahead
+        hosts = {
+            **now.hosts,
+            "n4": replace(now.hosts["n4"], endpoint=None, taken_in=there),
+            "n1": replace(now.hosts["n1"], endpoint=replace(ahead, db_size=400 << 20)),
+        }
+        return catching(replace(now, hosts=hosts, taken_at=at))
+
+    def applied(entries: int, at: float) -> str | None:
+        near = now.hosts["n4"].endpoint
+        assert near
+        ends = {name: host.endpoint for name, host in now.hosts.items()}
+        told = {name: end and replace(end, raft_index=90000) for name, end in ends.items()}
+        told["n4"] = replace(near, raft_applied=entries)
+        hosts = {name: replace(host, endpoint=told[name]) for name, host in now.hosts.items()}
+        return catching(replace(now, hosts=hosts, taken_at=at))
+
+    catching = CatchUp("n4")
+    assert seen(0, 9.0) == "n4: etcd does not answer yet"
+    assert seen(20 << 20, 10.0) == "n4 has 20 MiB of the database's 400 MiB"
+    assert seen(100 << 20, 12.0) == (
+        "n4 has 100 MiB of the database's 400 MiB, 40 MiB a second, about 8 s more"
+    )
+    assert seen(400 << 20, 20.0) == "n4 has the database, 400 MiB, and reads it"
+    assert applied(100, 21.0) == "n4 has applied 100 of 90000 entries"
+    assert applied(40100, 23.0) == "n4 has applied 40100 of 90000 entries, 20000 a second, about 2 s more"
+    assert catching(now) is None
+
+
+def test_nobody_is_added_while_etcd_would_not(tmp_path: Path) -> None:
+    """One of three is down: with four all three are needed. Nothing is installed, and it is said what to do."""
+    want, world = grown(tmp_path, 3, 4)
+    world.stop("n3")
+    with pytest.raises(Refused, match="n3 does not serve, and etcd adds nobody unless 3 of 3 voters do"):
+        run(plan(want, world.observe(), ["n4"]), world)
+    assert world.machines["n4"].releases == set()
+
+
+@pytest.mark.parametrize(
+    ("version", "refused"),
+    [
+        ("3.4.43", True),
+        ("3.5.29", True),
+        ("3.5.33", False),
+        ("3.6.10", True),
+        ("3.6.14", False),
+        ("3.7.1", False),
+    ],
+)
+def test_older_releases_want_every_voter(tmp_path: Path, version: str, refused: bool) -> None:
+    """One of five is down: four are a majority of six, which is enough since 3.5.30 and 3.6.11."""
+    want, world = grown(tmp_path, 5, 6)
+    world.stop("n5")
+    now = world.observe()
+    hosts = {
+        name: replace(host, endpoint=replace(host.endpoint, version=version)) if host.endpoint else host
+        for name, host in now.hosts.items()
+    }
+    (install, *_) = plan(want, now, ["n6"]).stages
+    assert install.gate
+    assert bool(install.gate(replace(now, hosts=hosts))) == refused
+
+
+def test_who_is_to_be_added_and_out_of_reach_is_named(tmp_path: Path) -> None:
+    """A host that is down is not passed over in silence; a member that is down is no matter of this task."""
+    want, world = grown(tmp_path, 3, 5)
+    now = world.observe()
+    gone = {"n3": "n3: timed out", "n5": "n5: no route to host"}
+    lost = replace(now, hosts={n: h for n, h in now.hosts.items() if n not in gone}, unreachable=gone)
+    todo = telling_lost(plan(want, lost, missing(want, lost)), want.cluster, lost)
+    assert (todo.left_out, todo.incomplete) == (("n5",), True)
+    assert "n5 is left out: n5: no route to host" in todo.notes
+
+
+def test_nobody_joins_beside_a_member_at_no_address(tmp_path: Path) -> None:
+    """Who joins is told the addresses of all, and etcd compares them: that one has to go first."""
+    want, world = grown(tmp_path, 3, 4)
+    now = world.observe()
+    odd = replace(now.members[0], id=0xBAD, name="bad", peer_urls=(), odd=True)
+    hosts = {
+        name: replace(host, members=(*host.members, odd)) if host.members else host
+        for name, host in now.hosts.items()
+    }
+    first = plan(want, replace(now, hosts=hosts), ["n4"]).stages[0]
+    assert first.gate
+    assert first.gate(now) is None
+    assert "`remove-node --name bad` before n4 is added" in (first.gate(replace(now, hosts=hosts)) or "")

@@ -1,0 +1,56 @@
+"""What readdress refuses to begin with; the way itself is in `test_relocate`."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.operations.members.readdress import moved, refuse_bad_input, refuse_unfit
+from tests.unit.operations.rollout.test_planner import wish
+from tests.unit.operations.roster import Entry, founded
+
+NEW = "10.0.0.77"
+
+
+def test_learners_strangers_and_taken_addresses_stay(tmp_path: Path) -> None:
+    """etcd once made a voter of a learner that was moved; a URL that another member has is refused."""
+    want = wish(tmp_path)
+    world, there = founded(want), moved(want.cluster, "n2", NEW)
+    refuse_unfit(there, world.observe(), "n2")
+    world.roster[0x77] = Entry(0x77, "old", f"https://{NEW}:2380")
+    with pytest.raises(Refused, match=f"https://{NEW}:2380 is the address of member 77; nothing was changed"):
+        refuse_unfit(there, world.observe(), "n2")
+    world.roster[world.who["n2"]].learner = True
+    with pytest.raises(UsageError, match="n2 is a learner; nothing was changed"):
+        refuse_unfit(there, world.observe(), "n2")
+    del world.roster[0x77], world.roster[world.who["n2"]]
+    with pytest.raises(UsageError, match="n2 is no member; nothing was changed"):
+        refuse_unfit(there, world.observe(), "n2")
+
+
+@pytest.mark.parametrize(
+    ("name", "address", "said"),
+    [
+        ("n9", NEW, "n9: not in"),
+        ("n2", "10.0.0", "is not an IP address"),
+        ("n2", "127.0.0.1", "the others cannot dial it"),
+        ("n2", "10.0.0.3", "is the address of n3"),
+        ("ported", NEW, "known by its `interface`"),
+        ("behind", NEW, "known by its `advertise`"),
+    ],
+)
+def test_bad_input_is_refused_before_anybody_is_asked(
+    tmp_path: Path, name: str, address: str, said: str
+) -> None:
+    """Exit 2, nothing changed."""
+    text = (
+        'cluster: demo\nversion: "3.6.14"\nnodes:\n  n2: 10.0.0.2\n  n3: 10.0.0.3\n'
+        "  ported: {host: h, interface: eth0}\n  behind: {host: g, address: 10.0.0.5, advertise: 192.0.2.5}\n"
+    )
+    cluster = reader.parse(text, tmp_path / "inventory.yaml")
+    with pytest.raises(UsageError, match=said) as caught:
+        refuse_bad_input(cluster, name, address)
+    assert "nothing was changed" in caught.value.message

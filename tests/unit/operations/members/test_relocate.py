@@ -1,0 +1,223 @@
+"""The inventory has other addresses than the members: they go there one by one, and `deploy` says which task does it."""
+
+from __future__ import annotations
+
+import shutil
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.operations.deploy.start_stop import plan_start
+from etcdctl_remote.operations.members import relocate
+from etcdctl_remote.operations.members.relocate import staying
+from etcdctl_remote.operations.recovery.recover import refuse_alive
+from etcdctl_remote.operations.rollout import apply
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.planner import plan
+from etcdctl_remote.operations.session import Ways
+from etcdctl_remote.pki.profiles import Kind
+from etcdctl_remote.pki.store import Store
+from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.remote.fleet import Fleet
+from tests.unit.operations.carrying import Name
+from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.members.test_replace import lose
+from tests.unit.operations.members.test_replace import planned as replacing
+from tests.unit.operations.rollout.test_peer_port import deeds
+from tests.unit.operations.rollout.test_planner import wish
+from tests.unit.operations.roster import Peopled, founded
+from tests.unit.operations.rotating import Worldly
+from tests.unit.operations.world import Crash, run
+
+NAMES = ("n1", "n2", "n3", "n4", "n5")
+
+
+def begun(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[Wish, Peopled]:
+    """A cluster that serves, and the wish to have some of its members elsewhere."""
+    want = wish(tmp_path, size)
+    world = founded(want)
+    world.lowest_alive = None
+    return to(want, **addresses), world
+
+
+def to(want: Wish, **addresses: str) -> Wish:
+    nodes = tuple(
+        replace(node, address=addresses.get(node.name, node.address)) for node in want.cluster.nodes
+    )
+    return replace(want, cluster=replace(want.cluster, nodes=nodes), moving=frozenset(addresses))
+
+
+ALL = {"n1": "10.1.0.1", "n2": "10.1.0.2", "n3": "10.1.0.3"}
+
+
+@pytest.mark.parametrize("moving", [ALL, {"n2": "10.1.0.2"}, {"n1": "fd00::1", "n3": "fd00::3"}])
+def test_each_is_told_then_restarts(tmp_path: Path, moving: dict[str, str]) -> None:
+    """Only who moves restarts, the leader last, and there is a quorum all the time."""
+    want, world = begun(tmp_path, **moving)
+    todo = plan(want, world.observe())
+    turns = [host for what, host in deeds(todo) if what == "RestartEtcd"]
+    assert set(turns) == set(moving)
+    assert deeds(todo) == [(what, host) for host in turns for what in ("MoveMember", "RestartEtcd")]
+    run(todo, world)
+    assert not plan(want, world.observe())
+    urls = {entry.name: entry.peer for entry in world.roster.values()}
+    assert urls == {node.name: want.cluster.peer_url(node) for node in want.cluster.nodes}
+    assert (world.lowest_alive or 0) >= 2
+
+
+@pytest.mark.parametrize("moving", [{"n3": "10.1.0.3"}, ALL])
+def test_a_blank_machine_in_place_of_a_lost_one(tmp_path: Path, moving: dict[str, str]) -> None:
+    """The others list its member where it was: it is replaced, and never started as that one; then all go on."""
+    want, world = begun(tmp_path, **moving)
+    lose(world, "n3", all_of_it=True)
+    world.machines["n3"].peer = want.cluster.peer_url(want.cluster.node("n3"))
+    for asked in (want, replace(want, moving=frozenset())):
+        with pytest.raises(Refused) as caught:
+            plan(asked, world.observe())
+        found = caught.value.hosts["n3"]
+        assert found.startswith(f"was member {world.who['n3']:x}, but /var/lib/etcd is absent")
+        assert found.split("`")[1] == "replace-node --name n3"
+    run(replacing(want, world.observe(), "n3", ""), world)
+    run(plan(want, world.observe()), world)
+    assert not plan(want, world.observe())
+    assert all(machine.log == world.acknowledged for machine in world.machines.values())
+
+
+def test_from_an_address_to_a_name_and_back(tmp_path: Path) -> None:
+    """What others dial may be either."""
+    plain, world = begun(tmp_path, n3="10.0.0.3")
+    node = replace(plain.cluster.node("n3"), advertise="n3.example.net")
+    dialled = replace(plain, cluster=replace(plain.cluster, nodes=(*plain.cluster.nodes[:2], node)))
+    for want, url in ((dialled, "https://n3.example.net:2380"), (plain, "https://10.0.0.3:2380")):
+        run(plan(want, world.observe()), world)
+        assert not plan(want, world.observe())
+        assert world.roster[world.who["n3"]].peer == url
+
+
+def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
+    """Also between the list and the restart; nothing acknowledged is lost."""
+    want, world = begun(tmp_path, **ALL)
+    for cut in range(plan(want, world.observe()).changes):
+        want, world = begun(tmp_path, **ALL)
+        world.budget = cut
+        with pytest.raises(Crash):
+            run(plan(want, world.observe()), world)
+        world.budget = None
+        world.write("between")
+        run(plan(want, world.observe()), world)
+        assert not plan(want, world.observe()), f"not converged after a kill at step {cut}"
+        assert all(machine.log == world.acknowledged for machine in world.machines.values())
+
+
+def test_two_hosts_that_swapped_addresses(tmp_path: Path) -> None:
+    """etcd lists no address twice: the one whose address the other gets is listed nowhere until its turn."""
+    want, world = begun(tmp_path, 5, n1="10.0.0.2", n2="10.0.0.1")
+    world.stop("n1")
+    world.stop("n2")
+    run(plan(want, world.observe()), world)
+    assert not plan(want, world.observe())
+    urls = {entry.name: entry.peer for entry in world.roster.values()}
+    assert (urls["n1"], urls["n2"]) == ("https://10.0.0.2:2380", "https://10.0.0.1:2380")
+    assert world.machines["n1"].log == world.acknowledged
+
+
+def test_deploy_names_the_way_before_anything_else(tmp_path: Path) -> None:
+    """Also of a trial on one machine that is to become three: who is to join is spoken of once it has moved."""
+    want, world = begun(tmp_path, 1, n1="10.1.0.1")
+    three = wish(tmp_path, 3)
+    nodes = (*want.cluster.nodes, *three.cluster.nodes[1:])
+    for node in nodes[1:]:
+        world.machines[node.name] = type(world.machines["n1"])(node.name, want.cluster.peer_url(node))
+    with pytest.raises(Refused) as caught:
+        plan(replace(want, cluster=replace(want.cluster, nodes=nodes), moving=frozenset()), world.observe())
+    assert list(caught.value.hosts) == ["n1"]
+    assert "`readdress` takes the members to where the inventory has them" in caught.value.hosts["n1"]
+
+
+def test_the_inventory_names_the_way_off_the_loopback(tmp_path: Path) -> None:
+    """Whoever adds nodes to a trial on one machine reads this first."""
+    text = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1, n2: 10.0.0.2}\n'
+    with pytest.raises(UsageError, match="a member that runs already is taken there by `readdress`"):
+        reader.parse(text, tmp_path / "inventory.yaml")
+
+
+def test_without_a_quorum_all_name_the_same_way(tmp_path: Path) -> None:
+    """The old addresses are gone: no task sends to another, and none begins anew at the new ones."""
+    want, world = begun(tmp_path, **ALL)
+    now = world.observe()
+    hosts = {
+        name: replace(
+            host, members=None, endpoint=replace(host.endpoint, leader=0) if host.endpoint else None
+        )
+        for name, host in now.hosts.items()
+    }
+    now = replace(now, hosts=hosts)
+    for refusing in (
+        lambda: plan(want, now),
+        lambda: plan_start(want.cluster, now),
+        lambda: refuse_alive(want, now, ""),
+    ):
+        with pytest.raises(Refused) as caught:
+            refusing()
+        assert caught.value.hint.startswith("`readdress --confirm demo`")
+
+
+def test_a_host_gets_no_certificate_for_what_it_only_says(tmp_path: Path) -> None:
+    """Who stays where it is, while another moves, is there by its present certificate."""
+    want, world = begun(tmp_path, n1="10.1.0.1", n2="10.1.0.2")
+    there = staying(want.cluster, world.observe(), "n2", want.generation)
+    assert there.node("n2").bind == "10.0.0.2"
+    world.machines["n2"].flags = tuple(
+        flag.replace("10.0.0.2", "10.0.0.3") for flag in world.machines["n2"].flags or ()
+    )
+    with pytest.raises(
+        Refused, match=r"n2 says that it is at 10\.0\.0\.3, which its certificate does not name"
+    ):
+        staying(want.cluster, world.observe(), "n2", want.generation)
+
+
+@pytest.mark.parametrize("name", ["", "n1", "n3"])
+def test_a_move_names_who_has_to_be_replaced(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
+) -> None:
+    """Before anything else is said of a blank machine, whoever was to move."""
+    monkeypatch.setattr(relocate, "leaving_from", lambda *given: {})
+    want, world = begun(tmp_path, **ALL)
+    shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
+    shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
+    lose(world, "n3", all_of_it=True)
+    fleet = Fleet({name: Name(name) for name in world.machines})  # type: ignore[misc]
+    session = Worldly(want.cluster, fleet, None, Ways(), proven=True, world=world)
+    with pytest.raises(Refused) as caught:
+        relocate.relocate(session, consent([]), tmp_path, name)
+    assert "`replace-node --name n3`" in str(caught.value), str(caught.value)
+
+
+def test_certificates_name_the_old_address_until_all_is_done(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Whoever dials a member before it restarts finds it by them; at the end they name the new one only."""
+    for place, name in ((apply, "_refuse_unready"), (apply, "refuse_misfit"), (relocate, "leaving_from")):
+        monkeypatch.setattr(place, name, lambda *given, **more: {})
+    monkeypatch.setattr(relocate, "warned", lambda todo, *given: todo)
+    want, world = begun(tmp_path, n2="10.1.0.2")
+    shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
+    shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
+    shown: list[Plan] = []
+    fleet = Fleet({name: Name(name) for name in world.machines})  # type: ignore[misc]
+    session = Worldly(want.cluster, fleet, None, Ways(), proven=True, world=world)
+    todo = relocate.one_by_one(session, consent(shown), world.observe())
+    assert [todo.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
+    assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
+    held = session.held()
+    assert held
+    names = held.leaf("n2", Kind.PEER).names
+    assert "10.1.0.2" in names
+    assert "10.0.0.2" not in names
+    assert world.strangers == []
+    again = relocate.one_by_one(session, consent(shown), world.observe())
+    assert not again
+    assert "every member is where inventory.yaml has it" in again.notes

@@ -1,0 +1,133 @@
+"""All addresses have changed, and nobody finds anybody: the cluster is made anew there, of all that was acknowledged."""
+
+from __future__ import annotations
+
+import shutil
+from copy import deepcopy
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.state import PathState
+from etcdctl_remote.operations.deploy.start_stop import plan_start
+from etcdctl_remote.operations.ownership import kept_path
+from etcdctl_remote.operations.recovery import recover
+from etcdctl_remote.operations.rollout import planner
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.restore_state import stamp_of
+from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.machine import DATA, Machine
+from tests.unit.operations.scattering import opened, readdress, scattered
+from tests.unit.operations.world import Crash
+
+
+def test_all_that_was_acknowledged_goes_along(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """And all serve where the inventory has them."""
+    found = scattered(tmp_path, monkeypatch)
+    assert not found.world.has_quorum()
+    readdress(found, tmp_path)
+    assert found.world.holds() == [["first"]] * 3
+    assert found.world.has_quorum()
+
+
+@pytest.mark.parametrize(
+    ("blank", "every"),
+    [
+        (True, 9),
+        pytest.param(True, 1, marks=pytest.mark.long),
+        pytest.param(False, 1, marks=pytest.mark.long),
+    ],
+)
+def test_killed_after_any_step(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, blank: bool, every: int
+) -> None:
+    """The same words again end it; what was written in between is kept, and so is who has no data yet."""
+    found = scattered(tmp_path, monkeypatch)
+    if blank:
+        found.world.stop("n3")
+        found.world.machines["n3"] = Machine("n3", found.world.machines["n3"].peer)
+    before, certs = deepcopy(vars(found.world)), tmp_path / "before"
+    shutil.copytree(found.store.root, certs, symlinks=True)
+    for cut in range(0, readdress(found, tmp_path, dry_run=True).changes, every):
+        vars(found.world).update(deepcopy(before))
+        shutil.rmtree(found.store.root)
+        shutil.copytree(certs, found.store.root, symlinks=True)
+        found.world.budget = cut
+        with pytest.raises(Crash):
+            readdress(found, tmp_path)
+        found.world.budget = None
+        if found.world.has_quorum():
+            found.world.write("between")
+        known = list(found.world.acknowledged)
+        readdress(found, tmp_path)
+        assert found.world.holds() == [known] * 3, f"killed at step {cut}"
+        assert all(machine.ready for machine in found.world.machines.values()), f"killed at step {cut}"
+
+
+def test_a_host_that_came_back_with_a_disk_from_before(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The cluster was made anew without it since, and began at a low term: the old log goes further, and has less."""
+    found = scattered(tmp_path, monkeypatch)
+    world = found.world
+    world.machines["n3"].token, world.machines["n3"].log = "before", ["old"]
+    world.terms = {"before": 7}
+    world.machines["n1"].log = world.machines["n2"].log = ["first", "second"]
+    with pytest.raises(Refused, match="data of 2 clusters named demo") as caught:
+        readdress(found, tmp_path)
+    assert caught.value.hint.startswith("`recover --node n2 --confirm demo` takes what n2 has")
+    recover.recover(opened(found), consent(found.shown, confirm="demo"), tmp_path, "n2")
+    assert world.holds() == [["first", "second"]] * 3
+    assert not any("keeps it" in note for note in found.shown[-1].notes)
+
+
+def test_a_unit_that_names_too_few(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It was out of reach while others joined: two of five are no majority."""
+    found = scattered(tmp_path, monkeypatch, 5)
+    world = found.world
+    for name in ("n3", "n4", "n5"):
+        world.stop(name)
+        world.machines[name].log = None
+    unit = world.machines["n1"].paths["/etc/systemd/system/etcd.service"]
+    assert unit.text
+    short = unit.text.replace(",n4=https://10.0.0.4:2380,n5=https://10.0.0.5:2380", "")
+    assert short != unit.text
+    world.machines["n1"].paths["/etc/systemd/system/etcd.service"] = type(unit)("file", text=short)
+    with pytest.raises(Refused, match="only 2 of 5 members of demo have their data") as caught:
+        readdress(found, tmp_path)
+    assert "`recover --node n2 --confirm demo`" in caught.value.hint
+
+
+@pytest.mark.parametrize("hours", [0, 2])
+def test_one_that_was_cut_off_before_its_last_note(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, hours: int
+) -> None:
+    """All serve: the next run notes that it is done, or after a while nobody asks any more; nobody is stopped."""
+    found = scattered(tmp_path, monkeypatch)
+    readdress(found, tmp_path)
+    began, path = datetime.now(UTC) - timedelta(hours=hours), kept_path(found.cluster)
+    for machine in found.world.machines.values():
+        machine.paths[path] = PathState("file", text=f"{stamp_of(began)} readdress\n")
+        machine.paths[f"{DATA}/moved-aside.{stamp_of(began)}/whole"] = PathState("other")
+    starts = found.starts()
+    todo = [readdress(found, tmp_path) for _ in range(2)][-1]
+    assert "every member is where inventory.yaml has it" in todo.notes
+    assert found.starts() == starts
+
+
+def test_members_that_are_only_stopped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Started where they were they keep their ids; once that was in vain, the move that makes them anew is named."""
+    found = scattered(tmp_path, monkeypatch)
+    found.world.stop_all()
+    want = Wish(found.cluster, opened(found).prepare(), {})
+    for way in ("`start`, then `readdress`:", "`readdress --confirm demo`"):
+        with pytest.raises(Refused) as caught:
+            planner.plan(want, found.world.observe())
+        assert caught.value.hint.startswith(way)
+        now = found.world.observe()
+        if way.startswith("`start`"):
+            assert plan_start(found.cluster, now, want.generation).changes == 3
+        for name in found.world.machines:
+            found.world.start(name)

@@ -1,0 +1,345 @@
+"""The planners of remove-node, replace-node, promote and move-leader, in a world whose member list changes."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.host.hostspec import UNIT_PATH
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.observed.state import ClusterState, Served, Wire
+from etcdctl_remote.operations.members import move_leader, promote
+from etcdctl_remote.operations.members.remove import plan
+from etcdctl_remote.operations.rollout import membership, planner
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.status.members import _rows
+from etcdctl_remote.pki.store import Store
+from etcdctl_remote.plan.may import Risk
+from etcdctl_remote.plan.permit import risks
+from etcdctl_remote.plan.step import Fact, Plan
+from etcdctl_remote.plan.steps.leadership import MoveLeader
+from tests.unit.operations.rollout.test_planner import wish
+from tests.unit.operations.roster import Entry, Peopled, founded
+from tests.unit.operations.world import Crash, run
+
+AT = datetime(2026, 11, 22, tzinfo=UTC)
+
+
+def planned(want: Wish, now: ClusterState, name: str) -> Plan:
+    return plan(want.cluster, now, membership.find(want.cluster, now, name), want.generation.token, AT)
+
+
+def without(cluster: ClusterSpec, name: str) -> ClusterSpec:
+    return replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name != name))
+
+
+def settled(want: Wish, world: Peopled, name: str) -> None:
+    """Assert that it is gone from list, host and units, its data kept, and the others are as wanted."""
+    left = replace(want, cluster=without(want.cluster, name))
+    machine = world.machines[name]
+    assert sorted(e.peer for e in world.roster.values()) == sorted(
+        map(left.cluster.peer_url, left.cluster.nodes)
+    )
+    assert not machine.running
+    assert (machine.log, machine.aside, machine.unit) == (None, [machine.aside[0]], "")
+    now = world.observe()
+    hosts = {node: host for node, host in now.hosts.items() if node != name}
+    assert not planner.plan(left, replace(now, hosts=hosts))
+    assert world.removed_leading == []
+    world.write("after")
+
+
+@pytest.mark.parametrize("size", [2, 3, 5])
+@pytest.mark.parametrize("name", ["n1", "n2"])
+@pytest.mark.parametrize("leader", ["n1", "n2"])
+def test_any_member_goes(tmp_path: Path, size: int, name: str, leader: str) -> None:
+    """Also the first of the inventory, also the leader; no process of another one is touched."""
+    want = wish(tmp_path, size)
+    world = founded(want)
+    world.leader = leader
+    todo = planned(want, world.observe(), name)
+    run(todo, world)
+    settled(want, world, name)
+    assert all(machine.starts == 1 for machine in world.machines.values())
+    assert not planned(want, world.observe(), name)
+
+
+@pytest.mark.parametrize("leader", ["n1", "n3"])
+def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, leader: str) -> None:
+    """The host is touched only once a majority has confirmed that it is off the list."""
+    want = wish(tmp_path)
+    total = planned(want, founded(want).observe(), "n1").changes
+    for cut in range(total):
+        world = founded(want)
+        world.leader, world.budget = leader, cut
+        with pytest.raises(Crash):
+            run(planned(want, world.observe(), "n1"), world)
+        world.budget = None
+        world.write("between")
+        run(planned(want, world.observe(), "n1"), world)
+        settled(want, world, "n1")
+
+
+def test_who_is_dialled_by_another_name_now_goes_and_comes_back(tmp_path: Path) -> None:
+    """`advertise` was edited: it moves (`test_relocate`), or goes as any other."""
+    want = wish(tmp_path)
+    world = founded(want)
+    node = replace(want.cluster.node("n3"), advertise="n3.example.net")
+    edited = replace(want, cluster=replace(want.cluster, nodes=(*want.cluster.nodes[:2], node)))
+    with pytest.raises(Refused) as caught:
+        planner.plan(edited, world.observe())
+    assert "`readdress`" in caught.value.hosts["n3"]
+    run(planned(edited, world.observe(), "n3"), world)
+    settled(want, world, "n3")
+
+
+def test_a_dead_one_goes_from_afar(tmp_path: Path) -> None:
+    """Its host is out of reach: it leaves the list, and nothing is tried on it."""
+    want = wish(tmp_path)
+    world = founded(want)
+    world.stop("n3")
+    now = world.observe()
+    hosts = {name: host for name, host in now.hosts.items() if name != "n3"}
+    lost = replace(now, hosts=hosts, unreachable={"n3": "no route to host"})
+    todo = planned(want, lost, "n3")
+    assert todo.hosts == ("n1", "n2")
+    assert any("n3 cannot be reached" in note for note in todo.notes)
+    assert not any("n3 leads" in note for note in todo.notes)
+    run(todo, world)
+    assert len(world.roster) == 2
+    assert world.machines["n3"].log == world.acknowledged
+
+
+def test_never_by_a_part_of_an_address(tmp_path: Path) -> None:
+    """Of 10.0.0.2, .21 and .22 exactly the one that is meant goes."""
+    text = (
+        'cluster: demo\nversion: "3.6.14"\nnodes: {a: 10.0.0.21, b: 10.0.0.2, c: 10.0.0.22, d: 10.0.0.212}\n'
+    )
+    base = wish(tmp_path, 1)
+    cluster = reader.parse(text, tmp_path / "inventory.yaml")
+    other = tmp_path / "other"
+    other.mkdir()
+    store = Store(other / "certs")
+    store.save(store.prepare(cluster, AT))
+    want = Wish(cluster, store.prepare(cluster, AT), base.archives)
+    for name in ("a", "b", "c"):
+        world = founded(want)
+        run(planned(want, world.observe(), name), world)
+        settled(want, world, name)
+
+
+def test_nobody_removes_the_last(tmp_path: Path) -> None:
+    """A cluster cannot be without a member."""
+    want = wish(tmp_path, 1)
+    world = founded(want)
+    with pytest.raises(UsageError, match="n1 is the only voter"):
+        planned(want, world.observe(), "n1")
+
+
+@pytest.mark.parametrize(("size", "named"), [(2, True), (3, True), (4, False), (5, False)])
+def test_what_leaves_just_a_quorum_is_agreed_to_by_name(tmp_path: Path, size: int, named: bool) -> None:
+    """From two or three: then nobody more may fail; from four or five one more may."""
+    want = wish(tmp_path, size)
+    found = risks(planned(want, founded(want).observe(), "n2"))
+    assert (Risk.THIN in found) == named
+
+
+def test_a_removal_that_costs_the_quorum_is_refused(tmp_path: Path) -> None:
+    """One of three is dead: without a second one alone would be left of two."""
+    want = wish(tmp_path)
+    world = founded(want)
+    world.stop("n3")
+    todo = planned(want, world.observe(), "n2")
+    with pytest.raises(Refused, match="without n2 only 1 of 2 voters would serve"):
+        run(todo, world)
+    assert len(world.roster) == 3
+
+
+@pytest.mark.parametrize("name", ["old", "77"])
+def test_a_member_of_no_inventory_goes_by_name_or_id(tmp_path: Path, name: str) -> None:
+    """Nobody knows its host; the list is all there is of it."""
+    want = wish(tmp_path)
+    world = founded(want)
+    world.roster[0x77] = Entry(0x77, "old", "https://10.9.9.9:2380")
+    run(planned(want, world.observe(), name), world)
+    assert 0x77 not in world.roster
+    assert len(world.roster) == 3
+
+
+def test_two_of_one_name_are_told_apart_by_their_ids(tmp_path: Path) -> None:
+    """Nor is a node's own member taken for a ghost."""
+    want = wish(tmp_path)
+    world = founded(want)
+    for id in (0x77, 0x78):
+        world.roster[id] = Entry(id, "old", f"https://10.9.9.{id}:2380")
+    with pytest.raises(UsageError, match="2 members call themselves old"):
+        planned(want, world.observe(), "old")
+    own = world.who["n2"]
+    with pytest.raises(UsageError, match="is the node n2"):
+        planned(want, world.observe(), f"{own:x}")
+    with pytest.raises(UsageError, match="no node and no member n9; nothing was changed"):
+        planned(want, world.observe(), "n9")
+
+
+def test_without_a_quorum_nothing_is_planned(tmp_path: Path) -> None:
+    """Nobody can be sure of the list."""
+    want = wish(tmp_path)
+    world = founded(want)
+    world.stop("n1")
+    world.stop("n2")
+    with pytest.raises(Refused, match="nobody can tell who is a member"):
+        planned(want, world.observe(), "n3")
+
+
+# -- promote, move-leader, members ---------------------------------------------------------------
+
+
+def test_the_leader_moves_where_it_is_told(tmp_path: Path) -> None:
+    """To the one that is named, or to a follower; not to itself."""
+    want = wish(tmp_path)
+    world = founded(want)
+    world.leader = "n1"
+    run(move_leader.plan(want.cluster, world.observe(), "n3"), world)
+    assert world.leader == "n3"
+    run(move_leader.plan(want.cluster, world.observe(), ""), world)
+    assert world.leader != "n3"
+    todo = move_leader.plan(want.cluster, world.observe(), world.leader or "")
+    assert not todo
+    assert "leads already" in todo.notes[0]
+    assert isinstance(todo.notes[0], Fact)
+    world.leader = "n1"
+    world.stop("n2")
+    with pytest.raises(Refused, match="n2 does not serve: it cannot lead"):
+        move_leader.plan(want.cluster, world.observe(), "n2")
+    steps = [s for stage in move_leader.plan(want.cluster, world.observe(), "").stages for s in stage.steps]
+    assert [(s.host, s.to) for s in steps if isinstance(s, MoveLeader)] == [("n1", "n3")]
+
+
+@pytest.mark.parametrize("ill", [{"halting": "reboot at noon"}, {"packaging": "dpkg"}])
+def test_nobody_leads_who_is_about_to_go(tmp_path: Path, ill: dict[str, str]) -> None:
+    """Neither by name nor by choice; nor where that is seen only once the gate is asked."""
+    want = wish(tmp_path)
+    world = founded(want)
+    world.leader = "n1"
+    before = world.observe()
+    now = replace(before, hosts={**before.hosts, "n3": replace(before.hosts["n3"], **ill)})  # type: ignore[arg-type]
+    with pytest.raises(Refused, match=r"n3.*: it should not lead; nothing was changed"):
+        move_leader.plan(want.cluster, now, "n3")
+    steps = [s for stage in move_leader.plan(want.cluster, now, "").stages for s in stage.steps]
+    assert [s.to for s in steps if isinstance(s, MoveLeader)] == ["n2"]
+    gate = move_leader.plan(want.cluster, before, "n3").stages[0].gate
+    assert gate
+    assert "n3" in (gate(now) or "")
+    hosts = {name: host if name == "n1" else replace(host, **ill) for name, host in before.hosts.items()}  # type: ignore[arg-type]
+    with pytest.raises(Refused, match=r"no other voter can be counted on: .*n2"):
+        move_leader.plan(want.cluster, replace(before, hosts=hosts), "")
+
+
+def test_only_learners_are_promoted(tmp_path: Path) -> None:
+    """A voter is one already; a stranger has to be added first."""
+    want = wish(tmp_path)
+    world = founded(want)
+    assert "n2 is a voter already" in promote.plan(want.cluster, world.observe(), "n2").notes
+    assert "there is no learner" in promote.plan(want.cluster, world.observe(), "").notes
+    world.roster[world.who["n3"]].learner = True
+    run(promote.plan(want.cluster, world.observe(), ""), world)
+    assert not world.roster[world.who["n3"]].learner
+    del world.roster[world.who["n3"]]
+    world.stop("n3")
+    with pytest.raises(UsageError, match="n3 is no member"):
+        promote.plan(want.cluster, world.observe(), "n3")
+
+
+def test_who_is_out_of_reach_gets_the_new_list_later(tmp_path: Path) -> None:
+    """The promotion goes on without it, and says so; the same task writes what was left out, once it is back."""
+    want = wish(tmp_path)
+    world = founded(want)
+    world.roster[world.who["n3"]].learner = True
+    now = world.observe()
+    away = replace(
+        now, hosts={name: now.hosts[name] for name in ("n1", "n3")}, unreachable={"n2": "timed out"}
+    )
+    todo = promote.plan(want.cluster, away, "n3")
+    assert (todo.left_out, todo.incomplete) == (("n2",), True)
+    assert "n2 is left out, its unit keeps the old list of members: timed out" in todo.notes
+    run(todo, world)
+    machine = world.machines["n2"]
+    old = machine.unit.replace(",n3=https://10.0.0.3:2380", "")
+    machine.paths[UNIT_PATH] = replace(machine.paths[UNIT_PATH], text=old)
+    later = promote.plan(want.cluster, world.observe({"n2": (UNIT_PATH,)}), "n3")
+    assert (later.left_out, later.incomplete) == ((), False)
+    assert [str(step) for stage in later.stages for step in stage.steps] == [f"write {UNIT_PATH}"]
+    run(later, world)
+    assert not promote.plan(want.cluster, world.observe({"n2": (UNIT_PATH,)}), "n3")
+
+
+def test_every_member_is_listed_with_what_to_do(tmp_path: Path) -> None:
+    """Ghosts, learners, those that never started, those that moved, those whose data is gone, and no members."""
+    want = wish(tmp_path, 5)
+    world = founded(wish(tmp_path, 4), [want])
+    world.leader = "n1"
+    world.roster[world.who["n2"]].learner = True
+    world.roster[world.who["n4"]].peer = world.machines["n4"].peer = "https://10.0.0.44:2380"
+    world.roster[0x77] = Entry(0x77, "", "https://10.9.9.9:2380", learner=True, started=False)
+    world.stop("n3")
+    world.machines["n3"].log = None
+    rows = {row.node or f"{row.id:x}": row for row in _rows(want.cluster, world.observe())}
+    assert [(name, row.role) for name, row in rows.items()] == [
+        ("n1", "leader"),
+        ("n2", "learner"),
+        ("n3", "voter"),
+        ("n4", "voter"),
+        ("n5", "not a member"),
+        ("77", "ghost"),
+    ]
+    assert rows["n1"].fix == ""
+    assert "`replace-node --name n3`" in rows["n3"].fix
+    assert "`readdress`" in rows["n4"].fix
+    assert rows["n5"].fix == "`add-node --name n5`"
+    assert "`remove-node --name 77`" in rows["77"].fix
+
+
+def test_a_leader_out_of_reach_cannot_hand_over(tmp_path: Path) -> None:
+    """Its etcd is well, its sshd is not: that writes wait for an election is in the plan."""
+    want = wish(tmp_path)
+    now = founded(want).observe()
+    leader = now.leader or ""
+    hosts = {name: host for name, host in now.hosts.items() if name != leader}
+    lost = replace(now, hosts=hosts, unreachable={leader: "timed out"})
+    assert any(f"{leader} leads, and cannot be asked" in note for note in planned(want, lost, leader).notes)
+
+
+@pytest.mark.parametrize("linked", [True, False])
+def test_who_may_still_vote_is_told(tmp_path: Path, linked: bool) -> None:
+    """Out of reach for us, and not for another member: the name is asked for, and the plan says why."""
+    want = wish(tmp_path)
+    world = founded(want)
+    world.leader = "n1"
+    now = world.observe()
+    ids = {name: host.member_id or 0 for name, host in now.hosts.items()}
+    links = frozenset([ids["n2"], *([ids["n3"]] if linked else [])])
+    hosts = {name: replace(host, wire=Wire(Served(), Served(), links)) for name, host in now.hosts.items()}
+    lost = replace(now, hosts={"n1": hosts["n1"], "n2": now.hosts["n2"]}, unreachable={"n3": "timed out"})
+    todo = planned(want, lost, "n3")
+    assert any("n3 may run and vote: n1 told of a link to it" in note for note in todo.notes) == linked
+    assert risks(todo) == ((Risk.THIN,) if linked else ())
+
+
+def test_another_goes_while_the_leader_is_out_of_reach(tmp_path: Path) -> None:
+    """Whoever answers says who leads: the leader itself need not."""
+    want = wish(tmp_path, 5)
+    world = founded(want)
+    world.leader = "n5"
+    now = world.observe()
+    hosts = {name: host for name, host in now.hosts.items() if name != "n5"}
+    lost = replace(now, hosts=hosts, unreachable={"n5": "timed out"})
+    handing = next(stage for stage in planned(want, lost, "n4").stages if stage.title.startswith("Hand"))
+    assert handing.until
+    assert handing.until(lost) is None
+    world.leader = "n4"
+    assert handing.until(world.observe()) == "n4 leads still"

@@ -1,0 +1,212 @@
+"""The planner of replace-node, in a world whose member list changes."""
+
+from __future__ import annotations
+
+import itertools
+import json
+from collections.abc import Iterable
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.operations.members.add import plan as growth
+from etcdctl_remote.operations.members.replace import Swap, cleared, plan
+from etcdctl_remote.operations.members.replaced import came, past
+from etcdctl_remote.operations.rollout import membership, planner
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
+from etcdctl_remote.plan.entries import entries
+from etcdctl_remote.plan.permit import risks
+from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.plan.steps.membership import JoinAsLearner, RemoveMember
+from tests.unit.operations.machine import Machine
+from tests.unit.operations.members.test_remove import without
+from tests.unit.operations.rollout.test_planner import wish
+from tests.unit.operations.roster import Peopled, founded
+from tests.unit.operations.world import Crash, World, run
+
+AT = datetime(2026, 11, 22, tzinfo=UTC)
+
+
+def planned(want: Wish, now: ClusterState, name: str, by: str, lines: Iterable[str] = ()) -> Plan:
+    old = membership.find(want.cluster, now, name)
+    new = want.cluster.node(by or name)
+    swap = Swap(want, old, new, AT, came(now, old, new, past(entries(lines), "mine", name, by)))
+    refuse_unfit_hosts(want, cleared(swap, now), [by or name])
+    return plan(swap, now)
+
+
+def noted(world: World, name: str, by: str, **end: int) -> list[str]:
+    """The journal of a run that did what happened in this world; without an `exit` it was cut off."""
+    asked = {"name": name, "with": by, "dry_run": False}
+    found: list[dict[str, object]] = [{"event": "start", "task": "replace-node", "arguments": asked}]
+    found += [{"event": "step", "host": host, "step": step} for host, step in world.done]
+    found += [{"event": "end", **end}] if end else []
+    return [json.dumps({"run": "before", **entry}) for entry in found]
+
+
+def lose(world: Peopled, name: str, *, all_of_it: bool = False) -> None:
+    """Its disk is gone, or the whole host was reinstalled."""
+    world.stop(name)
+    world.machines[name].log = None
+    if all_of_it:
+        world.machines[name] = Machine(name, world.machines[name].peer)
+        world.settle()
+
+
+def settled(want: Wish, world: Peopled, gone: str = "") -> None:
+    """Assert that all who should be are voters that hold everything, and a deploy finds nothing to do."""
+    left = replace(want, cluster=without(want.cluster, gone))
+    now = world.observe()
+    hosts = {name: host for name, host in now.hosts.items() if name != gone}
+    assert not planner.plan(left, replace(now, hosts=hosts))
+    assert len(world.voters()) == len(left.cluster.nodes) == len(world.roster)
+    assert all(world.machines[node.name].log == world.acknowledged for node in left.cluster.nodes)
+    assert world.removed_leading == []
+
+
+CASES = [
+    pytest.param("n1", "", "", id="same host, healthy"),
+    pytest.param("n2", "", "n2", id="same host, data lost"),
+    pytest.param("n2", "", "n2 and all", id="same host, reinstalled"),
+    pytest.param("n2", "n4", "", id="another host, healthy"),
+    pytest.param("n1", "n4", "n1", id="another host, dead"),
+]
+
+
+def begun(tmp_path: Path, by: str, lost: str) -> tuple[Wish, Peopled]:
+    want = wish(tmp_path, 4) if by else wish(tmp_path)
+    world = founded(wish(tmp_path), [want])
+    world.leader = "n3" if lost else "n1"
+    if lost:
+        lose(world, lost[:2], all_of_it=lost.endswith("all"))
+    return want, world
+
+
+@pytest.mark.parametrize(("name", "by", "lost"), CASES)
+def test_a_member_is_replaced(tmp_path: Path, name: str, by: str, lost: str) -> None:
+    """By a new member with another id; what was there is moved aside; the others are not touched."""
+    want, world = begun(tmp_path, by, lost)
+    former, starts = world.who[name], {n: m.starts for n, m in world.machines.items()}
+    run(planned(want, world.observe(), name, by), world)
+    settled(want, world, name if by else "")
+    assert former not in world.roster
+    assert all(world.machines[n].starts == count for n, count in starts.items() if n not in (name, by))
+    assert len(world.machines[name].aside) == (0 if lost else 1)
+
+
+def test_a_host_that_came_up_a_moment_ago_costs_no_name(tmp_path: Path) -> None:
+    """A run that a reboot cut off is gone on with by the same words: the gate waits until that host is counted on."""
+    want = wish(tmp_path, 4)
+    now = founded(wish(tmp_path), [want]).observe()
+    hosts = {**now.hosts, "n1": replace(now.hosts["n1"], booted=4.0)}
+    todo = planned(want, replace(now, hosts=hosts), "n3", "n4")
+    assert [risk for risk in risks(todo) if risk.named] == []
+
+
+def test_nobody_is_removed_who_could_not_be_replaced(tmp_path: Path) -> None:
+    """etcd takes one learner at a time: two voters would be left, and a refusal."""
+    want = wish(tmp_path, 4)
+    world = founded(wish(tmp_path), [want])
+    todo = growth(want, world.observe(), ["n4"])
+    run(replace(todo, stages=tuple(s for s in todo.stages if not s.title.startswith("Promote"))), world)
+    with pytest.raises(Refused) as caught:
+        planned(want, world.observe(), "n3", "")
+    assert "n3 could be removed, and n3 not added then: n4 is a learner: `promote` it" in caught.value.message
+    assert len(world.roster) == 4
+    run(growth(want, world.observe(), ["n4"]), world)
+    run(planned(want, world.observe(), "n3", ""), world)
+    settled(want, world)
+
+
+@pytest.mark.parametrize(("name", "by", "lost"), CASES)
+def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, name: str, by: str, lost: str) -> None:
+    """By what is seen: the old one is not removed twice, nor the new one."""
+    want, world = begun(tmp_path, by, lost)
+    total = planned(want, world.observe(), name, by).changes
+    for cut in range(total):
+        want, world = begun(tmp_path, by, lost)
+        world.budget = cut
+        with pytest.raises(Crash):
+            run(planned(want, world.observe(), name, by), world)
+        world.budget = None
+        world.write("between")
+        run(planned(want, world.observe(), name, by, noted(world, name, by)), world)
+        settled(want, world, name if by else "")
+        assert len(world.machines[name].aside) == (0 if lost else 1)
+
+
+def test_only_a_run_that_was_cut_off_is_gone_on_with(tmp_path: Path) -> None:
+    """Not one that ended well, nor where the new member is not well, or is the old one still."""
+    want, world = begun(tmp_path, "", "")
+    before = planned(want, world.observe(), "n2", "")
+    assert planned(want, world.observe(), "n2", "", noted(world, "n2", "")).changes == before.changes
+    world.done.clear()
+    run(before, world)
+    again = planned(want, world.observe(), "n2", "", noted(world, "n2", ""))
+    assert not again
+    assert "run this again once it has ended well" in " ".join(again.notes)
+    assert planned(want, world.observe(), "n2", "", noted(world, "n2", "", exit=0)).changes == before.changes
+    assert planned(want, world.observe(), "n2", "", noted(world, "n2", "", exit=1)).changes == 0
+    assert planned(want, world.observe(), "n2", "", noted(world, "n1", "")).changes == before.changes
+    dry = {"event": "start", "task": "replace-node", "arguments": {"name": "n2", "with": "", "dry_run": True}}
+    looked = [json.dumps({"run": "dry", **entry}) for entry in (dry, {"event": "end", "exit": 0})]
+    assert not planned(want, world.observe(), "n2", "", [*noted(world, "n2", ""), *looked])
+    lose(world, "n2")
+    assert planned(want, world.observe(), "n2", "", noted(world, "n2", ""))
+
+
+@pytest.mark.parametrize("size", [2, 4])
+def test_killed_anywhere_by_another_host_in_clusters_of_any_size(tmp_path: Path, size: int) -> None:
+    """Also where the new one votes already, and the old one is still to go."""
+    new = f"n{size + 1}"
+    for cut in itertools.count():
+        want = wish(tmp_path, size + 1)
+        world = founded(wish(tmp_path, size), [want])
+        world.budget = cut
+        try:
+            run(planned(want, world.observe(), "n1", new), world)
+        except Crash:
+            world.budget = None
+            run(planned(want, world.observe(), "n1", new, noted(world, "n1", new)), world)
+            settled(want, world, "n1")
+        else:
+            break
+
+
+def test_who_votes_already_takes_nobodys_place(tmp_path: Path) -> None:
+    """One would go, and nobody come: only a run that was cut off, and brought the new one, is gone on with."""
+    want = wish(tmp_path, 5)
+    world = founded(wish(tmp_path, 5), [want])
+    with pytest.raises(Refused, match="n4 is a voter already: n5 would go") as caught:
+        planned(want, world.observe(), "n5", "n4")
+    assert "`remove-node --name n5`" in (caught.value.hint or "")
+    added = {"event": "start", "task": "add-node", "arguments": {"name": ["n4"], "dry_run": False}}
+    since = [json.dumps({"run": "added", **entry}) for entry in (added, {"event": "end", "exit": 0})]
+    cut_off = noted(world, "n5", "n4")
+    for lines in (noted(world, "n5", "n4", exit=0), noted(world, "n5", "n3"), [*cut_off, *since]):
+        with pytest.raises(Refused):
+            planned(want, world.observe(), "n5", "n4", lines)
+    assert planned(want, world.observe(), "n5", "n4", cut_off)
+
+
+@pytest.mark.parametrize("by", ["", "n2"])
+def test_the_only_voter_stays(tmp_path: Path, by: str) -> None:
+    """Nobody could tell its removal, and nobody would have its data."""
+    want = wish(tmp_path, 2)
+    world = founded(wish(tmp_path, 1), [want])
+    with pytest.raises(Refused, match="n1 is the only voter of demo; nothing was changed") as caught:
+        planned(want, world.observe(), "n1", by)
+    assert "`add-node` another first" in (caught.value.hint or "")
+
+
+@pytest.mark.parametrize(("lost", "first"), [("", JoinAsLearner), ("n2", RemoveMember)])
+def test_the_order_keeps_the_most_voters(tmp_path: Path, lost: str, first: type) -> None:
+    """All well: the new one joins first. One dead: etcd adds nobody in time, so the dead one goes first."""
+    want, world = begun(tmp_path, "n4", lost)
+    steps = [step for stage in planned(want, world.observe(), "n2", "n4").stages for step in stage.steps]
+    assert isinstance(next(s for s in steps if isinstance(s, JoinAsLearner | RemoveMember)), first)

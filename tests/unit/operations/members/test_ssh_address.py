@@ -1,0 +1,83 @@
+"""By which address SSH gets to a member that moves: what the file says, and which machine answers."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.errors import Refused, Unreachable
+from etcdctl_remote.operations.members import ssh_address
+from etcdctl_remote.remote.fleet import Fleet
+from tests.unit.operations.here import Canned, said, session
+
+OLD, NEW = "10.0.0.2", "10.0.0.77"
+
+
+def reached(tmp_path: Path, node: str) -> ClusterSpec:
+    """A cluster of one node that is written so."""
+    source = tmp_path / "inventory.yaml"
+    source.write_text(f'cluster: demo\nversion: "3.6.14"\nnodes:\n  n2: {node}\n')
+    return reader.load(source)
+
+
+@pytest.mark.parametrize(
+    ("node", "follows", "told"),
+    [
+        (OLD, True, f"from then on SSH dials {NEW}"),
+        (f"{{address: {OLD}}}", True, f"from then on SSH dials {NEW}"),
+        (f"{{host: {OLD}, address: {OLD}}}", False, f"{OLD} must not be removed from its host while SSH"),
+        (
+            f"{{host: gate, address: {OLD}}}",
+            False,
+            "SSH stays on gate, the `host` that inventory.yaml gives n2",
+        ),
+    ],
+)
+def test_a_host_that_is_written_stays(tmp_path: Path, node: str, follows: bool, told: str) -> None:
+    """Also one that is the same as the old address."""
+    cluster = reached(tmp_path, node)
+    assert ssh_address.follows(cluster, cluster.node("n2"), OLD, NEW) == follows
+    (note,) = ssh_address.notes(cluster, cluster.node("n2"), OLD, NEW)
+    assert told in note
+    assert ("must not be removed" in note) == (not follows and cluster.node("n2").host == OLD)
+
+
+def booted(boot: str) -> Canned:
+    return Canned("n2", {"ask which machine": said(f"{boot}\n")})
+
+
+@pytest.mark.parametrize("boot", ["a", "b"])
+def test_only_the_node_itself_answers_there(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, boot: str
+) -> None:
+    """Another machine has that address, or SSH's configuration leads there; the connection is ended."""
+    closed: list[bool] = []
+    there = Fleet({"n2": booted(boot)}, [lambda: closed.append(True)])  # type: ignore[dict-item]
+    monkeypatch.setattr(Fleet, "connect", lambda *_, **__: (there, {}))
+    cluster = reached(tmp_path, OLD)
+    opened = session(booted("a"), spec=cluster)
+    if boot == "a":
+        ssh_address.refuse_out_of_reach(opened, cluster.node("n2"), OLD, NEW)
+    else:
+        with pytest.raises(
+            Refused, match=f"another machine than n2 answers SSH at {NEW}; nothing was changed"
+        ):
+            ssh_address.refuse_out_of_reach(opened, cluster.node("n2"), OLD, NEW)
+    assert closed == [True]
+
+
+def test_where_ssh_gets_no_answer_nothing_is_begun(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A host that is written is not tried: SSH stays there."""
+
+    def nobody(*_: object, **__: object) -> None:
+        raise Unreachable("n2: no route to host", "is it up?")
+
+    monkeypatch.setattr(Fleet, "connect", nobody)
+    cluster = reached(tmp_path, OLD)
+    with pytest.raises(Refused, match=f"SSH dials {NEW} from then on, and does not get in there"):
+        ssh_address.refuse_out_of_reach(session(booted("a"), spec=cluster), cluster.node("n2"), OLD, NEW)
+    written = reached(tmp_path, f"{{host: {OLD}, address: {OLD}}}")
+    ssh_address.refuse_out_of_reach(session(booted("a"), spec=written), written.node("n2"), OLD, NEW)

@@ -1,0 +1,133 @@
+"""Whom a task about members is about, where hosts, names and the list do not agree."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.state import Marker
+from etcdctl_remote.operations.members.add import missing
+from etcdctl_remote.operations.members.join import refuse_taken
+from etcdctl_remote.operations.members.remove import still
+from etcdctl_remote.operations.members.replace import Swap, plan
+from etcdctl_remote.operations.rollout import membership
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from tests.unit.operations.members.test_remove import planned
+from tests.unit.operations.rollout.test_planner import wish
+from tests.unit.operations.roster import Entry, Peopled, founded
+from tests.unit.operations.world import Machine, run
+
+AT = datetime(2026, 11, 22, tzinfo=UTC)
+
+
+def named(cluster: ClusterSpec, who: str, **changes: str | None) -> ClusterSpec:
+    nodes = tuple(
+        replace(node, **changes) if node.name == who else node  # type: ignore[arg-type]
+        for node in cluster.nodes
+    )
+    return replace(cluster, nodes=nodes)
+
+
+def rebuilt(tmp_path: Path) -> tuple[Wish, Peopled]:
+    """n5 is dead for good; a bare host has its name, another address, and stands in the inventory."""
+    want = wish(tmp_path, 5)
+    world = founded(want)
+    world.stop("n5")
+    del world.who["n5"]
+    world.machines["n5"] = Machine("n5", "https://10.0.0.77:2380")
+    world.settle()
+    cluster = named(want.cluster, "n5", address="10.0.0.77", host="10.0.0.77")
+    return replace(want, cluster=cluster), world
+
+
+def test_a_host_made_anew_elsewhere_is_replaced(tmp_path: Path) -> None:
+    """The dead member of its name goes: there are five voters again, not six."""
+    want, world = rebuilt(tmp_path)
+    now = world.observe()
+    swap = Swap(want, membership.find(want.cluster, now, "n5"), want.cluster.node("n5"), AT)
+    run(plan(swap, now), world)
+    assert sorted(e.name for e in world.roster.values()) == ["n1", "n2", "n3", "n4", "n5"]
+    assert world.entry("n5") is not None
+    assert {e.peer for e in world.voters()} >= {"https://10.0.0.77:2380"}
+
+
+def test_a_host_made_anew_elsewhere_is_removed(tmp_path: Path) -> None:
+    """The dead member of its name goes from the list, too; until then nothing lets it out of the inventory."""
+    want, world = rebuilt(tmp_path)
+    now, node = world.observe(), want.cluster.node("n5")
+    reason = membership.confirmed(now, still(want.cluster, now, node), but="n5")
+    assert "at https://10.0.0.5:2380 is listed" in (reason or "")
+    run(planned(want, now, "n5"), world)
+    assert len(world.roster) == 4
+    now = world.observe()
+    assert membership.confirmed(now, still(want.cluster, now, node), but="n5") is None
+
+
+def test_a_host_made_anew_elsewhere_is_not_added(tmp_path: Path) -> None:
+    """A voter more would be one that can never answer."""
+    want, world = rebuilt(tmp_path)
+    now = world.observe()
+    assert missing(want, now) == []
+    with pytest.raises(Refused, match="n5 is member") as caught:
+        refuse_taken(want, now, want.cluster.node("n5"))
+    assert "replace-node --name n5" in (caught.value.hint or "")
+
+
+def test_a_dead_node_under_another_name_is_not_just_forgotten(tmp_path: Path) -> None:
+    """Nobody can tell which member it was: one of those of no node, perhaps."""
+    want = wish(tmp_path)
+    world = founded(want)
+    world.stop("n3")
+    now = world.observe()
+    cluster = named(want.cluster, "n3", name="db3", address=None)
+    hosts = {name: host for name, host in now.hosts.items() if name != "n3"}
+    dead = replace(now, hosts=hosts, unreachable={"db3": "no route to host"})
+    with pytest.raises(Refused, match="not certain which member db3 is; nothing was changed") as caught:
+        membership.find(cluster, dead, "db3")
+    assert f"{world.who['n3']:x} (n3)" in caught.value.hosts["db3"]
+
+
+def test_a_copied_disk_makes_nobody_a_member(tmp_path: Path) -> None:
+    """n6 is a copy of n1: neither it nor n1 goes in the name of the other."""
+    want, wide = wish(tmp_path, 5), wish(tmp_path, 6)
+    now = founded(want).observe()
+    first = now.hosts["n1"]
+    idle = replace(first.unit, active="inactive", sub="dead", pid=0)
+    copied = replace(first, node="n6", unit=idle, endpoint=None, members=None)
+    now = replace(now, hosts={**now.hosts, "n6": copied})
+    assert membership.member_of(wide.cluster, now, wide.cluster.node("n6")) is None
+    for name, seen in (("n6", "is marked as the member n1"), ("n1", "n6 says that it is member")):
+        with pytest.raises(Refused) as caught:
+            membership.find(wide.cluster, now, name)
+        assert seen in caught.value.hosts[name]
+
+
+def test_an_id_alone_is_not_enough(tmp_path: Path) -> None:
+    """A host that reports the id of a member of another name at another address."""
+    want = wish(tmp_path)
+    now = founded(want).observe()
+    cluster = named(want.cluster, "n3", name="db3", address="10.0.0.33")
+    host = replace(
+        now.hosts["n3"], node="db3", marker=Marker("demo", 1, now.hosts["n3"].member_id or 0, "db3")
+    )
+    hosts = {name: host for name, host in now.hosts.items() if name != "n3"}
+    with pytest.raises(Refused) as caught:
+        membership.find(cluster, replace(now, hosts={**hosts, "db3": host}), "db3")
+    assert "calls itself n3, at https://10.0.0.3:2380" in caught.value.hosts["db3"]
+
+
+def test_a_namesake_goes_first_and_by_its_id(tmp_path: Path) -> None:
+    """A ghost that bears a node's name: nobody is removed by that name."""
+    want = wish(tmp_path)
+    world = founded(want)
+    world.roster[0x77] = Entry(0x77, "n3", "https://10.9.9.9:2380")
+    with pytest.raises(Refused) as caught:
+        planned(want, world.observe(), "n3")
+    assert "member 77 at https://10.9.9.9:2380 calls itself n3, too" in caught.value.hosts["n3"]
+    assert "`remove-node --name 77`" in caught.value.hosts["n3"]
+    assert membership.find(want.cluster, world.observe(), "77").node is None

@@ -1,0 +1,423 @@
+"""The planner of recover, against a world with physics; who is asked, and who is taken."""
+
+from __future__ import annotations
+
+import tracemalloc
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+from invoke.exceptions import Exit
+
+from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.observed.state import ClusterState, Data, HostState, PathState, Served, Told
+from etcdctl_remote.operations.ownership import kept_path
+from etcdctl_remote.operations.recovery import other_members, restore
+from etcdctl_remote.operations.recovery import recover as module
+from etcdctl_remote.operations.recovery.before import original, plan_undo
+from etcdctl_remote.operations.recovery.recover import chosen, lost, or_else, plan, refuse_alive, unless_used
+from etcdctl_remote.operations.recovery.restore import Fresh, going_back
+from etcdctl_remote.operations.recovery.revisions import PACE
+from etcdctl_remote.operations.recovery.surviving_logs import survivors
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.pki.authority import Credential
+from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.plan.steps.recover import TakeOut, Unreadable
+from etcdctl_remote.plan.steps.snapshot import Incomplete
+from etcdctl_remote.remote.host import Command, Host
+from etcdctl_remote.tasks.flags import reported
+from tests.unit.observed.logs import Log
+from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.here import Canned, Local, Take, session
+from tests.unit.operations.here import said as ended
+from tests.unit.operations.recovery.test_restore import BACKUP
+from tests.unit.operations.restoring import Archive
+from tests.unit.operations.rollout.test_planner import deployed, wish
+from tests.unit.operations.rotating import Worldly, town
+from tests.unit.operations.undoing import left, logs, seen
+from tests.unit.operations.world import Crash, run
+
+AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
+
+
+def struck(want: Wish, gone: int = 2) -> Archive:
+    """A cluster of which so many lost their data and their programs, for good."""
+    world = Archive(**vars(deployed(want)))
+    for machine in list(world.machines.values())[len(world.machines) - gone :]:
+        world.stop(machine.name)
+        machine.paths, machine.log, machine.releases = {}, None, set()
+    return world
+
+
+def recovering(want: Wish, world: Archive, at: datetime = AT) -> Plan:
+    now = original(want.cluster, seen(want, world), world.observe)
+    refuse_alive(want, now, "")
+    found = logs(world, now)
+    fresh = Fresh(want.cluster, f"token of {at:%H%M}")
+    return plan(want, now, found, chosen(found, ""), fresh, Path("recovered.db"), at)
+
+
+def test_a_cluster_out_of_one_member(tmp_path: Path) -> None:
+    """All serve what it had; it is stopped before its data is copied, and nobody else is touched until that is safe."""
+    want = wish(tmp_path)
+    world = struck(want)
+    todo = recovering(want, world)
+    assert [stage.title for stage in todo.stages][:4] == [
+        "Note what is kept",
+        "Stop all members",
+        "Take out what n1 holds",
+        "Restore on all hosts, beside what is there",
+    ]
+    assert any(note.startswith("n1: term 2, entry 9") and note.endswith(", taken") for note in todo.notes)
+    assert "n2: no data (absent)" in todo.notes
+    run(todo, world)
+    assert world.holds() == [["first"]] * 3
+    assert world.has_quorum()
+
+
+def test_revisions_after_a_second_recovery(tmp_path: Path) -> None:
+    """They are raised from where the first had raised them to: not by as much again, nor beyond what JSON numbers hold."""
+    want = wish(tmp_path)
+    world, began = struck(want), []
+    for at in (AT, AT + timedelta(days=1)):
+        for machine in list(world.machines.values())[1:]:
+            world.stop(machine.name)
+            machine.log = None
+        world.stop_all()
+        run(recovering(want, world, at), world)
+        began.append(world.raised[world.machines["n1"].token] + 1)
+    assert began == [int(at.timestamp()) * PACE for at in (AT, AT + timedelta(days=1))]
+    assert max(began) < 1 << 53
+
+
+def test_killed_after_any_step(tmp_path: Path) -> None:
+    """The next run ends it, though there is data on many hosts by then; and an undo still gives back the survivor."""
+    want = wish(tmp_path)
+    for cut in range(recovering(want, struck(want)).changes):
+        world = struck(want)
+        world.budget = cut
+        with pytest.raises(Crash):
+            run(recovering(want, world), world)
+        world.budget = None
+        if not world.has_quorum():
+            run(recovering(want, world, AT + timedelta(minutes=1)), world)
+        assert world.holds() == [["first"]] * 3, f"killed at step {cut}"
+        at = AT + timedelta(minutes=2)
+        with pytest.raises(Refused, match="only n1 had data of demo: an undo would only stop what serves"):
+            plan_undo(want.cluster, seen(want, world), world.observe, at)
+        world.stop_all()
+        run(plan_undo(want.cluster, seen(want, world), world.observe, at), world)
+        assert world.holds() == [["first"], None, None], f"killed at step {cut}"
+
+
+def test_killed_while_two_of_five_are_left(tmp_path: Path) -> None:
+    """What only one of them has is in the new cluster, whoever had his data replaced when the run was killed."""
+    want = wish(tmp_path, 5)
+
+    def two() -> Archive:
+        world = struck(want, gone=3)
+        world.stop("n2")
+        world.machines["n1"].log = ["first", "second"]
+        return world
+
+    for cut in range(recovering(want, two()).changes):
+        world = two()
+        world.budget = cut
+        with pytest.raises(Crash):
+            run(recovering(want, world), world)
+        world.budget = None
+        if not world.has_quorum():
+            run(recovering(want, world, AT + timedelta(minutes=1)), world)
+        assert world.holds() == [["first", "second"]] * 5, f"killed at step {cut}"
+
+
+def test_a_quorum_is_not_recovered(tmp_path: Path) -> None:
+    """Whether it serves, may serve, or could: each is another task; nothing at all is a restore."""
+    want = wish(tmp_path)
+    for name, world, said, way in (
+        ("serves", struck(want, gone=1), "has its quorum: nothing is lost", "replace-node"),
+        ("could", struck(want, gone=0), "3 of 3 members of demo have their data", "`start`"),
+        ("nothing", struck(want, gone=3), "no host has data of demo any more", "restore --from latest"),
+    ):
+        if name == "could":
+            world.stop_all()
+        with pytest.raises(Refused, match=said) as caught:
+            refuse_alive(want, seen(want, world), "")
+        assert way in caught.value.hint
+    stopped = struck(want, gone=0)
+    stopped.stop_all()
+    refuse_alive(want, seen(want, stopped), "n1")
+    now = struck(want).observe()
+    silent = replace(now.hosts["n1"], endpoint=None, members=None)
+    with pytest.raises(Refused, match="n1 runs, and does not tell whether demo has a quorum"):
+        refuse_alive(want, replace(now, hosts={**now.hosts, "n1": silent}), "")
+
+
+def test_one_that_was_cut_off_while_its_members_started(tmp_path: Path) -> None:
+    """It serves by then. The next run starts who is left, and notes that it is done; the one after has nothing to do."""
+    cluster = town(tmp_path)
+    path = kept_path(cluster.cluster)
+    stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%S}"
+    for machine in cluster.world.machines.values():
+        machine.paths[path] = PathState("file", text=f"{stamp} recover\n")
+        machine.paths[f"/var/lib/etcd/moved-aside.{stamp}/whole"] = PathState("file")
+    cluster.world.stop("n3")
+    module.recover(cluster.session(), consent([], confirm="demo"), tmp_path)
+    assert all(machine.running for machine in cluster.world.machines.values())
+    assert all(
+        (machine.paths[path].text or "").endswith(" done\n") for machine in cluster.world.machines.values()
+    )
+    with pytest.raises(Refused, match="has its quorum: nothing is lost"):
+        module.recover(cluster.session(), consent([], confirm="demo"), tmp_path)
+
+
+def test_a_quorum_that_came_back(tmp_path: Path) -> None:
+    """While somebody read the question: nobody is stopped."""
+    want = wish(tmp_path)
+    first = recovering(want, struck(want)).stages[0]
+    assert first.gate
+    assert first.gate(struck(want).observe()) is None
+    assert "have elected a leader since" in str(first.gate(struck(want, gone=1).observe()))
+
+
+@pytest.mark.parametrize("end", [Failed, KeyboardInterrupt])
+@pytest.mark.parametrize(("ended", "told"), [(0, False), (1, True)])
+def test_a_way_back_is_told_once_there_is_one(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    ended: int,
+    told: bool,
+    end: type[BaseException],
+) -> None:
+    """Also at Ctrl-C. Before it is noted what is kept, an undo would be that of an older restore."""
+    cluster = town(tmp_path)
+    for name in ("n2", "n3"):
+        cluster.world.stop(name)
+        cluster.world.machines[name].log = None
+    done: list[Plan] = []
+
+    def execute(session: Session, todo: Plan) -> None:
+        if len(done) == ended:
+            raise end("")
+        done.append(todo)
+
+    monkeypatch.setattr(Worldly, "execute", execute)
+    monkeypatch.setattr(module, "survivors", lambda session, now: {"n1": left("n1", 9)})
+    monkeypatch.setattr(module, "archives", lambda *given: {})
+    with pytest.raises(Exit), reported("text", changes=True):
+        module.recover(cluster.session(), consent([], confirm="demo"), tmp_path)
+    assert ("`restore --undo --confirm demo` puts back" in capsys.readouterr().err) == told
+
+
+def test_a_survivor_that_fills_the_quota(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It is known before anybody is stopped: the new members would take no write. etcd's own quota is 2 GiB."""
+    cluster = town(tmp_path)
+    for name in ("n2", "n3"):
+        cluster.world.stop(name)
+        cluster.world.machines[name].log = None
+    large = replace(left("n1", 9), size=2 << 30)
+    monkeypatch.setattr(module, "survivors", lambda session, now: {"n1": large})
+    with pytest.raises(
+        Refused, match=r"n1 has a database of 2 GiB, .* of 2 GiB would take no write"
+    ) as caught:
+        module.recover(cluster.session(), consent([], confirm="demo"), tmp_path)
+    assert "more than 2149056512" in caught.value.hint
+    assert cluster.world.machines["n1"].running
+
+
+def test_the_furthest_is_taken() -> None:
+    """As raft elects: the later term, then the greater index; or who was named."""
+    found = {one.node: one for one in (left("n1", 900), left("n2", 20, term=3), left("n3", 19, term=3))}
+    assert chosen(found, "").node == "n2"
+    assert chosen(found, "n1").node == "n1"
+    with pytest.raises(Refused, match="n4 has no data that could be read"):
+        chosen(found, "n4")
+    with pytest.raises(Refused, match="no log could be read") as caught:
+        chosen({}, "")
+    assert "restore --from latest" in caught.value.hint
+
+
+@pytest.mark.parametrize(
+    ("why", "kind"),
+    [
+        ("fatal error: fault", Unreadable),
+        ('{"level":"fatal","error":"walpb: crc mismatch: in file 0.wal"}', Unreadable),
+        ("2026-12-20 18:59:28.582254 C | etcdmain: walpb: crc mismatch", Unreadable),
+        ("/var/lib/etcd has 5 KiB free, a copy takes 9 KiB", Incomplete),
+    ],
+)
+def test_a_survivor_whose_data_is_damaged(tmp_path: Path, why: str, kind: type[Failed]) -> None:
+    """It is told as such, with etcd's reason; nothing else is taken for that."""
+    places = ("/var/lib/etcd", "", "/opt/etcd/v3.6.14", "/etc/etcd/pki/current")
+    step = TakeOut("n1", *places, "0.wal", left("n1", 9).tail, tmp_path / "recovered.db")
+    with pytest.raises(Failed) as caught:
+        step.run(Canned("n1", {"copy": ended(stderr=why, exit=1)}), lambda done, total: None)  # type: ignore[arg-type]
+    assert type(caught.value) is kind
+    assert "C |" not in caught.value.message
+    assert ("n1: its data is damaged" in caught.value.message) == (kind is Unreadable)
+
+
+def test_whose_data_to_take_instead(tmp_path: Path) -> None:
+    """That of the survivor that goes furthest of the others, or a backup."""
+    cluster, found = wish(tmp_path).cluster, {one.node: one for one in (left("n1", 9), left("n2", 7))}
+    with pytest.raises(Unreadable) as caught, or_else(cluster, found, found["n1"]), going_back(cluster):
+        raise Unreadable("n1: its data is damaged")
+    assert caught.value.hint.startswith(
+        "`recover --node n2 --confirm demo` takes what n2 has, up to entry 7;"
+    )
+    assert caught.value.hint.endswith("or `restore --from latest --confirm demo`")
+    with pytest.raises(Unreadable) as caught, or_else(cluster, {"n1": found["n1"]}, found["n1"]):
+        raise Unreadable("n1: its data is damaged")
+    assert caught.value.hint == "`restore --from latest --confirm demo`"
+
+
+def test_what_may_be_lost_is_said(tmp_path: Path) -> None:
+    """What the others knew beyond the last entry of the one that is taken; and members that nobody names any more."""
+    want = wish(tmp_path)
+    now = seen(want, struck(want))
+    assert lost(want, now, {"n1": left("n1", 9)}, left("n1", 9)) == (
+        "what the other 2 members acknowledged after entry 9 of n1 (2026-11-21 05:00:00 UTC) is lost, if there was anything"
+    )
+    fewer = replace(want, cluster=replace(want.cluster, nodes=want.cluster.nodes[:1]))
+    alone = replace(now, hosts={"n1": now.hosts["n1"]})
+    found = {"n1": left("n1", 9)}
+    todo = plan(fewer, alone, found, found["n1"], Fresh(fewer.cluster, "t"), Path("recovered.db"), AT)
+    assert any("n2 (https://10.0.0.2:2380), n3 (https://10.0.0.3:2380) was a member" in n for n in todo.notes)
+
+
+def test_what_others_still_have_is_lost_for_certain(tmp_path: Path) -> None:
+    """Somebody named a node that is behind: how far, who goes further, and how that is kept."""
+    want = wish(tmp_path)
+    now = seen(want, struck(want))
+    found = {one.node: one for one in (left("n1", 9), left("n2", 30), left("n3", 30))}
+    assert lost(want, now, found, found["n1"]) == (
+        "what n2 or n3 still has after entry 9 of n1 (2026-11-21 05:00:00 UTC) is lost (log entries: 21); "
+        "`recover --node n3` keeps it"
+    )
+    assert "if there was anything" in lost(want, now, found, found["n2"])
+    found["n3"] = left("n3", 8, term=3)
+    assert "is lost (log entries of the later term 3)" in lost(want, now, found, found["n1"])
+    todo = plan(want, now, found, found["n1"], Fresh(want.cluster, "t"), Path("recovered.db"), AT)
+    assert lost(want, now, found, found["n1"]) in todo.notes
+
+
+def test_others_in_place_of_the_lost(tmp_path: Path) -> None:
+    """As many nodes as before, and two of them new: the old ones may be alive where nobody sees them."""
+    want = wish(tmp_path)
+    now = seen(want, struck(want))
+    first, *others = want.cluster.nodes
+    new = tuple(replace(node, address=f"10.9.0.{at}") for at, node in enumerate(others))
+    moved = replace(want, cluster=replace(want.cluster, nodes=(first, *new)))
+    found = {"n1": left("n1", 9)}
+    fresh = Fresh(moved.cluster, "t")
+    for todo in (
+        plan(moved, now, found, found["n1"], fresh, Path("recovered.db"), AT),
+        restore.plan(moved, now, BACKUP, fresh, None, AT),
+    ):
+        assert any("n3 (https://10.0.0.3:2380) was a member" in note for note in todo.notes)
+
+
+def test_who_serves_on_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Asked from the survivor's host: another cluster's member there counts it not among its own."""
+    found = town(tmp_path)
+    alone = replace(found.cluster, nodes=found.cluster.nodes[:1])
+    found.world.stop("n1")
+    now = found.world.observe()
+    now = replace(now, hosts={"n1": now.hosts["n1"]})
+    theirs = '[{"id":1,"peerURLs":["https://10.0.0.1:2380"],"name":"n1"}]'
+    for answer in ("", theirs.replace("0.1:", "0.11:")):
+        monkeypatch.setattr(other_members, "shown", lambda *asked, answer=answer: (Served(), answer))
+        other_members.refuse_outsiders(found.session(), alone, now)
+    asked: list[tuple[str, int]] = []
+
+    def shown(host: Host, address: str, port: int, own: Credential, path: str) -> tuple[Served, str]:
+        asked.append((address, port))
+        return Served(), theirs if address == "10.0.0.3" else ""
+
+    monkeypatch.setattr(other_members, "shown", shown)
+    with pytest.raises(Refused, match=r"^n3 would serve on beside the new demo"):
+        other_members.refuse_outsiders(found.session(), alone, now)
+    assert sorted(asked) == [("10.0.0.2", 2380), ("10.0.0.3", 2380)]
+
+
+@pytest.mark.parametrize("apart", [False, True])
+def test_logs_are_read_where_they_are(tmp_path: Path, apart: bool) -> None:
+    """Below the data, or in a directory of their own; who cannot be read is told, and stops nobody."""
+    place = tmp_path / ("log" if apart else "data/member") / "wal"
+    place.mkdir(parents=True)
+    for name in ("data", "none"):
+        (tmp_path / name).mkdir(exist_ok=True)
+    before = Log().entry(2, 1).entry(2, 2)
+    (place / "0.wal").write_bytes(before.file)
+    (place / "1.wal").write_bytes(Log(before.crc).state(2, 0, 1).file)
+    told = Told(str(tmp_path / "data"), str(tmp_path / "log") if apart else "", "", "", "")
+    holding = HostState("n1", told=told, data=Data.MEMBER)
+    now = ClusterState(
+        {
+            "n1": holding,
+            "n2": replace(holding, node="n2", told=replace(told, data=f"{tmp_path}/none", wal="")),
+            "n3": HostState("n3"),
+        }
+    )
+    said: list[str] = []
+    opened = replace(session(Local("n1"), Local("n2"), Local("n3")), ways=Ways(tell=said.append))
+    found = survivors(opened, now)
+    assert {name: (one.tail.index, one.last) for name, one in found.items()} == {"n1": (2, "1.wal")}
+    assert len(said) == 1
+    assert "n2" in said[0]
+    assert f"there is no log in {tmp_path}/none/member/wal" in said[0]
+
+
+@pytest.mark.parametrize("answers", ["out", "err"])
+def test_a_host_whose_log_has_no_end(tmp_path: Path, answers: str) -> None:
+    """It stops nobody, and is not held in memory."""
+
+    class Endless(Canned):
+        def stream(self, command: Command, stdin: object, out: Take, err: Take) -> int:
+            for _ in range(1000):
+                (out if answers == "out" else err)(b"x" * (1 << 20))
+            return 1
+
+    told = Told(str(tmp_path), "", "", "", "")
+    said: list[str] = []
+    opened = replace(session(Endless("n1")), ways=Ways(tell=said.append))
+    tracemalloc.start()
+    assert not survivors(opened, ClusterState({"n1": HostState("n1", told=told, data=Data.MEMBER)}))
+    most = tracemalloc.get_traced_memory()[1]
+    tracemalloc.stop()
+    assert len(said) == 1
+    assert len(said[0]) < 4000
+    assert most < 16 << 20
+
+
+def test_a_log_that_cannot_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It may go furthest, so nobody else's is taken unasked; who is named is taken without it."""
+    cluster = town(tmp_path, 5)
+    for name in ("n3", "n4", "n5"):
+        cluster.world.stop(name)
+        cluster.world.machines[name].log = None
+    monkeypatch.setattr(module, "survivors", lambda session, now: {"n1": left("n1", 9)})
+    monkeypatch.setattr(module, "archives", lambda *given: {})
+    with pytest.raises(Refused, match=r"^n2: where the log ends could not be read, and it may go") as caught:
+        module.recover(cluster.session(), consent([], dry_run=True), tmp_path)
+    assert "`sudo chown -R --reference=/var/lib/etcd /var/lib/etcd/member`" in caught.value.hint
+    todo = module.recover(cluster.session(), consent([], dry_run=True), tmp_path, "n1")
+    assert "n2: its log could not be read" in todo.notes
+
+
+def test_what_a_run_has_made_is_used_since(tmp_path: Path) -> None:
+    """It was cut off, and its members elected a leader all the same: by their log, which a snapshot begins at term 1."""
+    told = Told(str(tmp_path), "", "", "", "")
+    now = ClusterState({"n1": HostState("n1", told=told, data=Data.MEMBER), "n2": HostState("n2")})
+    then = replace(
+        now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], told=replace(told, data="/aside"))}
+    )
+    opened, log = session(Local("n1"), Local("n2")), tmp_path / "member/wal/0.wal"
+    log.parent.mkdir(parents=True)
+    for term, right in ((1, then), (2, now)):
+        log.write_bytes(Log().entry(1, 1).entry(term, 2).file)
+        assert unless_used(opened, now, then) is right
+    assert unless_used(opened, now, now) is now

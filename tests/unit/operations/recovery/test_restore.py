@@ -1,0 +1,506 @@
+"""The planners of restore and its undo, against a world with physics."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.errors import Failed, Refused, UsageError
+from etcdctl_remote.observed.state import ClusterState, Data, PathState
+from etcdctl_remote.operations.backups.fetch import Source
+from etcdctl_remote.operations.ownership import kept_path
+from etcdctl_remote.operations.recovery import restore as module
+from etcdctl_remote.operations.recovery.before import clearing_up, plan_undo
+from etcdctl_remote.operations.recovery.restore import (
+    Fresh,
+    plan,
+    prove,
+    refuse_newer,
+    refuse_strangers,
+    restore,
+)
+from etcdctl_remote.operations.recovery.revisions import JUMP, raising
+from etcdctl_remote.operations.recovery.undo import aside
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.halfway import refuse_apart, used_since, ways
+from etcdctl_remote.operations.rollout.restore_state import Kept, last
+from etcdctl_remote.operations.rollout.safety_checks import refuse_unrestorable
+from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.plan.steps.node import Remove
+from tests.unit.backups.stored import manifest
+from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.here import Canned, session
+from tests.unit.operations.here import said as ended
+from tests.unit.operations.restoring import Archive, begins
+from tests.unit.operations.rollout.test_planner import bare, deployed, wish
+from tests.unit.operations.rotating import town
+from tests.unit.operations.undoing import seen, undo, undoing
+from tests.unit.operations.world import Crash, run
+
+AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
+BACKUP = Source(Path("demo.db"), "demo.db")
+
+
+def archive(want: Wish, *, live: bool = True) -> Archive:
+    """A cluster that has a backup of `first`, and went on; or blank hosts."""
+    world = Archive(**vars(deployed(want) if live else bare(want)), snapshots={BACKUP.path: ["first"]})
+    if live:
+        world.write("second")
+    return world
+
+
+def restoring(want: Wish, world: Archive, at: datetime = AT) -> Plan:
+    fresh = Fresh(want.cluster, f"token of {at:%H%M}")
+    now = used_since(want.cluster, seen(want, world), at, dict)
+    return plan(want, now, BACKUP, fresh, None, at)
+
+
+either = pytest.mark.parametrize("live", [True, False], ids=["the same hosts", "blank ones"])
+
+
+@either
+def test_a_restore_and_back(tmp_path: Path, live: bool) -> None:
+    """All serve what the backup has, as another cluster; back again, all is there. Nobody goes back to nothing."""
+    want = wish(tmp_path)
+    world = archive(want, live=live)
+    before = set(world.observe().cluster_ids)
+    run(restoring(want, world), world)
+    assert world.holds() == [["first"]] * 3
+    assert world.has_quorum()
+    assert not before & set(world.observe().cluster_ids)
+    world.write("third")
+    if not live:
+        with pytest.raises(Refused, match="nobody had data of demo: an undo would only stop what serves"):
+            undoing(want, world, AT + timedelta(hours=1))
+        return
+    undo(want, world, AT + timedelta(hours=1))
+    assert world.holds() == [["first", "second"]] * 3
+    assert world.has_quorum()
+    assert ["first", "third"] in [log for _, log in world.kept.values()]
+
+
+@either
+def test_killed_after_any_step(tmp_path: Path, live: bool) -> None:
+    """The next run ends it, on whatever was left, and what was there first is put back by an undo."""
+    want = wish(tmp_path)
+    for cut in range(restoring(want, archive(want, live=live)).changes):
+        world = archive(want, live=live)
+        world.budget = cut
+        with pytest.raises(Crash):
+            run(restoring(want, world), world)
+        world.budget = None
+        past = last(want.cluster, seen(want, world))
+        if not (past and past.done):  # another one would keep what this one has brought
+            run(restoring(want, world, AT + timedelta(minutes=1)), world)
+        assert world.holds() == [["first"]] * 3, f"killed at step {cut}"
+        if live:
+            undo(want, world, AT + timedelta(minutes=2))
+            assert world.holds() == [["first", "second"]] * 3, f"killed at step {cut}"
+
+
+def restored(want: Wish) -> Archive:
+    """A cluster after a restore, in use since."""
+    world = archive(want)
+    run(restoring(want, world), world)
+    world.write("third")
+    return world
+
+
+def cut(todo: Callable[[Archive], Plan], make: Callable[[], Archive]) -> Iterator[Archive]:
+    """Give worlds in which the run of a plan was killed, after each number of steps."""
+    for steps in range(todo(make()).changes):
+        world = make()
+        world.budget = steps
+        with pytest.raises(Crash):
+            run(todo(world), world)
+        world.budget = None
+        yield world
+
+
+LATER, LAST = (AT + timedelta(hours=hours) for hours in (2, 3))
+
+
+def test_an_undo_that_was_killed(tmp_path: Path) -> None:
+    """After any step: the next undo ends it; and a restore that comes instead keeps what was there first."""
+    want = wish(tmp_path)
+
+    def killed() -> Iterator[Archive]:
+        return cut(lambda world: undoing(want, world, LATER), lambda: restored(want))
+
+    for world in killed():
+        undo(want, world, LAST)
+        assert world.holds() == [["first", "second"]] * 3
+        assert world.has_quorum()
+    for world in killed():
+        if ["first", "second"] not in world.holds():
+            continue
+        run(restoring(want, world, LATER + timedelta(minutes=1)), world)
+        assert world.holds() == [["first"]] * 3
+        undo(want, world, LAST)
+        assert world.holds() == [["first", "second"]] * 3
+
+
+def test_a_second_restore_that_was_killed(tmp_path: Path) -> None:
+    """From the moment anybody stops, an undo goes back to what was in use then, not to what was there before the first."""
+    want = wish(tmp_path)
+    for world in cut(lambda world: restoring(want, world, LATER), lambda: restored(want)):
+        if all(machine.running for machine in world.machines.values()) and ["first"] not in world.holds():
+            continue
+        undo(want, world, LAST)
+        assert world.holds() == [["first", "third"]] * 3
+        assert world.has_quorum()
+
+
+def test_a_restore_that_was_cut_off_and_serves(tmp_path: Path) -> None:
+    """Applications use it, and nobody noted that it was done: the next restore keeps what they wrote."""
+    want = wish(tmp_path)
+    world = archive(want)
+    world.budget = restoring(want, archive(want)).changes - 1
+    with pytest.raises(Crash):
+        run(restoring(want, world), world)
+    world.budget = None
+    world.write("third")
+    run(restoring(want, world, LATER), world)
+    undo(want, world, LAST)
+    assert world.holds() == [["first", "third"]] * 3
+
+
+def test_an_undo_raises_revisions(tmp_path: Path) -> None:
+    """Above those of the restored cluster, or API servers go on serving from their caches; and it says what is lost."""
+    want = wish(tmp_path)
+    world = restored(want)
+    before = world.raised[world.machines["n1"].token]
+    notes = undoing(want, world, LATER).notes
+    assert any(note.startswith("all that was written to demo since the restore that began") for note in notes)
+    undo(want, world, LATER)
+    assert world.raised[world.machines["n1"].token] >= before + JUMP
+
+
+def test_an_undo_where_revisions_cannot_be_raised(tmp_path: Path) -> None:
+    """The directories themselves are put back, and the plan says who has to be restarted."""
+    want = wish(tmp_path)
+    old = replace(want, cluster=replace(want.cluster, version=Version.parse("3.4.26")))
+    now = seen(want, restored(want))
+    past = last(want.cluster, now)
+    assert past
+    kept = {name: Kept(member=True, cluster_id=1) for name in now.hosts}
+    assert aside(want.cluster, now, past, kept)
+    assert aside(old.cluster, now, past, kept) is None
+    notes = plan_undo(old.cluster, now, restored(want).observe, LATER).notes
+    assert any("cannot raise revisions: restart everything that watches" in note for note in notes)
+
+
+def test_an_undo_that_serves_already(tmp_path: Path) -> None:
+    """It was cut off before it forgot the restore, and applications have written since: the next one loses nothing."""
+    want = wish(tmp_path)
+    world = restored(want)
+    todo = undoing(want, world, LATER)
+    run(replace(todo, stages=todo.stages[:-1]), world)
+    world.write("fourth")
+    assert last(want.cluster, seen(want, world)) is None, "another restore keeps what there is now"
+    undo(want, world, LAST)
+    assert world.holds() == [["first", "second", "fourth"]] * 3
+    with pytest.raises(Refused, match="no host of demo keeps anything from before a restore"):
+        undoing(want, world, LAST)
+
+
+def test_half_an_undo_is_told(tmp_path: Path) -> None:
+    """As what it is, and the one way on is to run it again."""
+    want, told = wish(tmp_path), 0
+    for world in cut(lambda world: undoing(want, world, LATER), lambda: restored(want)):
+        now = seen(want, world)
+        past = last(want.cluster, now)
+        if past and past.undone and not now.has_quorum:
+            assert str(past).startswith("the undo of the restore that began on")
+            assert "`restore --undo --confirm demo` again, and it goes on" in ways(want.cluster, past, now)
+            assert "`restore` again" not in ways(want.cluster, past, now)
+            told += 1
+    assert told
+
+
+def test_an_undo_onto_a_host_that_came_since(tmp_path: Path) -> None:
+    """It keeps nothing from before, and gets what the others had, also where that is cut off after any step."""
+    want = wish(tmp_path)
+
+    def replaced() -> Archive:
+        return without(restored(want), "n3")
+
+    for world in cut(lambda world: undoing(want, world, LATER), replaced):
+        undo(want, world, LAST)
+        assert world.holds() == [["first", "second"]] * 3
+
+
+def test_half_a_restore_is_not_started(tmp_path: Path) -> None:
+    """Some hosts have the backup, others what is newer: whichever are more would go on, and nobody had asked for it."""
+    want = wish(tmp_path)
+    refused = 0
+    for world in cut(lambda world: restoring(want, world), lambda: archive(want)):
+        now = seen(want, world)
+        if now.has_quorum or all(held == world.holds()[0] for held in world.holds()):
+            refuse_apart(want.cluster, now)
+            continue
+        with pytest.raises(Refused, match="has not reached every host") as caught:
+            refuse_apart(want.cluster, now)
+        assert "restore --undo --confirm demo" in caught.value.hint
+        refused += 1
+    assert refused
+    refuse_apart(want.cluster, seen(want, restored(want)))
+
+
+def without(world: Archive, *names: str) -> Archive:
+    """Have what these hosts kept removed: to make room, or with a member that was replaced."""
+    for name in names:
+        for path in [path for path in world.machines[name].paths if "moved-aside" in path]:
+            del world.machines[name].paths[path]
+    return world
+
+
+@pytest.mark.parametrize("noted", [True, False], ids=["done", "cut off before that was noted"])
+def test_who_cannot_go_back(tmp_path: Path, noted: bool) -> None:
+    """Put back by renames, a host would stay behind alone, in the cluster that was restored: refused, with the way round."""
+    want = wish(tmp_path)
+
+    def used() -> Archive:
+        world = restored(want)
+        for machine in world.machines.values():
+            if not noted:
+                machine.paths[kept_path(want.cluster)] = PathState("file", text=f"{AT:%Y%m%dT%H%M%S}\n")
+        return world
+
+    world = without(used(), "n3")
+    del world.machines["n3"].paths[kept_path(want.cluster)]
+    for each in (world, without(used(), "n3")):
+        with pytest.raises(
+            Refused, match="nothing from before the last restore of demo is left on n3"
+        ) as caught:
+            plan_undo(want.cluster, seen(want, each), each.observe, LATER)
+        assert "take n3 out of the inventory" in caught.value.hint
+    with pytest.raises(Refused, match="is left on n2, n3") as caught:
+        undoing(want, without(used(), "n2", "n3"), LATER)
+    assert "backup.list" in caught.value.hint
+    with pytest.raises(Refused, match="no host of demo keeps anything"):
+        undoing(want, archive(want), LATER)
+
+
+def test_who_serves_stops_last(tmp_path: Path) -> None:
+    """All that takes its time is done while the members serve."""
+    want = wish(tmp_path)
+    stages = [stage.title for stage in restoring(want, archive(want)).stages]
+    assert stages == [
+        "Restore on all hosts, beside what is there",
+        "Note what is kept",
+        "Stop all members",
+        "Put it in place",
+        "Start all members together",
+        "Note that it is done",
+    ]
+
+
+def test_hosts_of_others_are_left_alone(tmp_path: Path) -> None:
+    """By their mark, or by data that nobody knows; own data that is torn, or gone, is no reason."""
+    want = wish(tmp_path)
+    now = seen(want, archive(want))
+    host = now.hosts["n2"]
+    assert host.marker
+    for strange, said in (
+        (replace(host, marker=replace(host.marker, cluster="theirs")), "is a member of the cluster theirs"),
+        (replace(host, marker=None, told=None), "is another's, or an older one's: keep it aside"),
+        (replace(host, marker=None, told=None, data=Data.UNKNOWN), "did not tell"),
+    ):
+        with pytest.raises(Refused) as caught:
+            refuse_unrestorable(want, replace(now, hosts={**now.hosts, "n2": strange}))
+        assert list(caught.value.hosts) == ["n2"]
+        assert said in caught.value.hosts["n2"]
+    for lost in (Data.TORN, Data.ABSENT, Data.EMPTY):
+        refuse_unrestorable(want, replace(now, hosts={**now.hosts, "n2": replace(host, data=lost)}))
+
+
+def raised(want: Wish, now: ClusterState, revision: int | None, at: datetime) -> int:
+    """Return the revision at which a restored cluster begins."""
+    words = raising(want.cluster, now, revision, at)
+    assert words[-1] == "--mark-compacted"
+    return begins(words, revision or 0)
+
+
+def test_revisions_only_go_up(tmp_path: Path) -> None:
+    """Above what members tell; and above those of the last restore, of the same backup say, where none is left to tell."""
+    want = wish(tmp_path)
+    now = archive(want).observe()
+    down = replace(now, hosts={name: replace(host, endpoint=None) for name, host in now.hosts.items()})
+    first = raised(want, now, 1000, AT)
+    written = first + 2 * 3600 * 1500
+    assert raised(want, down, 1000, LATER) > written
+    assert raised(want, down, written, LATER) >= written + JUMP
+
+    host = now.hosts["n1"]
+    assert host.endpoint
+    far = replace(host, endpoint=replace(host.endpoint, revision=1 << 51))
+    assert raised(want, replace(now, hosts={**now.hosts, "n1": far}), 1000, AT) == (1 << 51) + JUMP
+    assert raised(want, now, 1000, AT + timedelta(seconds=10)) >= first + JUMP, "the first was undone"
+    assert raised(want, now, None, AT + timedelta(seconds=10)) >= raised(want, now, None, AT) + JUMP
+
+
+def test_one_claim_that_nobody_believes(tmp_path: Path) -> None:
+    """etcd panics at the largest number: a member that names one near it moves nothing, and the plan says so."""
+    want = wish(tmp_path)
+    now = archive(want).observe()
+    host = now.hosts["n1"]
+    assert host.endpoint
+    odd = replace(host, endpoint=replace(host.endpoint, revision=(1 << 63) - 8))
+    claimed = replace(now, hosts={**now.hosts, "n1": odd})
+    assert raised(want, claimed, 1000, AT) == raised(want, now, 1000, AT)
+    assert raised(want, claimed, None, AT) == raised(want, now, None, AT)
+    todo = plan(want, claimed, BACKUP, Fresh(want.cluster, "t"), None, AT)
+    assert any(note.startswith("n1 claims revision 9223372036854775800, which no") for note in todo.notes)
+
+
+@pytest.mark.parametrize(
+    ("version", "tool", "can"),
+    [
+        ("3.4.26", "etcdctl", False),
+        ("3.4.27", "etcdctl", True),
+        ("3.5.9", "etcdutl", False),
+        ("3.6.0", "etcdutl", True),
+    ],
+)
+def test_where_a_release_cannot_raise_them_it_is_said(
+    tmp_path: Path, version: str, tool: str, can: bool
+) -> None:
+    """Then whatever watches has to be restarted."""
+    want = wish(tmp_path)
+    old = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
+    words = raising(old.cluster, ClusterState({}), 1, AT)
+    assert words[0] == f"/opt/etcd/v{version}/{tool}"
+    assert ("--mark-compacted" in words) == can
+    todo = plan(old, archive(want).observe(), BACKUP, Fresh(old.cluster, "t"), None, AT)
+    assert (
+        any("cannot raise revisions: restart everything that watches" in note for note in todo.notes) != can
+    )
+
+
+def test_auth_that_came_along_denies_the_comparison(tmp_path: Path) -> None:
+    """All serve, and none tells us what it holds: that is said, and is no failure."""
+    want = wish(tmp_path)
+    now = restored(want).observe()
+    denied = {
+        name: replace(host, endpoint=None, endpoint_error="etcdserver: permission denied")
+        for name, host in now.hosts.items()
+    }
+    said: list[str] = []
+    prove(replace(session(), ways=Ways(tell=said.append)), replace(now, hosts=denied), None, ())
+    assert said == ["etcd's auth denies us what the members hold: it was not compared"]
+
+
+def test_what_a_later_etcd_has_saved(tmp_path: Path) -> None:
+    """Is not given to an older line, which may take it without a word (3.5 does)."""
+    cluster = wish(tmp_path).cluster
+    for version in ("3.5.33", "3.6.0", "3.6.15"):
+        refuse_newer(cluster, replace(BACKUP, manifest=replace(manifest(), version=version)))
+    refuse_newer(cluster, BACKUP)
+    with pytest.raises(UsageError, match=r"saved by etcd 3\.7\.0, and the inventory wants 3\.6\.14"):
+        refuse_newer(cluster, replace(BACKUP, manifest=replace(manifest(), version="3.7.0")))
+
+
+def test_a_file_that_lists_strangers_only(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It is another cluster's, and no manifest has to say so; one member that is known is enough to take it."""
+    town_ = town(tmp_path)
+    strangers = {"a": "https://10.9.0.1:2380", "b": "https://10.9.0.2:2380"}
+    monkeypatch.setattr(module, "seen", lambda *given: pytest.fail("it goes on to the hosts"))
+    with pytest.raises(Refused, match="is a backup of another cluster") as caught:
+        restore(town_.session(), consent([]), replace(BACKUP, members=strangers))
+    assert caught.value.hosts == strangers
+    assert "add `--foreign`" in caught.value.hint
+    with pytest.raises(pytest.fail.Exception, match="it goes on"):
+        restore(town_.session(), consent([]), replace(BACKUP, members=strangers), foreign=True)
+    for known in (
+        {**strangers, "n2": "https://10.9.0.3:2380"},
+        {**strangers, "c": "http://10.9.0.3:2380,http://10.0.0.2:12380"},
+        {},
+    ):
+        refuse_strangers(wish(tmp_path).cluster, replace(BACKUP, members=known))
+
+
+def test_the_plan_says_whose_backup_it_is(tmp_path: Path) -> None:
+    """Where it is another cluster's: by its manifest, or by the members that it lists."""
+    want = wish(tmp_path)
+    now = seen(want, archive(want))
+
+    def notes(source: Source) -> str:
+        return "\n".join(plan(want, now, source, Fresh(want.cluster, "t"), None, AT).notes)
+
+    told = notes(replace(BACKUP, manifest=manifest(cluster="other")))
+    assert "demo.db is a backup of another cluster, other: demo gets its data" in told
+    assert "it was saved before a restore" not in told
+    assert "another cluster" not in notes(replace(BACKUP, manifest=manifest()))
+    strangers = {"a": "https://10.9.0.1:2380"}
+    assert "it is a backup of another cluster, and demo gets its data" in notes(
+        replace(BACKUP, members=strangers)
+    )
+    assert "another cluster" not in notes(
+        replace(BACKUP, members={**strangers, "n1": "https://10.9.0.2:2380"})
+    )
+
+
+def test_one_host_that_has_no_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The others are ready, and nothing comes of it: what they prepared would fill the disks of members that serve."""
+    done: list[Plan] = []
+    monkeypatch.setattr(Session, "execute", lambda self, todo: done.append(todo))
+    with pytest.raises(Refused, match="no room"), clearing_up(session(), wish(tmp_path).cluster):
+        raise Refused("n2: no room")
+    ((stage,),) = (todo.stages for todo in done)
+    assert stage.hosts == ("n1", "n2", "n3")
+    assert {path for step in stage.steps if isinstance(step, Remove) for path in step.paths} == {
+        "/var/lib/etcd/restored"
+    }
+    with clearing_up(session(), wish(tmp_path).cluster):
+        pass
+    assert len(done) == 1
+
+
+def test_clients_that_compact_at_once(tmp_path: Path) -> None:
+    """By then nobody has the revision that was restored: said, and no failure of a restore that is good."""
+    now = restored(wish(tmp_path)).observe()
+    gone = ended(stderr="Error: etcdserver: mvcc: required revision has been compacted", exit=1)
+    hosts = [Canned(name, {"ask what it holds": gone}) for name in now.hosts]
+    said: list[str] = []
+    prove(replace(session(*hosts), ways=Ways(tell=said.append)), now, None, ())
+    assert said == ["revision 1 is compacted by now: what the members hold was not compared"]
+    for host in hosts:
+        host.answers = {"ask what it holds": ended(stderr="context deadline exceeded", exit=1)}
+    with pytest.raises(Failed, match="ask what it holds"):
+        prove(session(*hosts), now, None, ())
+
+
+def test_a_restore_that_was_cut_off_and_a_node_that_came_since(tmp_path: Path) -> None:
+    """It has no note of that restore, and the cluster was in use all the same: the next one keeps what was written."""
+    want = wish(tmp_path)
+    world = archive(want)
+    world.budget = restoring(want, archive(want)).changes - 3
+    with pytest.raises(Crash):
+        run(restoring(want, world), world)
+    world.budget = None
+    world.write("third")
+    del world.machines["n3"].paths[kept_path(want.cluster)]
+    run(restoring(want, world, LATER), world)
+    undo(want, world, LAST)
+    assert world.holds() == [["first", "third"]] * 3
+
+
+def test_whoever_made_it(tmp_path: Path) -> None:
+    """Where nothing proves that, the plan says so, and what is agreed to; a member that nobody can be is nobody of ours."""
+    want = wish(tmp_path)
+    now, fresh = archive(want).observe(), Fresh(want.cluster, "new")
+    said = "nothing proves who made demo.db (it is not signed)"
+    for doubt, times in (("it is not signed", 1), ("", 0)):
+        source = replace(BACKUP, manifest=manifest(), doubt=doubt)
+        notes = plan(want, now, source, fresh, None, AT).notes
+        assert sum(said in note for note in notes) == times
+        assert module._cost(want.cluster, source).count(said) == times
+    with pytest.raises(Refused, match="is a backup of another cluster"):
+        refuse_strangers(want.cluster, replace(BACKUP, members={"x": "https://[:::]:2380"}))

@@ -1,0 +1,153 @@
+"""Restores, undos, starts, reboots and kills in any order: nothing is lost, and nobody makes two clusters of one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
+from pathlib import Path
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.observed.wal import State, Tail
+from etcdctl_remote.operations.deploy.start_stop import plan_start
+from etcdctl_remote.operations.recovery.restore import Fresh, plan
+from etcdctl_remote.operations.recovery.surviving_logs import RESTORED, Survivor
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.halfway import refuse_apart, used_since
+from etcdctl_remote.operations.rollout.restore_state import ending, forgetting, last, moved
+from etcdctl_remote.plan.step import Plan
+from tests.unit.operations.recovery.test_restore import AT, BACKUP, archive
+from tests.unit.operations.restoring import Archive
+from tests.unit.operations.rollout.test_planner import wish
+from tests.unit.operations.undoing import seen, undoing
+from tests.unit.operations.world import Crash, run
+
+
+@dataclass
+class Ageing(Archive):
+    """Hosts whose logs say when somebody led them last."""
+
+    at: datetime = AT
+    led_at: dict[tuple[str, str | None], datetime] = field(default_factory=dict)
+    """By host and cluster."""
+
+    def settle(self) -> None:
+        super().settle()
+        for machine in self._met(self.leader) if self.leader else ():
+            self.led_at[machine.name, machine.token] = self.at
+
+    def logs(self) -> dict[str, Survivor]:
+        found = {}
+        for name, machine in self.machines.items():
+            written = self.led_at.get((name, machine.token))
+            term = RESTORED + bool(written)
+            if machine.log is not None:
+                tail = Tail(term, 9, State(term, 0, 1), 100, 0, 7)
+                found[name] = Survivor(name, tail, "0.wal", written or self.at, 1)
+        return found
+
+
+@dataclass
+class Story:
+    """What an operator does, and what he was promised."""
+
+    want: Wish
+    world: Ageing
+    promised: list[str] | None = None
+    """What an undo puts back, by the plan of the last restore."""
+    count: Iterator[int] = field(default_factory=lambda: iter(range(1000)))
+
+    def now(self) -> ClusterState:
+        return used_since(self.want.cluster, seen(self.want, self.world), self.world.at, self.world.logs)
+
+    def ends(self, todo: Plan, cut: int | None) -> bool:
+        """Carry a plan out; whether it was not killed on the way."""
+        self.world.budget = cut
+        try:
+            run(todo, self.world)
+        except Crash:
+            return False
+        finally:
+            self.world.budget = None
+        return True
+
+    def restore(self, cut: int | None) -> None:
+        now = self.now()
+        fresh = Fresh(self.want.cluster, f"token {next(self.count)}")
+        todo = plan(self.want, now, BACKUP, fresh, None, self.world.at)
+        before = list(self.world.acknowledged) if now.has_quorum else None
+        goes_on = any("was cut off" in note for note in todo.notes)
+        ended = self.ends(todo, cut)
+        self.promised = (self.promised if goes_on else before) if ended else None
+
+    def undo(self, cut: int | None) -> None:
+        cluster = self.want.cluster
+        todo = undoing(self.want, self.world, self.world.at)
+        *back, forget = todo.stages
+        if not self.ends(replace(todo, stages=tuple(back)), cut):
+            return
+        run(plan_start(cluster, seen(self.want, self.world), self.want.generation), self.world)
+        run(replace(todo, stages=(forget,)), self.world)
+        assert len({machine.token for machine in self.world.machines.values()}) == 1
+        if self.promised and back:
+            assert self.world.acknowledged[: len(self.promised)] == self.promised
+        self.promised = None
+
+    def start(self, cut: int | None) -> None:
+        cluster, now = self.want.cluster, self.now()
+        refuse_apart(cluster, now)
+        todo = plan_start(cluster, now, self.want.generation)
+        if (past := last(cluster, now)) and not past.done:
+            there = moved(cluster, past, self.world.observe)
+            end = ending(cluster, past) if there else forgetting(cluster, past, "Forget it")
+            todo = replace(todo, stages=(*todo.stages, end))
+        self.ends(todo, cut)
+        running = [machine for machine in self.world.machines.values() if machine.running]
+        assert len({machine.token for machine in running}) <= 1
+
+    def boot(self, cut: int | None) -> None:
+        self.world.stop_all()
+        for name, machine in self.world.machines.items():
+            if machine.log is not None:
+                self.world.start(name)
+
+    def stop(self, cut: int | None) -> None:
+        self.world.stop_all()
+
+    def write(self, cut: int | None) -> None:
+        if self.world.has_quorum():
+            self.world.write(f"key {next(self.count)}")
+
+
+DEEDS = st.sampled_from(("restore", "restore", "undo", "undo", "start", "boot", "stop", "write"))
+MINUTES = st.sampled_from((1, 50, 90, 3000))
+
+
+@pytest.fixture(scope="module")
+def want(tmp_path_factory: pytest.TempPathFactory) -> Wish:
+    folder: Path = tmp_path_factory.mktemp("wish")
+    return wish(folder)
+
+
+@pytest.mark.long
+@settings(max_examples=600)
+@given(deeds=st.lists(st.tuples(DEEDS, MINUTES, st.none() | st.integers(0, 24)), min_size=3, max_size=10))
+def test_any_order(want: Wish, deeds: list[tuple[str, int, int | None]]) -> None:
+    """Every write lies somewhere; one cluster runs; an undo gives back what served when it was promised."""
+    story = Story(want, Ageing(**vars(archive(want))))
+    written = {"first", "second"}
+    for deed, minutes, cut in deeds:
+        story.world.at += timedelta(minutes=minutes)
+        try:
+            getattr(story, deed)(cut)
+        except Refused:
+            continue
+        written |= set(story.world.acknowledged)
+        logs = [machine.log for machine in story.world.machines.values()]
+        logs += [log for _, log in story.world.kept.values()]
+        assert written <= {key for log in logs for key in log or ()}

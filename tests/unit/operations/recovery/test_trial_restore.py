@@ -1,0 +1,84 @@
+"""A backup is restored once before anything is changed, and a manifest that lies is found out."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.backups.drill import NoRoom, Restored
+from etcdctl_remote.backups.manifest import Manifest
+from etcdctl_remote.errors import Problem, Refused
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.operations.backups.drill import Range
+from etcdctl_remote.operations.backups.fetch import Source
+from etcdctl_remote.operations.recovery.trial_restore import tried
+from tests.unit.backups.stored import manifest
+from tests.unit.operations.here import session
+from tests.unit.operations.rollout.test_planner import bare, deployed, wish
+
+Try = Callable[..., Restored | None]
+
+
+@pytest.fixture
+def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Try:
+    """Try a backup whose drill ends so."""
+    want = wish(tmp_path)
+    (tmp_path / "x.db").touch()
+    blank, live = bare(want).observe(), deployed(want).observe()
+
+    def run(
+        ends: Manifest | Problem,
+        known: Manifest | None = None,
+        *,
+        running: bool = True,
+        dry_run: bool = False,
+    ) -> Restored | None:
+        def restore(at: Range, snapshot: Path, sent: object) -> Restored:
+            if isinstance(ends, Problem):
+                raise ends
+            assert ends.content
+            return Restored(ends.content, (), False, "laptop", 1.0)
+
+        monkeypatch.setattr(Range, "restore", restore)
+        now: ClusterState = live if running else blank
+        return tried(session(), now, want, Source(tmp_path / "x.db", "x.db", known), dry_run=dry_run)
+
+    return run
+
+
+def test_what_its_manifest_says(trial: Try) -> None:
+    """Or without one; a lie is refused."""
+    known = manifest()
+    assert known.content
+    for found in (trial(known, known), trial(known, replace(known, content=None)), trial(known)):
+        assert found
+        assert found.content == known.content
+    for lie in (
+        replace(known.content, keys=57),
+        replace(known.content, revision=1),
+        replace(known.content, hash=1),
+    ):
+        with pytest.raises(Refused, match=r"x\.db is not what its manifest says: 56 keys at revision 1234"):
+            trial(known, replace(known, content=lie))
+
+
+def test_another_release_may_hash_otherwise(trial: Try) -> None:
+    """The sum of the file has proven its bytes: an upgrade since is no reason to refuse the last backup."""
+    known = manifest()
+    assert known.content
+    older = replace(known, version="3.5.16", content=replace(known.content, hash=1))
+    assert trial(known, older)
+    with pytest.raises(Refused):
+        trial(known, replace(older, content=replace(known.content, hash=1, keys=57)))
+
+
+@pytest.mark.parametrize("none", [Refused("there is no etcd 3.6.14 to restore it with"), NoRoom("no room")])
+def test_where_it_cannot_be_tried(trial: Try, none: Problem) -> None:
+    """Members that run are not stopped for what nobody has tried; a dry run shows the plan all the same."""
+    with pytest.raises(type(none)):
+        trial(none)
+    assert trial(none, dry_run=True) is None
+    assert trial(none, running=False) is None

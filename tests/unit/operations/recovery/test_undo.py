@@ -1,0 +1,201 @@
+"""An undo as a whole: whose data is taken, and where that is damaged."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.errors import Problem, Refused
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.operations.ownership import kept_path
+from etcdctl_remote.operations.recovery import undo as module
+from etcdctl_remote.operations.recovery.restore import Fresh
+from etcdctl_remote.operations.recovery.surviving_logs import Survivor
+from etcdctl_remote.operations.rollout import halfway
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.restore_state import last
+from etcdctl_remote.operations.session import Session
+from etcdctl_remote.plan.step import Plan, Step
+from etcdctl_remote.plan.steps.recover import TakeOut, Unreadable
+from etcdctl_remote.plan.steps.restore import PrepareData, SwapData
+from etcdctl_remote.plan.steps.snapshot import Incomplete
+from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.recovery.test_restore import AT, BACKUP, plan
+from tests.unit.operations.restoring import Archive
+from tests.unit.operations.rotating import Town, town
+from tests.unit.operations.undoing import left, logs
+from tests.unit.operations.world import Crash, run
+
+
+@dataclass
+class Damaged(Archive):
+    """Hosts of which some keep data that etcd cannot start with."""
+
+    damaged: set[str] = field(default_factory=set)
+    fails: dict[type[Step], Problem] = field(default_factory=dict)
+    torn: str = ""
+    """Where the tool is killed in a swap: the host is marked, and its data does not come."""
+
+    def _do(self, step: Step) -> None:
+        if isinstance(step, TakeOut) and step.host in self.damaged:
+            raise Unreadable(f"{step.host}: its data is damaged")
+        if type(step) in self.fails:
+            raise self.fails[type(step)]
+        super()._do(step)
+        if isinstance(step, SwapData) and step.host == self.torn:
+            self.torn, self.machines[step.host].log = "", None
+            raise Crash
+
+
+def restored(
+    folder: Path, monkeypatch: pytest.MonkeyPatch, *damaged: str, size: int = 3, empty: Collection[str] = ()
+) -> tuple[Town, Damaged]:
+    """A cluster that was restored from a backup of nothing, and written to since; some had no data before."""
+    found = town(folder, size)
+    world = Damaged(**vars(found.world), snapshots={BACKUP.path: []}, damaged=set(damaged))
+    found.world = world
+    for name in empty:
+        world.stop(name)
+        world.machines[name].log = None
+
+    def read(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
+        return logs(world, now)
+
+    monkeypatch.setattr(module, "survivors", read)
+    monkeypatch.setattr(module, "prove", lambda *given: None)
+    want = Wish(found.cluster, found.session().prepare(), {})
+    run(plan(want, world.observe(), BACKUP, Fresh(want.cluster, "new"), None, AT), world)
+    world.write("since")
+    return found, world
+
+
+def test_data_that_is_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It may be why somebody restored: that of the others is taken, as long as they are a majority."""
+    found, world = restored(tmp_path, monkeypatch, "n3")
+    module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+    assert world.holds() == [["first"]] * 3
+    assert any("n3: its data is damaged; that of n2 is taken" in line for line in found.told)
+
+
+def test_too_much_is_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Nobody is stopped: what was restored serves on."""
+    found, world = restored(tmp_path, monkeypatch, "n2", "n3")
+    with pytest.raises(Unreadable) as caught:
+        module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+    assert "backup.list" in caught.value.hint
+    assert world.holds() == [["since"]] * 3
+    assert world.has_quorum()
+
+
+def test_twice(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The second does not take away what the first has brought; it says where the rest lies."""
+    found, world = restored(tmp_path, monkeypatch)
+    module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+    with pytest.raises(Refused, match="no host of demo keeps anything") as caught:
+        module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+    assert "moved-aside.*-undone/member/snap/db" in caught.value.hint
+    assert world.holds() == [["first"]] * 3
+
+
+def test_a_bare_majority_with_a_log_that_cannot_be_read(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Two of five may both lack what was acknowledged: the third of those that were left has it."""
+    found, world = restored(tmp_path, monkeypatch, size=5, empty=("n4", "n5"))
+    read = module.survivors
+    monkeypatch.setattr(
+        module, "survivors", lambda *given: {n: one for n, one in read(*given).items() if n != "n3"}
+    )
+    with pytest.raises(Refused, match="could not be read on a majority") as caught:
+        module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+    assert list(caught.value.hosts) == ["n3"]
+    assert world.holds() == [["since"]] * 5
+
+
+def torn(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Town, Damaged]:
+    """An undo that was killed when the last host was marked, and had no data yet."""
+    found, world = restored(folder, monkeypatch)
+    world.torn = "n3"
+    with pytest.raises(Crash):
+        module.undo(found.session(), consent([], confirm="demo"), folder)
+    assert world.holds() == [["first"], ["first"], None]
+    return found, world
+
+
+def test_killed_in_a_swap(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """All are marked by then, and one has no data: the next run does not take that for the end."""
+    found, world = torn(tmp_path, monkeypatch)
+    module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+    assert world.holds() == [["first"]] * 3
+    assert world.has_quorum()
+
+
+@pytest.mark.parametrize("serves", [True, False])
+def test_killed_in_a_swap_and_used_since(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, serves: bool
+) -> None:
+    """The others came up and were written to: none of that is taken away, also where they are stopped again."""
+    found, world = torn(tmp_path, monkeypatch)
+    for name in ("n1", "n2"):
+        world.start(name)
+    world.write("fourth")
+    if not serves:
+        world.stop_all()
+        monkeypatch.setattr(module, "survivors", lambda *given: {"n1": left("n1", 9)})
+    module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+    assert world.holds() == [["first", "fourth"], ["first", "fourth"], None]
+    assert world.has_quorum()
+
+
+def test_killed_before_anything_was_swapped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """What was restored is in place still: that is said, and a start ends the restore, not its undo."""
+    found, world = restored(tmp_path, monkeypatch)
+    world.budget = 1 + 3 * 3  # take out; prepare, note and stop on each host
+    with pytest.raises(Crash):
+        module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+    world.budget = None
+    assert world.holds() == [["since"]] * 3
+    session, path = found.session(), kept_path(found.cluster)
+
+    def now() -> ClusterState:
+        return world.observe(dict.fromkeys(world.machines, (path,)))
+
+    past = last(found.cluster, now())
+    assert past
+    assert "`start` brings up what that restore had put in place" in halfway.told(session, now(), past)
+    start = halfway.ended_by(session, now(), Plan("start demo", ()))
+    assert start.notes[0].startswith("on n1, n2, n3 lies what the restore that began on")
+    assert "`restore --undo --confirm demo` again, and it goes on" in start.notes[0]
+    run(start, world)
+    assert last(found.cluster, now()) == replace(past, undone=0, done=True)
+
+
+@pytest.mark.parametrize(
+    ("step", "problem"),
+    [
+        (
+            PrepareData,
+            Refused("n1: it cannot be restored there: /var/lib/etcd has 9 KiB free, 99 KiB are needed"),
+        ),
+        (TakeOut, Incomplete("n3", "save all it holds", "etcdserver: user name not found", 0)),
+    ],
+    ids=["no room", "no root of etcd's auth"],
+)
+def test_what_cannot_be_made_anew(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: type[Step], problem: Problem
+) -> None:
+    """It is put back as it is; before that starts, the plan says why, and who has to restart."""
+    found, world = restored(tmp_path, monkeypatch)
+    world.fails[step] = problem
+    shown: list[Plan] = []
+    module.undo(found.session(), consent(shown, confirm="demo"), tmp_path)
+    assert world.holds() == [["first"]] * 3
+    assert world.has_quorum()
+    first, second = ("\n".join(todo.notes) for todo in shown)
+    assert "restart everything that watches" not in first
+    assert "restart everything that watches" in second
+    assert problem.message.partition(": ")[2] in second
+    assert "restart everything that watches" in found.told[-1]

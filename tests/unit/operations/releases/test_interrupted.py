@@ -1,0 +1,302 @@
+"""An upgrade or a downgrade that ended half way: every member serves again, and a rerun leads on."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.errors import CommandFailed, Failed, Problem, Refused
+from etcdctl_remote.observed.state import ClusterState, HostState, UnitState
+from etcdctl_remote.operations.releases import steps as road
+from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.operations.releases.put_back import loaded
+from etcdctl_remote.operations.rollout.restart_member import RESTART_DEADLINE
+from etcdctl_remote.operations.status.versions import looked_up
+from etcdctl_remote.plan.steps.node import InstallRelease, RestartEtcd
+from etcdctl_remote.plan.steps.release import EnableDowngrade
+from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.lineage import reloaded
+from tests.unit.operations.releases.test_upgrade import NEWEST, Found, downgrade, steps, upgrade, whole, world
+from tests.unit.operations.rotating import Town, restarts
+from tests.unit.operations.world import Crash
+
+OLD, NEW = Version(3, 5, 33), Version(3, 6, 14)
+
+
+def cut_off(town: Town, node: str, run: Callable[[], object], kind: type = RestartEtcd) -> None:
+    """Kill a run as soon as it has restarted this node, or taken another kind of step there."""
+    there = world(town)
+    original = there._do
+
+    def do(step: object) -> None:
+        original(step)  # type: ignore[arg-type]
+        if isinstance(step, kind) and step.host == node:  # type: ignore[attr-defined]
+            raise Crash
+
+    there._do = do  # type: ignore[method-assign]
+    with pytest.raises(Crash):
+        run()
+    there._do = original  # type: ignore[method-assign]
+
+
+def dies_after(town: Town, node: str, other: str) -> None:
+    """One node's etcd falls for good once another has restarted."""
+    there = world(town)
+    original = there._do
+
+    def do(step: object) -> None:
+        original(step)  # type: ignore[arg-type]
+        if isinstance(step, RestartEtcd) and step.host == other:
+            there.stop(node)
+
+    there._do = do  # type: ignore[method-assign]
+
+
+@pytest.mark.parametrize(("size", "node"), [(3, "n2"), (3, "n1"), (1, "n1")])
+def test_whoever_a_killed_run_left_on_a_broken_release_is_put_back(at: Found, size: int, node: str) -> None:
+    """By the same command, which goes on; `n1` leads, and so is the last."""
+    town = at("3.5.33", size=size)
+    there = world(town)
+    there.broken = {(node, "3.6.14")}
+    cut_off(town, node, lambda: upgrade(town, NEW))
+    assert not there.machines[node].ready
+    assert [str(step) for stage in upgrade(town, NEW, dry_run=True).stages for step in stage.steps]
+    with pytest.raises(Failed, match=rf"{node} did not come back .* was put back on 3\.5\.33, and serves"):
+        upgrade(town, NEW)
+    assert all(machine.ready for machine in there.machines.values())
+    there.broken = set()
+    upgrade(town, NEW)
+    assert set(there.runs.values()) == {NEW}
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_who_was_only_stopped_is_not_put_back(at: Found, size: int) -> None:
+    """The cluster may have agreed on the new line since, and nobody is there to tell."""
+    town = at("3.5.33", size=size)
+    there = world(town)
+    cut_off(town, "n1", lambda: upgrade(town, NEW))
+    for name in there.machines:
+        there.stop(name)
+    with pytest.raises(Refused, match="not every member of demo serves") as error:
+        upgrade(town, NEW)
+    assert "`start` starts who is down" in error.value.hint
+    assert "v3.6.14/" in (there.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
+    for name in there.machines:
+        there.start(name)
+    upgrade(town, NEW)
+    assert set(there.runs.values()) == {NEW}
+
+
+def test_who_comes_up_with_neither_release_keeps_the_new_one(at: Found) -> None:
+    """A member alone whose disk is full, say: etcd of the old line would refuse its data for ever."""
+    town = at("3.5.33", size=1)
+    there = world(town)
+    there.broken = {("n1", "3.6.14"), ("n1", "3.5.33")}
+    cut_off(town, "n1", lambda: upgrade(town, NEW))
+    with pytest.raises(Failed, match=r"n1 does not come up with etcd 3\.6\.14, nor with 3\.5\.33: "):
+        upgrade(town, NEW)
+    assert "v3.6.14/" in (there.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
+    there.broken = set()
+    there.start("n1")
+    upgrade(town, NEW)
+    assert set(there.runs.values()) == {NEW}
+
+
+def test_a_killed_downgrade_puts_back_too(at: Found) -> None:
+    """On the newer release: the downgrade stays under way."""
+    town = at("3.7.1")
+    there = world(town)
+    there.broken = {("n2", "3.6.14")}
+    cut_off(town, "n2", lambda: downgrade(town, "3.6"))
+    with pytest.raises(Failed, match=r"n2 did not come back .* was put back on 3\.7\.1, and serves"):
+        downgrade(town, "3.6")
+    there.broken = set()
+    downgrade(town, "3.6")
+    whole(town, NEW)
+
+
+@pytest.mark.parametrize("task", ["upgrade", "downgrade"])
+def test_who_dies_between_two_turns_is_told_with_who_runs_what(at: Found, task: str) -> None:
+    """It gets no other release out of its turn; something was changed, so exit 1; `start` leads on."""
+    town = at("3.5.33" if task == "upgrade" else "3.7.1")
+    dies_after(town, "n3", "n2")
+    with pytest.raises(Failed) as error:
+        upgrade(town, NEW) if task == "upgrade" else downgrade(town, "3.6")
+    there = world(town)
+    old = str(there.runs["n3"])
+    assert not isinstance(error.value, Refused)
+    assert "etcd 3.6.14 on n2" in error.value.message
+    assert f"etcd {old} on n1 n3" in error.value.message
+    assert "nothing was changed" not in error.value.message
+    assert "`start`" in error.value.hint
+    assert f"v{old}/" in (there.machines["n3"].paths["/usr/local/bin/etcd"].target or "")
+    del there._do
+    there.start("n3")
+    upgrade(town, NEW) if task == "upgrade" else downgrade(town, "3.6")
+    whole(town, NEW)
+
+
+@pytest.mark.parametrize("task", ["upgrade", "downgrade"])
+def test_what_does_not_last_ends_the_run(at: Found, task: str) -> None:
+    """Somebody changes a directory back each time: no run goes on for ever, holding the lock."""
+    town = at("3.5.33" if task == "upgrade" else "3.7.1")
+    there = world(town)
+    original = there.settle
+
+    def settle() -> None:
+        original()
+        for machine in there.machines.values():
+            machine.paths["/etc/etcd"] = replace(machine.paths["/etc/etcd"], mode=0o2750)
+
+    there.settle = settle  # type: ignore[method-assign]
+    there.forget(150)
+    with pytest.raises(Failed, match="did not last") as error:
+        upgrade(town, NEW) if task == "upgrade" else downgrade(town, "3.6")
+    assert set(error.value.hosts) == {"n1", "n2", "n3"}
+    assert len(steps(town, "restart etcd")) == 3
+
+
+@pytest.mark.parametrize(("start", "target"), [("3.7.1", "3.7.1"), ("3.6.14", "3.6.14")])
+def test_a_downgrade_that_restarted_nobody_is_given_up(at: Found, start: str, target: str) -> None:
+    """One that was announced, or the checkpoint before 3.7: all run what is asked for, and yet something is to be done."""
+    town = at(start)
+    run = (lambda: downgrade(town, "3.6")) if start == "3.7.1" else (lambda: upgrade(town))
+    cut_off(town, "n1", run, EnableDowngrade)
+    assert world(town).downgrade
+    (way,) = [line for line in looked_up(town.session()).way if "under way" in line]
+    assert f"`upgrade --to {target}`" in way
+    todo = reloaded(town).deploy()
+    assert (bool(todo), todo.notes[-1]) == (False, way)
+    upgrade(town, Version.parse(target))
+    assert steps(town, "restart etcd") == []
+    whole(town, Version.parse(target))
+
+
+@pytest.mark.parametrize(
+    ("start", "target"), [("3.5.33", NEW), ("3.4.45", OLD), ("3.6.12", NEWEST), ("3.6.20", NEWEST)]
+)
+def test_an_upgrade_is_given_up_while_the_cluster_is_of_the_old_line(
+    at: Found, start: str, target: Version
+) -> None:
+    """By what `deploy` names: nothing has to be announced, and who was not touched stays as it is."""
+    town = at(start)
+    upgrade(town, target, pause=True)
+    with pytest.raises(Refused) as error:
+        town.deploy()
+    assert f"`downgrade --to {start[:3]}`" in str(error.value)
+    before = town.starts()
+    downgrade(town, start[:3])
+    assert not steps(town, "tell the cluster")
+    assert sum(restarts(town, before).values()) == 1
+    whole(town, Version.parse(start))
+
+
+def test_a_deploy_amid_a_checkpoint_does_its_work_and_tells_of_it(at: Found) -> None:
+    """All run one release: it may have to mend the very member for which `upgrade` would not go on."""
+    town = at("3.6.14")
+    cut_off(town, "n1", lambda: upgrade(town), EnableDowngrade)
+    source = town.cluster.source
+    source.write_text(source.read_text().replace("settings: {}", "settings: {snapshot-count: 5000}"))
+    world(town).stop("n2")
+    before = town.starts()
+    todo = reloaded(town).deploy()
+    assert any("a downgrade to 3.5 is under way" in note for note in todo.notes)
+    assert set(restarts(town, before).values()) == {1}
+    upgrade(town)
+    whole(town, NEWEST)
+
+
+def test_a_bad_patch_is_taken_back(at: Found) -> None:
+    """By what `deploy`, `versions` and `upgrade` name."""
+    town, good = at("3.6.14"), Version(3, 6, 13)
+    source = town.cluster.source
+    source.write_text(source.read_text().replace("3.6.14", "3.6.13"))
+    reloaded(town)
+    with pytest.raises(Refused) as refused:
+        town.deploy()
+    with pytest.raises(Refused) as older:
+        upgrade(town, good)
+    for said in (str(refused.value), str(older.value), looked_up(town.session()).way[0]):
+        assert "`downgrade --to 3.6.13`" in said
+    agreed = consent(town.shown, confirm="demo")
+    todo = up.upgrade(town.session(), agreed, up.Task(good, back=True))
+    assert todo.title == "downgrade demo: 3.6.14 → 3.6.13"
+    whole(town, good)
+    with pytest.raises(Refused, match="is `upgrade`"):
+        up.upgrade(town.session(), agreed, up.Task(NEW, back=True))
+
+
+def test_who_still_reads_its_data_is_given_the_time_of_a_turn() -> None:
+    """A large database takes minutes; a process that ended, or had five minutes, is waited for no longer."""
+
+    def at(pid: int, age: float, *, active: str = "activating") -> ClusterState:
+        unit = UnitState(active=active, pid=pid, age=age)
+        return ClusterState({"n2": HostState("n2", unit=unit)}, {}, 0.0)
+
+    gate = loaded(["n2"], at(7, 1.0))
+    assert gate(at(7, 60.0)) == "n2: etcd was started a moment ago"
+    assert gate(at(7, RESTART_DEADLINE)) is None
+    assert gate(at(8, 1.0)) is None
+    assert gate(at(0, 0.0, active="failed")) is None
+
+
+def fails_at(town: Town, node: str, kind: type, problem: Problem) -> None:
+    """One kind of step fails on one node."""
+    there = world(town)
+    original = there._do
+
+    def do(step: object) -> None:
+        if isinstance(step, kind) and step.host == node:  # type: ignore[attr-defined]
+            raise problem
+        original(step)  # type: ignore[arg-type]
+
+    there._do = do  # type: ignore[method-assign]
+
+
+def test_a_command_that_fails_in_the_middle_says_who_runs_what_and_how_to_go_on(at: Found) -> None:
+    """systemd refuses a restart: the host is about to reboot."""
+    town = at("3.5.33")
+    refused = CommandFailed("n3", "restart etcd.service", 4, "Transaction is destructive.")
+    fails_at(town, "n3", RestartEtcd, refused)
+    with pytest.raises(Failed) as caught:
+        upgrade(town, NEW)
+    assert str(caught.value) == (
+        "n3: restart etcd.service: exit 4: Transaction is destructive.; "
+        "by now it is etcd 3.5.33 on n1 n3, etcd 3.6.14 on n2\n"
+        "  → run the same command again: it goes on from here"
+    )
+
+
+def test_a_downgrade_that_was_announced_is_named_though_all_run_what_they_ran(at: Found) -> None:
+    """The members take no newer release until it is over, or given up."""
+    town = at("3.7.1")
+    fails_at(town, "n2", RestartEtcd, CommandFailed("n2", "restart etcd.service", 1, "no"))
+    with pytest.raises(
+        Failed, match=r"by now it is etcd 3.7.1 on n1 n2 n3, and a downgrade to 3.6\S* is under way"
+    ):
+        downgrade(town, "3.6")
+
+
+def test_what_ends_before_anything_was_changed_is_told_as_it_is(at: Found) -> None:
+    """A gate that closes at the first stage: exit 4, nothing to go on from."""
+    town = at("3.5.33")
+    refused = Refused("n1: no", "mend it")
+    fails_at(town, "n1", InstallRelease, refused)
+    with pytest.raises(Refused) as caught:
+        upgrade(town, NEW)
+    assert caught.value.message == "n1: no"
+
+
+def test_taking_a_downgrade_back_restarts_nobody(at: Found, monkeypatch: pytest.MonkeyPatch) -> None:
+    """So nobody is refused for links that a restart would cut."""
+    asked: list[frozenset[str]] = []
+    monkeypatch.setattr(road, "refuse_cutting_off", lambda *given: asked.append(frozenset(given[-1])))
+    town = at("3.6.14")
+    cut_off(town, "n1", lambda: upgrade(town), EnableDowngrade)
+    upgrade(town, NEW)
+    assert world(town).downgrade == ""
+    upgrade(town)
+    assert asked == [{"n1", "n2", "n3"}, set(), {"n1", "n2", "n3"}]

@@ -1,0 +1,170 @@
+"""What a member gets that does not come up with another release: what it had, or what the inventory says by now."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.desired.host.hostspec import UNIT_PATH
+from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.operations.releases import upgrade as up
+from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.lineage import reloaded
+from tests.unit.operations.releases.test_interrupted import NEW, OLD, cut_off
+from tests.unit.operations.releases.test_upgrade import Found, downgrade, steps, upgrade, whole, world
+from tests.unit.operations.rotating import Town
+
+HEAVY = "max-concurrent-streams: 7"
+"""A setting that was never deployed, and with which no etcd comes up."""
+
+
+def edit(town: Town, old: str, new: str) -> None:
+    """Somebody edits the inventory, and deploys nothing."""
+    source = town.cluster.source
+    text = source.read_text()
+    assert old in text
+    source.write_text(text.replace(old, new))
+
+
+def heavy(town: Town, node: str) -> None:
+    """One node gets a setting with which its etcd ends at once."""
+    address = f"{node}: 10.0.0.{node[1:]}"
+    edit(town, address, f"{node}: {{address: 10.0.0.{node[1:]}, settings: {{{HEAVY}}}}}")
+    world(town).poison = f"--{HEAVY.replace(': ', '=')}"
+
+
+@pytest.mark.parametrize("node", ["n2", "n3", "n1"])
+def test_what_was_never_deployed_is_not_put_back(at: Found, node: str) -> None:
+    """The member serves again with the files it had; the mended inventory comes with its next turn."""
+    town = at("3.5.33")
+    heavy(town, node)
+    with pytest.raises(Failed, match=rf"{node} did not come back .* was put back on 3\.5\.33, and serves"):
+        upgrade(town, NEW)
+    assert all(machine.ready for machine in town.world.machines.values())
+    edit(town, HEAVY, "max-concurrent-streams: 900")
+    upgrade(town, NEW)
+    whole(town, NEW)
+
+
+@pytest.mark.parametrize("task", ["upgrade", "downgrade"])
+def test_a_mended_inventory_reaches_who_is_down(at: Found, task: str) -> None:
+    """A killed run has written over what n3 had: it stays down until the inventory is mended, and the task goes on."""
+    town = at("3.5.33")
+    heavy(town, "n3")
+    cut_off(town, "n3", lambda: upgrade(town, NEW))
+    with pytest.raises(Failed) as first:
+        upgrade(town, NEW)
+    assert "`logs --node n3`" in first.value.hint
+    assert "run the same command again" in first.value.hint
+    with pytest.raises(Refused, match="not every member") as second:
+        upgrade(town, NEW)
+    assert "what the inventory has wrong, mend there" in second.value.hint
+    edit(town, HEAVY, "max-concurrent-streams: 900")
+    upgrade(town, NEW) if task == "upgrade" else downgrade(town, "3.5")
+    whole(town, NEW if task == "upgrade" else OLD)
+
+
+def test_who_was_stopped_gets_nothing_new(at: Found) -> None:
+    """`start` starts it with what it served with; what was edited since comes with its turn."""
+    town = at("3.5.33")
+    edit(town, "settings: {}", "settings: {max-concurrent-streams: 900}")
+    town.world.stop("n2")
+    with pytest.raises(Refused, match="not every member") as error:
+        upgrade(town, NEW)
+    assert "`start` starts who is down" in error.value.hint
+    assert not steps(town, "write")
+    town.world.start("n2")
+    upgrade(town, NEW)
+    whole(town, NEW)
+
+
+def raised(town: Town) -> None:
+    """The member alone comes up with the new line, agrees with itself on it, and falls before anybody looks."""
+    there = world(town)
+    original = there.start
+
+    def start(name: str) -> None:
+        original(name)
+        if there.runs[name] == NEW:
+            there.agreed, there.start = NEW.line, original  # type: ignore[method-assign]
+            there.broken = {(name, str(NEW))}
+            there.stop(name)
+            original(name)
+
+    there.start = start  # type: ignore[method-assign]
+
+
+def test_a_member_alone_keeps_a_line_it_has_agreed_on(at: Found) -> None:
+    """With the old one it never comes up again: it gets the new one back, and says who serves truthfully."""
+    town = at("3.5.33", size=1)
+    raised(town)
+    with pytest.raises(
+        Failed, match=r"n1 did not come back with etcd 3\.6\.14: .*; nor on 3\.5\.33: "
+    ) as error:
+        upgrade(town, NEW)
+    assert "`logs --node n1`" in error.value.hint
+    assert "v3.6.14/" in (world(town).machines["n1"].paths["/usr/local/bin/etcd"].target or "")
+    world(town).broken = set()
+    upgrade(town, NEW)
+    assert set(world(town).runs.values()) == {NEW}
+
+
+def patch(town: Town, version: Version) -> None:
+    """`downgrade --to` an older patch."""
+    up.upgrade(reloaded(town).session(), consent(town.shown, confirm="demo"), up.Task(version, back=True))
+
+
+@pytest.mark.parametrize("size", [1, 3])
+@pytest.mark.parametrize("ahead", [False, True])
+def test_a_killed_step_to_an_older_patch_is_taken_back(at: Found, size: int, ahead: bool) -> None:
+    """Whatever the inventory says by then."""
+    town, older = at("3.6.14", size=size), Version(3, 6, 13)
+    there = world(town)
+    there.broken = {("n1", "3.6.13")}
+    cut_off(town, "n1", lambda: patch(town, older))
+    if ahead:
+        edit(town, "3.6.14", "3.6.13")
+    with pytest.raises(Failed, match=r"n1 did not come back with etcd 3\.6\.13, was put back on 3\.6\.14"):
+        patch(town, older)
+    assert there.machines["n1"].ready
+    there.broken = set()
+    patch(town, older)
+    assert set(there.runs.values()) == {older}
+
+
+def test_who_falls_after_an_upgrade_has_ended_keeps_its_release(at: Found) -> None:
+    """What was before is no way on: members are not mixed again, and the next upgrade has a snapshot of its own."""
+    town = at("3.5.32")
+    upgrade(town, OLD)
+    there = world(town)
+    there.broken = {("n2", str(OLD))}
+    there.stop("n2")
+    there.start("n2")
+    with pytest.raises(Refused, match="not every member"):
+        upgrade(town, NEW)
+    assert there.runs["n2"] == OLD
+    there.broken = set()
+    there.start("n2")
+    saved = len(there.snapshots)
+    upgrade(town, NEW)
+    assert len(there.snapshots) == saved + 1
+    whole(town, NEW)
+
+
+def test_a_unit_that_no_etcd_was_started_with_is_not_put_back(at: Found) -> None:
+    """Somebody edited it and restarted nobody: it has our digest, and a flag that was never tried."""
+    town = at("3.5.33")
+    there = world(town)
+    unit = there.machines["n2"].paths[UNIT_PATH]
+    edited = (unit.text or "").replace("  --name=n2", "  --name=n2 \\\n  --max-concurrent-streams=7")
+    assert edited != unit.text
+    there.machines["n2"].paths[UNIT_PATH] = replace(
+        unit, text=edited, sha256=hashlib.sha256(edited.encode()).hexdigest()
+    )
+    there.broken, there.poison = {("n2", str(NEW))}, "--max-concurrent-streams=7"
+    with pytest.raises(Failed, match=r"n2 did not come back .* was put back on 3\.5\.33, and serves"):
+        upgrade(town, NEW)
+    assert there.machines["n2"].ready

@@ -1,0 +1,221 @@
+"""What is seen to before an upgrade stops anybody: the release, the inventory, the snapshot."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdctl_remote.desired.etcd import translate
+from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.operations.releases.steps import Road, saving
+from etcdctl_remote.operations.rollout.data_checks import refuse_divided
+from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.releases.test_upgrade import NEWEST, Found, downgrade, upgrade, whole, world
+from tests.unit.operations.rotating import Town
+
+
+@pytest.mark.parametrize("target", ["3.5.0", "3.5.2", "3.6.0"])
+def test_a_release_to_be_avoided_takes_the_name_of_the_cluster(at: Found, target: str) -> None:
+    """And the plan says what breaks; nothing is done for a `--yes`."""
+    town = at("3.5.33" if target == "3.6.0" else "3.4.45")
+    wanted = up.Task(Version.parse(target))
+    with pytest.raises(UsageError, match="nobody to ask"):
+        up.upgrade(town.session(), consent(town.shown), wanted)
+    assert town.world.done == []
+    (note,) = [line for line in town.shown[0].notes if "is to be avoided" in line]
+    assert "a snapshot applied during a defragmentation corrupts data (#20650)" in note
+    assert up.upgrade(town.session(), consent([], dry_run=True), wanted)
+    up.upgrade(town.session(), consent([], confirm="demo"), wanted)
+    assert set(world(town).runs.values()) == {Version.parse(target)}
+
+
+def test_what_is_known_of_the_target_is_told(at: Found) -> None:
+    """Where there is nothing to avoid, too; going back brings back what was mended."""
+    notes = upgrade(at("3.5.33"), Version(3, 6, 13), dry_run=True).notes
+    assert any("known of etcd 3.6.13: " in note and "CVE-2026-73500" in note for note in notes)
+    assert any("(#18667, mended in 3.7.0)" in note for note in notes)
+    assert any("(#18667, mended in 3.7.0)" in note for note in downgrade(at("3.7.1"), "3.6").notes)
+
+
+@pytest.mark.parametrize("task", ["upgrade", "downgrade"])
+def test_an_inventory_that_could_not_follow_is_refused_before_anything(at: Found, task: str) -> None:
+    """With its line: the cluster is as it was, and the file."""
+    town = at("3.6.14")
+    source = town.cluster.source
+    source.write_text(source.read_text().replace('version: "3.6.14"', "version: >-\n  3.6.14"))
+    before = source.read_bytes()
+    with pytest.raises(
+        UsageError, match=rf"{source}:3: could not be changed.*nothing was changed on any host"
+    ):
+        upgrade(town) if task == "upgrade" else downgrade(town, "3.5")
+    assert (town.world.done, source.read_bytes(), town.shown) == ([], before, [])
+
+
+def test_gates_go_down_and_up_again(at: Found) -> None:
+    """The inventory follows, and `deploy` has nothing to do."""
+    town = at("3.6.14", settings="feature-gates: {LeaseCheckpoint: true}")
+    downgrade(town, "3.5")
+    assert "settings: {experimental-enable-lease-checkpoint: true}" in town.cluster.source.read_text()
+    whole(town, Version(3, 5, 33))
+    upgrade(town)
+    assert "settings: {feature-gates: {LeaseCheckpoint: true}}" in town.cluster.source.read_text()
+    whole(town, NEWEST)
+
+
+def test_a_log_that_is_rotated_is_rehearsed_with_a_file(at: Found) -> None:
+    """etcd rotates nothing else; its own log is not written to."""
+    log = "log-outputs: /var/log/etcd/etcd.log, enable-log-rotation: true"
+    whole(town := at("3.6.14", settings=log), Version(3, 6, 14))
+    upgrade(town)
+    whole(town, NEWEST)
+
+
+def by_hand(town: Town, node: str, version: str) -> None:
+    """Somebody put another release on a node."""
+    for machine in town.world.machines.values():
+        machine.releases.add(version)
+    world(town).runs[node] = Version.parse(version)
+    link = town.world.machines[node].paths["/usr/local/bin/etcd"]
+    town.world.machines[node].paths["/usr/local/bin/etcd"] = replace(
+        link, target=f"/opt/etcd/v{version}/etcd"
+    )
+
+
+def test_members_on_two_patches_are_saved_too(at: Found) -> None:
+    """Somebody patched one of them by hand: no snapshot was ever made."""
+    town = at("3.5.16")
+    by_hand(town, "n2", "3.5.17")
+    upgrade(town, Version(3, 5, 33))
+    assert len(world(town).snapshots) == 1
+    done = [step for _, step in town.world.done]
+    assert done.index(f"save a snapshot to {world(town).snapshots[0]}") < done.index("restart etcd")
+
+
+def test_a_course_that_goes_on_keeps_its_snapshot_and_says_so(at: Found) -> None:
+    """One a release of the way and no more, however often it pauses; a day later it is an old one."""
+    town = at("3.5.33")
+    upgrade(town, Version(3, 6, 14), pause=True)
+    todo = upgrade(town, Version(3, 6, 14), pause=True)
+    (path,) = world(town).snapshots
+    assert any(f"the snapshot from before stays ({path})" in note for note in todo.notes)
+    old = Path(path).name.replace(Path(path).name[:8], "20200102")
+    Path(path).rename(Path(path).with_name(old))
+    todo = upgrade(town, Version(3, 6, 14))
+    assert len(world(town).snapshots) == 2
+    assert not any("snapshot from before" in note for note in todo.notes)
+
+
+def test_members_that_disagree_on_who_is_one_end_an_upgrade(at: Found) -> None:
+    """Whom an older patch removed is back, or a learner again: named before the next one restarts, with the way out."""
+    town = at("3.6.13")
+    now = town.world.observe()
+    listed = now.hosts["n1"].members
+    assert listed
+    again = (replace(listed[0], learner=True), *listed[1:])
+    odd = replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], members=again)})
+    assert odd.members == listed, "what most say, whoever is asked first"
+    refuse_divided(town.cluster, now)
+    with pytest.raises(Refused, match="do not agree on who is one") as caught:
+        refuse_divided(town.cluster, odd)
+    assert "`replace-node --name n1 --confirm demo`: it takes what the others hold" in caught.value.hint
+    assert {name for name, why in caught.value.hosts.items() if "(learner)" in why} == {"n1"}
+
+
+def test_without_a_leader_in_sight_somebody_else_is_asked(at: Found) -> None:
+    """Whoever has applied most; where nobody can be asked it is refused."""
+    town = at("3.5.33")
+    want = Road(town.cluster, town.held, translate.written(town.cluster.source), {})
+    now = town.world.observe()
+    running = dict.fromkeys(now.hosts, Version(3, 5, 33))
+    blind = {name: _seen(host, leader=1, raft_index=999) for name, host in now.hosts.items()}
+    blind["n2"] = _seen(blind["n2"], raft_applied=999)
+    assert replace(now, hosts=blind).leader is None
+    steps = saving(want, replace(now, hosts=blind), running, datetime.now(UTC))
+    assert {step.host for step in steps} == {"n2"}
+    mute = {name: replace(host, told=None) for name, host in blind.items()}
+    with pytest.raises(Refused, match="can be asked for a snapshot"):
+        list(saving(want, replace(now, hosts=mute), running, datetime.now(UTC)))
+
+
+def _seen(host: HostState, **what: Any) -> HostState:
+    assert host.endpoint
+    return replace(host, endpoint=replace(host.endpoint, **what))
+
+
+def test_what_was_edited_and_never_deployed_is_told(at: Found) -> None:
+    """It comes with the restarts; where nothing was edited, nothing is said."""
+    town = at("3.6.14")
+    told = "has changed since the last `deploy` comes with these restarts (n1, n2, n3)"
+    assert not [note for note in upgrade(town, dry_run=True).notes if told in note]
+    source = town.cluster.source
+    source.write_text(source.read_text() + "service: {Nice: -5}\n")
+    assert [note for note in upgrade(town, dry_run=True).notes if told in note]
+
+
+def seen_as(town: Town, change: Callable[[HostState], HostState]) -> None:
+    """Every observation of a host is changed so."""
+    there = town.world
+    original = there._host
+    there._host = lambda machine, dialled: change(original(machine, dialled))  # type: ignore[method-assign]
+
+
+def test_nothing_begins_while_an_alarm_is_raised(at: Found) -> None:
+    """But what has begun goes on."""
+    town = at("3.5.33")
+    upgrade(town, Version(3, 6, 14), pause=True)
+    alarm = ("memberID:77 alarm:NOSPACE ",)
+    seen_as(town, lambda host: _seen(host, errors=alarm) if host.endpoint else host)
+    upgrade(town, Version(3, 6, 14))
+    assert set(world(town).runs.values()) == {Version(3, 6, 14)}
+    with pytest.raises(Refused, match="the alarm NOSPACE is raised; nothing was changed") as error:
+        upgrade(town, NEWEST)
+    assert error.value.hosts == {"4d": "NOSPACE"}
+
+
+def test_members_that_have_parted_are_refused(at: Found) -> None:
+    """Before anything is stopped or told to etcd; what has begun goes on."""
+    town = at("3.5.33")
+    town.parted["n3"] = "a stray key"
+    with pytest.raises(Refused, match="the members hold different data at revision") as error:
+        upgrade(town, Version(3, 6, 14))
+    assert "`replace-node --name n3 --confirm demo`: it takes what the others hold" in error.value.hint
+    assert set(error.value.hosts) == {"n1", "n2", "n3"}
+    assert set(world(town).runs.values()) == {Version(3, 5, 33)}
+    town.parted["n2"] = "another"
+    with pytest.raises(Refused) as error:
+        upgrade(town, Version(3, 6, 14))
+    assert "no majority agrees" in error.value.hint
+
+
+def test_the_data_of_a_big_database_is_not_compared(at: Found) -> None:
+    """No member takes a write while it hashes; the plan says so, and what does it by hand."""
+    town = at("3.5.33")
+    town.parted["n3"] = "a stray key"
+    seen_as(town, lambda host: _seen(host, db_size=3 << 30) if host.endpoint else host)
+    todo = upgrade(town, Version(3, 6, 14))
+    assert any("the database has 3 GiB: what the members hold is not compared" in note for note in todo.notes)
+
+
+def test_a_release_that_would_hide_its_members_is_refused(at: Found) -> None:
+    """With etcd's auth on, before anybody stops, a dry run too; who is to be made a root user is said."""
+    town = at("3.5.33")
+    town.rootless = {"n2", "n3"}
+    for dry_run in (True, False):
+        with pytest.raises(Refused, match=r"etcd 3\.6\.5 would deny `endpoint status`") as error:
+            upgrade(town, Version(3, 6, 5), dry_run=dry_run)
+        assert error.value.hosts == {
+            name: f"etcdctl-{name} is no root user (user name not found)" for name in ("n2", "n3")
+        }
+        assert "user grant-role etcdctl-n2 root`; the same for etcdctl-n3" in error.value.hint
+        assert error.value.hint.endswith("; or go to etcd 3.6.14, which denies less")
+    assert town.world.done == []
+    upgrade(town, Version(3, 6, 14))
+    assert set(world(town).runs.values()) == {Version(3, 6, 14)}

@@ -1,0 +1,81 @@
+"""No run takes a risk that takes the cluster's name, and that its operator never saw."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.operations.releases import put_back
+from etcdctl_remote.operations.releases.steps import Road
+from etcdctl_remote.operations.rollout import stability, verify
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.plan.may import Act, Intent, Risk
+from etcdctl_remote.plan.permit import permit, risks, within
+from etcdctl_remote.plan.step import Plan, Stage
+from etcdctl_remote.plan.steps.node import RestartEtcd
+from tests.unit.operations.lineage import founded
+from tests.unit.operations.rotating import Town, Worldly
+
+THIN = Stage(
+    "Restart n1",
+    (RestartEtcd("n1"),),
+    gate=permit(Intent(Act.RESTART, "n1"), accepted=(Risk.THIN, Risk.SPARE)),
+)
+
+
+@pytest.fixture
+def two(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Town:
+    """Two members: none can restart without an outage."""
+    monkeypatch.setattr(stability, "SETTLE", 0.0)
+    monkeypatch.setattr(stability, "INTERVAL", 0.0)
+    return founded(tmp_path, "3.6.14", size=2)
+
+
+def slower(town: Town) -> Wish:
+    """What is left after a run: one member has another setting."""
+    first, *others = town.cluster.nodes
+    nodes = (replace(first, settings={**first.settings, "heartbeat-interval": "200"}), *others)
+    return Wish(replace(town.cluster, nodes=nodes), town.session().prepare(), {})
+
+
+def test_a_plan_keeps_what_was_agreed_to_and_nothing_else() -> None:
+    assert risks(within(Plan("a", (THIN,)), [Risk.SPARE, Risk.OUTAGE])) == (Risk.SPARE,)
+
+
+def test_what_is_left_after_a_run_costs_no_outage_unasked(two: Town) -> None:
+    """It says so, and restarts nobody; where that was agreed to, it is done."""
+    before = two.starts()
+    with pytest.raises(Refused, match="not so when the plan was agreed to"):
+        verify.prove(slower(two), two.session())
+    assert two.starts() == before
+    verify.prove(slower(two), two.session(), (Risk.OUTAGE,))
+    assert two.starts()["n1"] == before["n1"] + 1
+
+
+def test_putting_back_costs_no_more_than_was_agreed_to(two: Town, monkeypatch: pytest.MonkeyPatch) -> None:
+    """However much it would cost by then."""
+    two.world.stop("n1")
+    done: list[Plan] = []
+    monkeypatch.setattr(put_back, "plan", lambda *args: Plan("put n1 back", (THIN,)))
+    monkeypatch.setattr(put_back, "_tried", lambda *args: True)
+    monkeypatch.setattr(Worldly, "execute", lambda self, todo: done.append(todo))
+    spelling = _Same()
+    road = Road(two.cluster, two.held, spelling, {})  # type: ignore[arg-type]
+    version = Version(3, 6, 14)
+    change = put_back.Change(
+        version, version, put_back.spec_of(road.wish(version), two.world.observe(), "n1")
+    )
+    with pytest.raises(Failed, match="was put back on"):
+        put_back.put_back(two.session(), road, change, Failed("it is gone"), (Risk.SPARE,))
+    assert [risks(todo) for todo in done] == [(Risk.SPARE,)]
+
+
+class _Same:
+    """Settings that every release spells alike."""
+
+    def at(self, cluster: object, version: Version) -> object:
+        return cluster

@@ -1,0 +1,259 @@
+"""A member may call itself anything: units of others get the lines that they should have, and it can be taken out."""
+
+from __future__ import annotations
+
+import base64
+import json
+from dataclasses import replace
+from typing import cast
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from etcdctl_remote import untrusted
+from etcdctl_remote.desired.host.hostspec import UNIT_PATH
+from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.errors import Failed, Problem, Refused
+from etcdctl_remote.observed import etcdctl
+from etcdctl_remote.observed.state import (
+    ClusterState,
+    Data,
+    Endpoint,
+    HostState,
+    Marker,
+    Member,
+    PathState,
+    Told,
+    UnitState,
+)
+from etcdctl_remote.operations.members import readdress
+from etcdctl_remote.operations.ownership import kept_path
+from etcdctl_remote.operations.rollout import data_checks, membership, restore_state
+from etcdctl_remote.operations.status import logs
+from etcdctl_remote.operations.upkeep import compact
+from etcdctl_remote.remote import fence
+from etcdctl_remote.remote.host import Host
+from etcdctl_remote.session import candidates
+from tests.unit import hostile
+from tests.unit.desired import systemd
+from tests.unit.observed.test_observe import seen
+from tests.unit.operations.here import Canned, cluster, said, session
+
+UNIT = (seen("deployed").paths[UNIT_PATH].text or "").replace("10.212.158.1", "10.0.0.")
+CLUSTER = cluster()
+IDS = {"n1": 0xA1, "n2": 0xA2, "n3": 0xA3}
+OURS = [
+    {"ID": id, "name": name, "peerURLs": [f"https://10.0.0.{name[1]}:2380"], "clientURLs": ["https://x:1"]}
+    for name, id in IDS.items()
+]
+URLS = st.lists(st.just("https://10.9.9.9:2380") | hostile.TEXT, max_size=3)
+TOLD = Told("/var/lib/etcd", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://10.0.0.1:2379", "token")
+
+
+def listed(*more: dict[str, object]) -> tuple[Member, ...]:
+    """Read a list of our three members and these."""
+    return etcdctl.members(json.dumps({"members": [*OURS, *more]}))
+
+
+def state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterState:
+    """All nodes serve, and give this list."""
+
+    def host(name: str) -> HostState:
+        endpoint = Endpoint(1, IDS[name], "3.6.14", IDS["n1"], 2, 9, 9, 1, 1, False, 5)
+        return HostState(
+            name, unit=UnitState("active", "running", pid=1), told=TOLD, data=Data.MEMBER, endpoint=endpoint,
+            members=members, marker=Marker(spec.name, 1, IDS[name], name),
+            paths={UNIT_PATH: PathState("file", text=UNIT)},
+        )  # fmt: skip
+
+    return ClusterState({node.name: host(node.name) for node in spec.nodes})
+
+
+@hostile.few
+@given(hostile.TEXT, URLS)
+def test_units_of_others_have_the_lines_that_they_should_have(name: str, urls: list[str]) -> None:
+    """The list of members is one argument, of a name and an address each; nothing else changes."""
+    members = listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls})
+    wanted = membership.initial_cluster(CLUSTER, members)
+    before, after = (systemd.lines(text) for text in (UNIT, membership.relisted(UNIT, wanted)))
+    assert [line for line in after if line[1] != "ExecStart"] == [
+        line for line in before if line[1] != "ExecStart"
+    ]
+    (was,), (now) = (
+        [systemd.arguments(value) for _, key, value in lines if key == "ExecStart"]
+        for lines in (before, after)
+    )
+    assert [word for word in now[0] if word not in was] == [f"--initial-cluster={wanted}"] * (
+        wanted not in str(was)
+    )
+    pairs = [pair.partition("=") for pair in wanted.split(",")]
+    assert {(who, url) for who, _, url in pairs} >= {
+        (node.name, CLUSTER.peer_url(node)) for node in CLUSTER.nodes
+    }
+    assert len({who for who, _, url in pairs if "10.9.9.9" not in url}) == len(CLUSTER.nodes)
+    assert all(untrusted.url(url) for _, _, url in pairs)
+
+
+@hostile.few
+@given(hostile.TEXT, URLS)
+def test_it_can_be_taken_out(name: str, urls: list[str]) -> None:
+    """By what the gate, and so `members`, calls it; and nobody else goes in its place."""
+    now = state(listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls}))
+    (ghost,) = (member for member in now.members if member.id == 0xBAD)
+    for called in (membership.called(now, ghost), "bad"):
+        found = membership.find(CLUSTER, now, called).member
+        assert found
+        assert found.id == 0xBAD
+    for node in CLUSTER.nodes:
+        if name != node.name:
+            target = membership.find(CLUSTER, now, node.name)
+            assert target.member
+            assert target.member.id == IDS[node.name]
+
+
+def test_two_of_one_name_are_two() -> None:
+    """etcd makes one member of two entries with one name, and whoever joins would not start."""
+    members = listed({"ID": 0xBAD, "name": "n3", "peerURLs": ["https://10.9.9.9:2380"]})
+    assert "bad=https://10.9.9.9:2380" in membership.initial_cluster(CLUSTER, members).split(",")
+
+
+def test_who_calls_itself_by_the_id_of_another() -> None:
+    """Each goes by its own id."""
+    now = state(listed({"ID": 0xBAD, "name": "bae"}, {"ID": 0xBAE, "name": "bad"}))
+    for id in (0xBAD, 0xBAE):
+        found = membership.find(CLUSTER, now, f"{id:x}").member
+        assert found
+        assert found.id == id
+
+
+# -- what else they say ------------------------------------------------------------------------
+
+
+@hostile.few
+@given(
+    hostile.damaged('[{"Endpoint":"e","HashKV":{"header":{"revision":5},"hash":7,"compact_revision":1}}]')
+    | hostile.TEXT
+)
+def test_hashes(text: str) -> None:
+    """Numbers, or Failed."""
+    host = cast(Host, Canned("n1", {"hash": said(text.encode("utf-8", "replace").decode())}))
+    found, why = hostile.refused(lambda: data_checks.hashed(host, TOLD, 0), Failed)
+    if found is None:
+        assert "gave no hash" in why
+        return
+    assert all(
+        type(number) is int and 0 <= number < 1 << 64
+        for number in (found.revision, found.compacted, found.value)
+    )
+
+
+@pytest.mark.parametrize("before", ["", '{"level":"warn","msg":"unrecognized environment variable"}\n'])
+def test_the_hash_of_a_member_that_was_never_compacted(before: str) -> None:
+    """What etcd 3.6.14 answers; 3.4.23, 3.5.33 and 3.7.1 say -1, too."""
+    text = (
+        '[{"Endpoint":"unix://localhost:0","HashKV":{"header":{"cluster_id":8986172062007614940,"member_id":'
+        '1904773793635818400,"revision":3,"raft_term":2},"hash":3628877040,"compact_revision":-1,"hash_revision":2}}]\n'
+    )
+    host = cast(Host, Canned("n1", {"hash": said(before + text)}))
+    assert data_checks.hashed(host, TOLD, 2) == data_checks.Hash(2, 0, 3628877040)
+    assert data_checks.hashed(host, TOLD, data_checks.AT_NOW) == data_checks.Hash(3, 0, 3628877040)
+
+
+@hostile.few
+@given(hostile.damaged('{"header":{"revision":5},"kvs":[{"key":"eA==","value":"NDI="}]}') | hostile.TEXT)
+def test_a_key_that_every_client_may_write(text: str) -> None:
+    """In it kube-apiservers agree on who compacts: its value is a number in what is said, or unknown."""
+    answer = said(text.encode("utf-8", "replace").decode())
+    opened = session(*(Canned(node.name, {"read compact_rev_key": answer}) for node in CLUSTER.nodes))
+    told, why = hostile.refused(lambda: compact.apiserver(opened, state(listed())), Failed)
+    if told is None:
+        assert "gave no answer" in why
+        return
+    assert (
+        not told
+        or "to revision unknown" in told
+        or "to revision 42" in told
+        or told.partition("revision ")[2][0].isdigit()
+    )
+
+
+def test_the_revision_of_a_kube_apiserver() -> None:
+    """What it really writes."""
+    kvs = {"kvs": [{"value": base64.b64encode(b"4711").decode()}]}
+    hosts = (Canned(node.name, {"read compact_rev_key": said(json.dumps(kvs))}) for node in CLUSTER.nodes)
+    assert "last to revision 4711 " in compact.apiserver(session(*hosts), state(listed()))
+
+
+def test_one_member_does_not_say_how_far_the_cluster_is() -> None:
+    """What is discarded, and noted for later runs, goes by the others."""
+    now = state(listed())
+    endpoint = now.hosts["n3"].endpoint
+    assert endpoint
+    odd = replace(now.hosts["n3"], endpoint=replace(endpoint, revision=1 << 63))
+    assert compact.reached(now) == compact.reached(replace(now, hosts={**now.hosts, "n3": odd})) == (5, 1)
+
+
+@hostile.few
+@given(hostile.damaged('{"__REALTIME_TIMESTAMP":"1795242735594963","MESSAGE":"started"}') | hostile.LINE)
+def test_journals(text: str) -> None:
+    """Each line an entry with a time that a date can hold, or none."""
+    host = cast(Host, Canned("n1", journal=(text, *hostile.DEEP)))
+    for at, node, _ in logs.entries(host, 1, follow=False):
+        assert node == "n1"
+        assert 0 <= at < 10**16
+
+
+@hostile.few
+@given(hostile.TEXT | st.from_regex(r"\d{4,5}\d{4}T\d{6}( \w+)*", fullmatch=True))
+def test_the_note_before_a_restore(text: str) -> None:
+    """Its stamp becomes part of a path: it is one as we write it, or there is no note."""
+    now = state(listed())
+    host = now.hosts["n2"]
+    paths = {**host.paths, kept_path(CLUSTER): PathState("file", text=text)}
+    found = restore_state.last(CLUSTER, replace(now, hosts={**now.hosts, "n2": replace(host, paths=paths)}))
+    if found:
+        assert found.stamp == restore_state.stamp_of(found.began)
+        assert found.hosts == ("n2",)
+        assert found.task in restore_state.TASKS
+
+
+@hostile.few
+@given(
+    hostile.damaged('{"who": "ann", "task": "deploy", "since": "now"}') | hostile.TEXT,
+    hostile.TEXT,
+    hostile.TEXT,
+)
+def test_who_has_the_lock(holder: str, process: str, number: str) -> None:
+    """Told in one line; a command is only given for a process that is a number."""
+    for problem in (
+        fence.taken("n1", f"{holder}\n{process}\n{number}\n"),
+        fence.still_busy("n1", f"{holder} {process}"),
+    ):
+        assert isinstance(problem, Problem)
+        assert hostile.one_line(problem.message)
+        assert hostile.one_line(problem.hint)
+    hint = fence.taken("n1", f"{{}}\n{process}\n{number}\n").hint
+    assert "sudo kill" not in hint or process.strip().split("\n")[0].isdigit()
+
+
+@hostile.few
+@given(
+    hostile.garbled(
+        "2: eth0    inet 10.8.0.11/24 brd 10.8.0.255 scope global eth0\\       valid_lft forever\n3: eth0 inet6 fd00::1/64\n"
+    )
+)
+def test_addresses_of_an_interface(text: str) -> None:
+    """They come to stand in certificates and in units of others: each is one that a member can have."""
+    for found in candidates(text):
+        assert untrusted.url(f"https://[{found}]:1" if ":" in found else f"https://{found}:1")
+
+
+def test_whose_member_moves() -> None:
+    """A host that says it is another's member does not have that one moved to its own address."""
+    now = state(listed())
+    endpoint = now.hosts["n2"].endpoint
+    assert endpoint
+    forged = replace(now.hosts["n1"], endpoint=replace(endpoint, member_id=IDS["n2"]))
+    with pytest.raises(Refused, match="not certain which member n1 is"):
+        readdress.refuse_unfit(CLUSTER, replace(now, hosts={**now.hosts, "n1": forged}), "n1")

@@ -1,0 +1,132 @@
+"""Nodes that are no member, members of no inventory, and members that the inventory has moved."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.operations.deploy.start_stop import plan_start
+from etcdctl_remote.operations.rollout.planner import plan
+from tests.unit.operations.rollout.test_planner import deployed, wish
+from tests.unit.operations.rollout.test_safety_checks import refused
+from tests.unit.operations.world import Machine, World
+
+
+def test_refuses_membership_differences(tmp_path: Path) -> None:
+    """A node that is no member, and a member that is in no inventory, name their tasks."""
+    want = wish(tmp_path)
+    world = deployed(want)
+    fewer = replace(want.cluster, nodes=want.cluster.nodes[:2])
+    gone = World({name: world.machines[name] for name in ("n1", "n2", "n3")}, world.acknowledged, True, "n1")
+    now = gone.observe()
+    with pytest.raises(Refused) as caught:
+        plan(replace(want, cluster=fewer), replace(now, hosts={n: now.hosts[n] for n in ("n1", "n2")}))
+    assert "remove-node" in caught.value.hosts["n3"]
+
+
+@pytest.mark.parametrize("running", [True, False])
+def test_a_member_at_another_address_is_no_stranger(tmp_path: Path, running: bool) -> None:
+    """The inventory moved, the member did not: nobody is told to remove a healthy member."""
+    want = wish(tmp_path)
+    world = deployed(want)
+    if not running:
+        world.stop("n3")
+    spec = want.cluster
+    moved = replace(spec, nodes=(*spec.nodes[:2], replace(spec.nodes[2], address="10.0.0.9")))
+    way = "`readdress` takes the members to where the inventory has them"
+    problem = refused(replace(want, cluster=moved), world)
+    assert set(problem.hosts) == {"n3"}
+    assert (
+        f"the inventory gives it https://10.0.0.9:2380, its membership says https://10.0.0.3:2380: {way}"
+    ) in problem.hosts["n3"]
+    assert not any("-node" in seen for seen in problem.hosts.values())
+
+
+@pytest.mark.parametrize("size", [3, 4])
+def test_a_first_start_comes_too_late_once_the_list_has_changed(tmp_path: Path, size: int) -> None:
+    """As long as the list is the first one, a deploy starts who never was; later it would found another cluster."""
+    want = wish(tmp_path)
+    world = deployed(want)
+    peer = world.machines["n3"].peer
+    world.machines["n3"] = Machine("n3", peer)
+    now = world.observe()
+    waiting = tuple(
+        replace(member, name="", client_urls=()) if peer in member.peer_urls else member
+        for member in now.members
+    )
+    hosts = {
+        name: replace(host, members=waiting if host.members else None) for name, host in now.hosts.items()
+    }
+    now, found = replace(now, hosts=hosts), replace(want, cluster=wish(tmp_path, size).cluster)
+    if size == 3:
+        assert ("n3", "start etcd") in [
+            (s.host, str(s)) for stage in plan(found, now).stages for s in stage.steps
+        ]
+        return
+    now = replace(now, hosts={**hosts, "n4": HostState("n4")})
+    with pytest.raises(Refused) as caught:
+        plan(found, now)
+    assert "`replace-node --name n3` adds it anew" in caught.value.hosts["n3"]
+
+
+def test_refuses_a_member_that_was_added_by_hand(tmp_path: Path) -> None:
+    """Listed under an id that bootstrap did not give: starting it as new would be another member."""
+    want = wish(tmp_path)
+    world = deployed(want)
+    peer = world.machines["n3"].peer
+    world.machines["n3"] = Machine("n3", peer)
+    now = world.observe()
+    added = tuple(
+        replace(member, id=0xABC, name="", client_urls=()) if peer in member.peer_urls else member
+        for member in now.members
+    )
+    hosts = {name: replace(host, members=added if host.members else None) for name, host in now.hosts.items()}
+    with pytest.raises(Refused) as caught:
+        plan(want, replace(now, hosts=hosts))
+    assert "add-node" in caught.value.hosts["n3"]
+
+
+def test_a_member_that_was_removed_and_added_again_by_hand(tmp_path: Path) -> None:
+    """Its host has the data of the one that went: started with that, etcd ends at once, for good."""
+    want = wish(tmp_path)
+    world = deployed(want)
+    world.stop("n3")
+    now = world.observe()
+    peer = world.machines["n3"].peer
+    listed = tuple(
+        replace(member, id=0xADDED, name="", client_urls=()) if peer in member.peer_urls else member
+        for member in now.members
+    )
+    hosts = {name: replace(host, members=host.members and listed) for name, host in now.hosts.items()}
+    with pytest.raises(Refused) as caught:
+        plan(want, replace(now, hosts=hosts))
+    assert "which was removed for good: `replace-node --name n3`" in caught.value.hosts["n3"]
+    others = replace(hosts["n3"], written_by=(0xBAD, 0xBEEF))
+    with pytest.raises(Refused) as caught:
+        plan(want, replace(now, hosts={**hosts, "n3": others}))
+    assert "removed" not in caught.value.hosts["n3"], "another cluster's data may be the only copy"
+
+
+@pytest.mark.parametrize("down", [("n3",), ("n2", "n3"), ("n1", "n2", "n3")])
+def test_a_copy_of_another_members_data(tmp_path: Path, down: tuple[str, ...]) -> None:
+    """Started with it, one member would run twice, and acknowledge for two; whoever has its own data is started."""
+    want = wish(tmp_path)
+    world = deployed(want)
+    ids = {member.name: member.id for member in world.observe().members}
+    for name in down:
+        world.stop(name)
+    now = world.observe()
+    own = now.hosts["n1"].marker
+    assert own
+    copy = replace(now.hosts["n3"], written_by=(own.cluster_id, ids["n2"]))
+    now = replace(now, hosts={**now.hosts, "n3": copy})
+    todo = plan_start(want.cluster, now, want.generation)
+    assert todo.hosts == down[:-1]
+    assert "n3 is not started: has the data of n2's member" in todo.notes[0]
+    with pytest.raises(Refused) as caught:
+        plan(want, now)
+    assert "`replace-node --name n3`" in caught.value.hosts["n3"]

@@ -1,0 +1,98 @@
+"""Whose the hosts are that an inventory names: asked once, before any task does anything."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.host.identity import Marker
+from etcdctl_remote.errors import NotOurs, TimedOut
+from etcdctl_remote.operations.rollout.ownership_checks import refuse_others
+from etcdctl_remote.pki.store import Store
+from tests.unit.operations.here import Answer, Canned, cluster, said, session
+
+INSTALLED = (
+    "@@foreign\nprocess=7\ndata=/srv/kv\nsize=20480\nunit=kv.service\nprogram=/usr/bin/etcd\nversion=3.5.30\n"
+)
+BLANK = said("@@data\nempty\n\n@@end\n")
+
+
+def member(of: str) -> Answer:
+    """Answer as a host that once was a member of a cluster."""
+    return said(f"@@marker\n{Marker(of, '1f', '2f', 'n1').encode().decode()}\n@@data\nmember\n\n@@end\n")
+
+
+FOREIGN = said(f"{INSTALLED}\n@@end\n")
+
+
+@pytest.mark.parametrize("partial", [True, False])
+@pytest.mark.parametrize(
+    ("answer", "says", "way"),
+    [
+        (member("theirs"), "is a member of the cluster theirs: not demo", "its own inventory"),
+        (
+            FOREIGN,
+            "etcd 3.5.30 of another installation runs here, with data: kv.service runs /usr/bin/etcd, /srv/kv (20 KiB)",
+            "leave that etcd as it is",
+        ),
+    ],
+)
+def test_hosts_of_somebody_else_are_refused(answer: Answer, says: str, way: str, partial: bool) -> None:
+    """Every task is, one that only looks, too."""
+    opened = session(Canned("n1", {"observe": answer}), Canned("n2", {"observe": TimedOut("n2: late")}))
+    with pytest.raises(NotOurs) as caught:
+        refuse_others(opened, partial=partial)
+    assert says in caught.value.hosts["n1"]
+    assert way in caught.value.hint
+    assert "disable" not in str(caught.value)
+
+
+@pytest.mark.parametrize("other", [member("demo"), BLANK])
+def test_one_host_of_somebody_else_beside_others(other: Answer) -> None:
+    """A task that goes on without lost hosts goes on without it, and says why; any other names it."""
+    mine, theirs = Canned("n1", {"observe": other}), Canned("n2", {"observe": FOREIGN})
+    opened = refuse_others(session(mine, theirs), partial=True)
+    assert set(opened.fleet.hosts) == {"n1"}
+    assert "etcd 3.5.30 of another installation" in opened.unreachable["n2"].message
+    with pytest.raises(NotOurs) as caught:
+        refuse_others(session(mine, theirs), partial=False)
+    assert set(caught.value.hosts) == {"n2"}
+
+
+def test_in_an_emergency_nobody_is_refused() -> None:
+    """No certificates here, a host that does not answer, a mark that cannot be read, a blank one."""
+    torn = said("@@marker\n{}\n@@end\n")
+    sick = TimedOut("n2: late")
+    hosts = [
+        Canned(f"n{number}", {"observe": answer})
+        for number, answer in enumerate((member("demo"), sick, torn, BLANK), 1)
+    ]
+    opened = session(*hosts, spec=cluster(4))
+    assert refuse_others(opened, partial=False) is opened
+
+
+def test_an_etcd_that_has_nothing_of_what_ours_takes() -> None:
+    """Its unit, places and ports are others: both may run there."""
+    beside = said(f"{INSTALLED}port=4001\nport=4002\n\n@@end\n")
+    opened = session(Canned("n1", {"observe": beside}))
+    assert refuse_others(opened, partial=False) is opened
+
+
+def test_certificates_of_another_cluster_of_the_name(tmp_path: Path) -> None:
+    """Where all hosts say the same it is the folder that is wrong, not they: a CA made anew, say."""
+    unit = "@@told\ndata=/var/lib/etcd\nconfig=/etc/etcd\netcdctl=/usr/local/bin/etcdctl\ntoken=another\n"
+    host = said(
+        f"@@marker\n{Marker('demo', '1f', '2f', 'n1').encode().decode()}\n{unit}@@data\nmember\n\n@@end\n"
+    )
+    spec = replace(cluster(), source=tmp_path / "inventory.yaml")
+    store = Store.beside(spec)
+    store.save(store.prepare(spec, datetime.now(UTC)))
+    opened = session(Canned("n1", {"observe": host}), Canned("n2", {"observe": BLANK}), spec=spec)
+    with pytest.raises(NotOurs, match="are not those with which demo was deployed") as caught:
+        refuse_others(opened, partial=True)
+    first = caught.value.hint.split("`")[1]
+    assert first == "certs.restore --from-hosts"
+    assert refuse_others(opened, partial=True, by_name=True) is opened

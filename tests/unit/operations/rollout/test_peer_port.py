@@ -1,0 +1,113 @@
+"""Another peer port on a cluster that serves: one member at a time, each told to the others before it restarts there."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.planner import plan
+from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.plan.steps.membership import MoveMember
+from etcdctl_remote.plan.steps.node import RestartEtcd
+from tests.unit.operations.rollout.test_planner import wish
+from tests.unit.operations.roster import Peopled, founded
+from tests.unit.operations.world import Crash, run
+
+
+def begun(tmp_path: Path, size: int, **ports: int) -> tuple[Wish, Peopled]:
+    """A cluster that serves, and the wish to have it on other ports."""
+    want = wish(tmp_path, size)
+    world = founded(want)
+    world.lowest_alive = None
+    cluster = replace(want.cluster, ports=replace(want.cluster.ports, **ports))
+    return replace(want, cluster=cluster), world
+
+
+def deeds(todo: Plan) -> list[tuple[str, str]]:
+    """Who is told to move, and who restarts, in their order."""
+    steps = [step for stage in todo.stages for step in stage.steps]
+    return [
+        (type(step).__name__, step.target if isinstance(step, MoveMember) else step.host)
+        for step in steps
+        if isinstance(step, MoveMember | RestartEtcd)
+    ]
+
+
+@pytest.mark.parametrize("size", [1, 3, 5])
+def test_each_is_told_then_restarts(tmp_path: Path, size: int) -> None:
+    """The leader last; each keeps its id and its data, and there is a quorum all the time."""
+    want, world = begun(tmp_path, size, peer=12380)
+    todo = plan(want, world.observe())
+    turns = [host for what, host in deeds(todo) if what == "RestartEtcd"]
+    assert deeds(todo) == [(what, host) for host in turns for what in ("MoveMember", "RestartEtcd")]
+    assert turns[-1] == world.leader
+    run(todo, world)
+    assert not plan(want, world.observe())
+    assert {entry.peer.rpartition(":")[2] for entry in world.roster.values()} == {"12380"}
+    assert all(machine.starts == 2 for machine in world.machines.values())
+    assert size == 1 or (world.lowest_alive or 0) >= size - 1
+
+
+def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
+    """Also between the list and the restart; nothing acknowledged is lost."""
+    want, world = begun(tmp_path, 3, peer=12380)
+    for cut in range(plan(want, world.observe()).changes):
+        want, world = begun(tmp_path, 3, peer=12380)
+        world.budget = cut
+        with pytest.raises(Crash):
+            run(plan(want, world.observe()), world)
+        world.budget = None
+        world.write("between")
+        run(plan(want, world.observe()), world)
+        assert not plan(want, world.observe()), f"not converged after a kill at step {cut}"
+        assert all(machine.log == world.acknowledged for machine in world.machines.values())
+
+
+def test_one_that_is_down_is_told_of_before_it_starts_there(tmp_path: Path) -> None:
+    """Nobody would look for it there; then it is well, and the others have their turns."""
+    want, world = begun(tmp_path, 3, peer=12380)
+    world.stop("n3")
+    todo = plan(want, world.observe())
+    assert deeds(todo)[0] == ("MoveMember", "n3")
+    assert ("RestartEtcd", "n3") not in deeds(todo)
+    run(todo, world)
+    assert not plan(want, world.observe())
+    assert {entry.peer.rpartition(":")[2] for entry in world.roster.values()} == {"12380"}
+
+
+def test_one_that_has_started_there_meanwhile_is_told_of_first(tmp_path: Path) -> None:
+    """The run was cut off before each step in turn, and the host of the first one boots: its unit may have the new port."""
+    for cut in range(1, 5):
+        want, world = begun(tmp_path, 3, peer=12380)
+        todo = plan(want, world.observe())
+        first = todo.stages[0].hosts[0]
+        world.budget = cut
+        with pytest.raises(Crash):
+            run(todo, world)
+        world.budget = None
+        world.stop(first)
+        world.start(first)
+        run(plan(want, world.observe()), world)
+        assert not plan(want, world.observe()), f"not converged after a kill at step {cut}"
+
+
+def test_the_last_is_told_of_by_one_that_has_moved(tmp_path: Path) -> None:
+    """With another client port besides, that one listens there by then; before, by the leader, as it is."""
+    want, world = begun(tmp_path, 3, peer=12380, client=12379)
+    todo = plan(want, world.observe())
+    told = [step for stage in todo.stages for step in stage.steps if isinstance(step, MoveMember)]
+    assert [step.host for step in told] == [told[2].target, told[2].target, told[0].target]
+    assert [":12379" in " ".join(step.etcdctl) for step in told] == [False, False, True]
+
+
+def test_a_learner_is_no_voter_by_that(tmp_path: Path) -> None:
+    """etcd once made one of a learner that was moved: it is promoted first."""
+    want, world = begun(tmp_path, 3, peer=12380)
+    world.roster[world.who["n2"]].learner = True
+    with pytest.raises(Refused) as caught:
+        plan(want, world.observe())
+    assert "`promote --name n2` first" in caught.value.hosts["n2"]

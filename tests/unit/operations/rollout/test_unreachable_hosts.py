@@ -1,0 +1,46 @@
+"""A task that needs every host, and one is gone: what does without it is named, with both names."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.errors import HostKeyRefused, Problem, Unreachable
+from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.operations.rollout import lost_certificates, unreachable_hosts
+from tests.unit.observed.test_replacement import BLANK, inventory, without
+from tests.unit.operations.here import Canned, session
+
+GONE = Unreachable("n3: no route to host", "see that the host is up")
+
+
+def told(spec: ClusterSpec, hosts: dict[str, HostState], problem: Problem = GONE) -> str:
+    opened: Any = session(*map(Canned, hosts), unreachable={"n3": problem}, spec=spec)
+
+    class Seeing(type(opened)):  # type: ignore[misc]
+        def observe(self, *_: object) -> ClusterState:
+            return ClusterState(hosts, {"n3": "no route to host"})
+
+    seeing = Seeing(**{name: getattr(opened, name) for name in opened.__dataclass_fields__})
+    return unreachable_hosts.problem(seeing).hint
+
+
+def test_the_way_without_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    """By the host that was named for it; else off the list. Where nothing can be signed nobody new comes."""
+    four, three = inventory("n1", "n2", "n3", "n4"), inventory("n1", "n2", "n3")
+    instead = "see that the host is up; if n3 is lost for good, `replace-node --name n3 --with n4`"
+    off = "see that the host is up; if n3 is lost for good, `remove-node --name n3`"
+    assert told(four, without("n3", n4=BLANK)) == instead
+    assert told(three, without("n3")).startswith(off)
+    monkeypatch.setattr(lost_certificates, "keyless", lambda session: True)
+    assert told(four, without("n3", n4=BLANK)).startswith(off)
+
+
+def test_who_is_not_lost() -> None:
+    """A host that answers, or a cluster that is none yet."""
+    fresh = {name: HostState(name) for name in ("n1", "n2")}
+    assert told(inventory("n1", "n2", "n3"), fresh) == "see that the host is up"
+    key = HostKeyRefused("n3: unknown key", "`ssh-keyscan`")
+    assert told(inventory("n1", "n2", "n3"), without("n3"), key) == "`ssh-keyscan`"

@@ -1,0 +1,47 @@
+"""What is left after a run is done behind the same gates, and by what was agreed to."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+import pytest
+
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.verify import prove
+from etcdctl_remote.plan.may import Risk
+from tests.unit.operations.rotating import Town, Worldly
+
+
+@dataclass(frozen=True, kw_only=True)
+class Changing(Worldly):
+    """A session under which packages are being changed on n5 from some time on."""
+
+    def observe(
+        self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
+    ) -> ClusterState:
+        now = super().observe(paths, dials)
+        changing = replace(now.hosts["n5"], packaging="dpkg holds its lock")
+        return replace(now, hosts={**now.hosts, "n5": changing})
+
+
+@pytest.mark.parametrize("agreed", [(), (Risk.THIN,)])
+def test_what_is_left_takes_no_risk_of_its_own(found: Callable[..., Town], agreed: tuple[Risk, ...]) -> None:
+    """A restart that would leave just a quorum needs the cluster's name, also where it is found at the end."""
+    town = found(5)
+    before = town.session()
+    nodes = tuple(
+        replace(node, settings={**node.settings, "heartbeat-interval": "200"}) if node.name == "n1" else node
+        for node in town.cluster.nodes
+    )
+    cluster = replace(town.cluster, nodes=nodes)
+    later = Changing(cluster, before.fleet, None, before.ways, world=town.world)
+    want = Wish(cluster, later.prepare(), {})
+    if agreed:
+        prove(want, later, agreed)
+    else:
+        with pytest.raises(Refused, match=r"just a quorum.*that was not so when the plan was agreed to"):
+            prove(want, later)
+    assert town.starts() == {"n1": 2 if agreed else 1, "n2": 1, "n3": 1, "n4": 1, "n5": 1}

@@ -1,0 +1,148 @@
+"""What `versions` tells: of who was seen, and the way out of what is known to be wrong."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote.console.versions import versions_document, versions_table
+from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.errors import ConnectionLost, Refused, Unreachable
+from etcdctl_remote.observed.state import HostState
+from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.operations.status.versions import looked_up
+from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.here import Canned, cluster, session
+from tests.unit.operations.lineage import Lineage, reloaded
+from tests.unit.operations.machine import Machine
+from tests.unit.operations.rotating import Town
+from tests.unit.operations.world import World
+
+Found = Callable[..., Town]
+
+CLEAN = "without any known advisory: "
+
+
+def test_the_way_out(at: Found) -> None:
+    """What runs, what concerns it, and which command goes over which releases."""
+    town = at("3.4.23")
+    found = looked_up(town.session())
+    assert found.running == dict.fromkeys(("n1", "n2", "n3"), Version(3, 4, 23))
+    assert found.way == (
+        "without known holes: `upgrade --to 3.5.33`",
+        f"{CLEAN}`upgrade --to 3.7.1`, over 3.5.33, 3.6.14",
+    )
+    assert any(hit.advisory.security for hit in found.hits)
+    document = versions_document(found)
+    assert document["newest"] == {"3.4": "3.4.45", "3.5": "3.5.33", "3.6": "3.6.14", "3.7": "3.7.1"}
+    assert "CVE-2026-73500" in str(versions_table(found))
+    agreed = consent(town.shown, dry_run=False, confirm=town.cluster.name)
+    up.upgrade(reloaded(town).session(), agreed, up.Task(Version(3, 7, 1)))
+    after = looked_up(reloaded(town).session())
+    assert (after.hits, after.way) == ((), ())
+
+
+@pytest.mark.parametrize(
+    ("running", "way"),
+    [
+        (("3.6.14", "3.6.14", "3.6.14"), f"{CLEAN}`upgrade --to 3.7.1`"),
+        (("3.6.14", "3.7.1", "3.7.1"), f"{CLEAN}`upgrade --to 3.7.1`"),
+        (("3.5.33", "3.5.33", "3.5.33"), f"{CLEAN}`upgrade --to 3.7.1`, over 3.6.14"),
+    ],
+)
+def test_an_advisory_of_the_newest_of_a_line_has_a_way_out(
+    at: Found, running: tuple[str, ...], way: str
+) -> None:
+    """Also where only the next line has the fix."""
+    town = at(running[0])
+    assert isinstance(town.world, Lineage)
+    town.world.runs = {name: Version.parse(v) for name, v in zip(town.world.runs, running, strict=True)}
+    found = looked_up(town.session())
+    assert [hit.advisory.name for hit in found.hits] == ["#18667"]
+    assert found.way[-1] == way
+
+
+@pytest.mark.parametrize(
+    ("start", "target", "said"),
+    [
+        ("3.6.14", "3.7.1", "`upgrade --to 3.7.1` (or `downgrade --to 3.6`)"),
+        ("3.6.12", "3.7.0", "`upgrade --to 3.7.0` (or `downgrade --to 3.6`)"),
+        ("3.6.12", "3.6.13", "`upgrade --to 3.6.13` (or `downgrade --to 3.6.12`)"),
+    ],
+)
+def test_a_paused_upgrade_is_gone_on_with(at: Found, start: str, target: str, said: str) -> None:
+    """Or given up, as `deploy` says; no other line advises to take it back."""
+    town = at(start)
+    agreed = consent(town.shown, confirm="demo")
+    up.upgrade(town.session(), agreed, up.Task(Version.parse(target), pause=True))
+    first, *others = looked_up(reloaded(town).session()).way
+    assert first == (
+        f"the inventory wants {start}, members run {start} and {target}: {said} brings all to one release"
+    )
+    assert not [line for line in others if "downgrade" in line]
+    with pytest.raises(Refused, match=re.escape(f"{said} brings all to one release")):
+        town.deploy()
+
+
+def test_a_line_that_is_younger_than_the_program(at: Found) -> None:
+    """Nothing is known of its releases, and that is said."""
+    town = at("3.7.1")
+    assert isinstance(town.world, Lineage)
+    town.world.runs["n2"] = Version(3, 8, 0)
+    assert looked_up(town.session()).way[-1] == (
+        "etcd 3.8.0 is of a line that is not known here: a newer version of this program may"
+    )
+
+
+@pytest.mark.parametrize("all_of_them", [False, True])
+def test_what_is_no_release_is_shown_as_it_is(at: Found, all_of_them: bool) -> None:
+    """A release candidate that somebody put there: nothing is known of it, and what to do comes first."""
+    town, odd = at("3.6.14"), "3.7.0-rc.1"
+    names = ("n1", "n2", "n3") if all_of_them else ("n2",)
+    original = town.world._host
+
+    def seen(machine: Machine, dialled: bool) -> HostState:
+        host = original(machine, dialled)
+        assert host.endpoint
+        return replace(host, endpoint=replace(host.endpoint, version=odd)) if host.node in names else host
+
+    town.world._host = seen  # type: ignore[method-assign]
+    found = looked_up(town.session())
+    assert [node.odd for node in found.nodes if node.runs is None] == [odd] * len(names)
+    assert [line.partition(",")[0] for line in found.way] == [f"{name} runs etcd {odd}" for name in names]
+    assert not {name for hit in found.hits for name in hit.nodes}.intersection(names)
+    document = versions_document(found)["nodes"]
+    assert isinstance(document, list)
+    assert [node["runs"] for node in document if node["node"] in names] == [odd] * len(names)
+    assert odd in str(versions_table(found))
+    agreed = consent(town.shown, dry_run=True)
+    with pytest.raises(Refused) as caught:
+        up.upgrade(reloaded(town).session(), agreed, up.Task(Version(3, 7, 1)))
+    assert set(caught.value.hosts) == set(names)
+
+
+@pytest.mark.parametrize("lost", [False, True])
+def test_where_nobody_is_seen_nothing_is_claimed(lost: bool) -> None:
+    """Exit 3: neither table nor document says of a node that was never seen what it runs."""
+    hosts = [Canned(f"n{i}", {"": ConnectionLost(f"n{i}: the link broke")}) for i in (1, 2, 3)]
+    gone = {f"n{i}": Unreachable(f"n{i}: no route to host", "is it up?") for i in (1, 2, 3)}
+    opened = session(*hosts, spec=cluster(3)) if lost else session(unreachable=gone, spec=cluster(3))
+    with pytest.raises(Unreachable) as caught:
+        looked_up(opened)
+    assert sorted(caught.value.hosts) == ["n1", "n2", "n3"]
+
+
+def test_who_is_not_seen_is_in_no_advisory() -> None:
+    """Nothing runs on those that are: the wanted release is judged, of them alone."""
+    town = Town(cluster(3), World({name: Machine(name, "") for name in ("n1", "n2", "n3")}))
+    town.lose("n2")
+    found = looked_up(town.session())
+    assert found.running == {}
+    assert {name for hit in found.hits for name in hit.nodes} == {"n1", "n3"}
+    assert [node.error for node in found.nodes] == ["", "n2: no route to host", ""]
+    assert found.way == (), "n2 may run"
+    stopped = Town(cluster(3), World({name: Machine(name, "") for name in ("n1", "n2", "n3")}))
+    assert looked_up(stopped.session()).way == (f"{CLEAN}nothing runs: put 3.7.1 into the inventory",)

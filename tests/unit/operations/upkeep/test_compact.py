@@ -1,0 +1,189 @@
+"""Compaction: how far, whose business it is, and what an age means."""
+
+from __future__ import annotations
+
+import json
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.backups.manifest import Content, Manifest
+from etcdctl_remote.backups.witness import signed
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.operations.upkeep import revision_times
+from etcdctl_remote.operations.upkeep.compact import Wanted, compact
+from etcdctl_remote.operations.upkeep.revision_times import Mark
+from etcdctl_remote.pki.store import Store
+from etcdctl_remote.plan.journal import beside
+from etcdctl_remote.plan.step import Plan
+from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.databases import REVISION, Database, Stored, session, stored
+from tests.unit.operations.rotating import Found, Town
+from tests.unit.operations.test_laptop_clock import told
+
+NOW = datetime(2026, 12, 20, 12, tzinfo=UTC)
+DAY = timedelta(days=1)
+
+
+def grown(town: Town) -> Stored:
+    return stored(town, **{name: Database(50, 10, 40) for name in town.world.machines})
+
+
+def run(town: Town, wanted: Wanted, *, owner: str = "", confirm: str = "") -> Plan:
+    return compact(session(town, owner), consent(town.shown, confirm=confirm), wanted)
+
+
+def test_to_a_revision(found: Found) -> None:
+    """Every member has removed it by then; a second run does nothing; keys and files stay as they are."""
+    town = found()
+    world = grown(town)
+    todo = run(town, Wanted(900))
+    assert [step.host for stage in todo.stages for step in stage.steps] == ["n1", "n2", "n3"]
+    assert world.compacted == 900
+    assert [(each.file, each.keys, each.history) for each in world.databases.values()] == [(50, 10, 0)] * 3
+    assert run(town, Wanted(900)).notes == ("the history before revision 900 is gone already",)
+    assert not run(town, Wanted(1))
+
+
+def test_not_beyond_where_the_cluster_is(found: Found) -> None:
+    """A mistyped number, or an index of raft's, is no revision."""
+    town = found()
+    world = grown(town)
+    with pytest.raises(UsageError, match=f"the cluster is at {REVISION} only"):
+        run(town, Wanted(REVISION + 1))
+    assert world.compacted == 0
+
+
+def test_whose_owner_compacts_is_asked_for(found: Found) -> None:
+    """A kube-apiserver does; --yes is not enough to go ahead of it. That etcd does, too, is told."""
+    town = found()
+    world = grown(town)
+    with pytest.raises(UsageError, match="nobody to ask"):
+        run(town, Wanted(900), owner="850")
+    assert world.compacted == 0
+    notes = run(town, Wanted(900), owner="850", confirm="demo").notes
+    assert "last to revision 850" in notes[0]
+    assert "keeps 1h (`auto-compaction-retention` on n1, n2, n3)" in notes[1]
+    assert world.compacted == 900
+
+
+def test_a_kube_apiserver_that_has_not_compacted_yet_is_seen(found: Found) -> None:
+    """By its objects: in the first minutes there is nothing else."""
+    town = found()
+    world = grown(town)
+    young = session(town, registry=True)
+    with pytest.raises(UsageError, match="nobody to ask"):
+        compact(young, consent(town.shown), Wanted(900))
+    assert world.compacted == 0
+    notes = compact(young, consent(town.shown, confirm="demo"), Wanted(900)).notes
+    assert "a kube-apiserver keeps its objects in this cluster (keys below /registry/)" in notes[0]
+
+
+def test_an_age_has_to_have_been_seen(found: Found) -> None:
+    """Nobody noted it: it is refused, and noted now, so that a later run knows."""
+    town = found()
+    world = grown(town)
+    with pytest.raises(Refused, match="nobody noted which revision was current 1d ago") as caught:
+        run(town, Wanted(older_than=DAY))
+    assert "backups note it, too" in caught.value.hint
+    journal = beside(town.cluster.source)
+    lines = [json.loads(line) for line in journal.read_text().splitlines()]
+    yesterday = (datetime.now(UTC) - DAY - timedelta(minutes=1)).isoformat()
+    journal.write_text(
+        "".join(f"{json.dumps({**line, 'at': yesterday, 'revision': 700})}\n" for line in lines)
+    )
+    todo = run(town, Wanted(older_than=DAY))
+    assert todo.title.startswith("compact demo to revision 700, current on ")
+    assert world.compacted == 700
+
+
+def test_an_age_by_a_wrong_clock(found: Found, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Years ahead all is old enough: refused. To a revision it goes, and notes no time for later runs."""
+    town = found()
+    world = grown(town)
+    run(town, Wanted(1))
+    noted = beside(town.cluster.source).read_text().count('"event": "revision"')
+    told(town, monkeypatch, *(-9e7,) * 3)
+    with pytest.raises(Refused, match="by it is told what is old enough; nothing was discarded"):
+        run(town, Wanted(older_than=DAY))
+    assert world.compacted == 0
+    run(town, Wanted(900))
+    assert world.compacted == 900
+    assert beside(town.cluster.source).read_text().count('"event": "revision"') == noted
+
+
+def manifest(folder: Path, taken: datetime, revision: int | None, cluster_id: int = 0xC1) -> None:
+    """Write a backup, and what it leaves beside itself."""
+    content = Content(revision, 1, 5, 7) if revision else None
+    name = f"demo-{taken:%Y%m%dT%H%M%SZ}.db"
+    sum_ = "0" * 64
+    found = Manifest(
+        name, "demo", cluster_id, "n1", 1, "3.6.14", taken, 1, sum_, 1, sum_, content, seconds=30.0
+    )
+    (folder / name).touch()
+    (folder / f"{name}.json").write_bytes(found.encode())
+
+
+def test_backups_tell_what_an_age_means(found: Found) -> None:
+    """Those of this very cluster that were opened once; a revision is as old as the end of its snapshot."""
+    cluster = found().cluster
+    folder = Path(cluster.backup.to[0])
+    folder.mkdir()
+    manifest(folder, NOW - 3 * DAY, 100)
+    manifest(folder, NOW - 2 * DAY, 200)
+    manifest(folder, NOW - DAY, 300)
+    manifest(folder, NOW - 4 * DAY, None)
+    manifest(folder, NOW - 5 * DAY, 900, cluster_id=0xC2)
+    (folder / "other.json").write_text("{}")
+    marks = revision_times.known(cluster, 0xC1)
+    assert [mark.revision for mark in marks] == [100, 200, 300]
+    assert revision_times.before(marks, DAY, NOW).revision == 200
+    assert revision_times.before(marks, DAY, NOW + timedelta(seconds=30)).revision == 300
+    assert "the backup demo-" in revision_times.before(marks, DAY, NOW).by
+
+
+def test_what_others_lay_into_a_folder_discards_nothing(found: Found) -> None:
+    """Once there is a key that signs backups: another one's may claim any revision for any day."""
+    cluster = found().cluster
+    folder = Path(cluster.backup.to[0])
+    folder.mkdir()
+    manifest(folder, NOW - 3 * DAY, 100)
+    (mark,) = revision_times.known(cluster, 0xC1)
+    store = Store.beside(cluster)
+    store.save(store.prepare(cluster, NOW))
+    store.signer()
+    assert revision_times.known(cluster, 0xC1) == ()
+    path = folder / f"{mark.by.removeprefix('the backup ')}.json"
+    path.write_bytes(signed(Manifest.decode(path.read_bytes(), "x"), store.signer()).encode())
+    assert revision_times.known(cluster, 0xC1) == (mark,)
+
+
+def test_no_revision_is_older_than_a_lower_one(found: Found) -> None:
+    """A clock was three years behind when the newest backup was taken: it is as old as the one before, at most."""
+    cluster = found().cluster
+    folder = Path(cluster.backup.to[0])
+    folder.mkdir()
+    manifest(folder, NOW - 2 * DAY, 200)
+    manifest(folder, NOW - DAY / 2, 300)
+    manifest(folder, NOW - 1000 * DAY, 400)
+    assert revision_times.before(revision_times.known(cluster, 0xC1), DAY, NOW).revision == 200
+
+
+def test_a_cluster_that_was_restored_by_hand(found: Found) -> None:
+    """It may keep its id, and begins again at a lower revision: what was noted before that says nothing."""
+    cluster = found().cluster
+    folder = Path(cluster.backup.to[0])
+    folder.mkdir()
+    for days, revision in ((5, 100), (4, 900), (3, 120), (1, 150)):
+        manifest(folder, NOW - days * DAY, revision)
+    marks = revision_times.known(cluster, 0xC1, current=160)
+    assert [mark.revision for mark in marks] == [120, 150]
+
+
+def test_when_it_will_be_known() -> None:
+    """The oldest that is known has to reach that age first."""
+    marks = [Mark(NOW - timedelta(hours=5), 10, "x"), Mark(NOW, 20, "y")]
+    with pytest.raises(Refused) as caught:
+        revision_times.before(marks, DAY, NOW)
+    assert "after 2026-12-21 07:00 UTC" in caught.value.hint

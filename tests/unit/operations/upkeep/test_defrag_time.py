@@ -1,0 +1,55 @@
+"""How long a member may answer nobody, by what is known."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from etcdctl_remote.operations.upkeep.defrag_time import ENOUGH, MARGIN, SLOWEST, START, Took, estimate, seen
+from etcdctl_remote.plan.entries import entries
+
+MEASURED = (
+    ("3.5.33", 74e6, 1.69),
+    ("3.6.14", 207e6, 2.87),
+    ("3.7.1", 345e6, 3.89),
+    ("3.4.23", 138e6, 3.14),
+    ("field, 2.12 GB kept", 2.12e9, 21),
+    ("field, 950 MB", 950e6, 2.6),
+)
+"""What was in use, and how long it took: the slowest of each line here, and what others told."""
+
+
+@pytest.mark.parametrize(("who", "used", "took"), MEASURED, ids=[who for who, *_ in MEASURED])
+def test_without_a_measure_it_is_careful(who: str, used: float, took: float) -> None:
+    """None of what was ever seen took longer than is said."""
+    found = estimate("n1", int(used), ())
+    assert took <= found.seconds == START + used / SLOWEST
+    assert "40 MB a second" in found.by
+
+
+def test_the_last_one_of_the_same_node_says_more() -> None:
+    """Else the slowest of the others; what copied next to nothing says nothing of the speed."""
+    known = (
+        Took("n1", ENOUGH * 10, 100.0),
+        Took("n1", ENOUGH * 10, 2.0),
+        Took("n2", ENOUGH * 10, 4.0),
+        Took("n1", 1000, 5.0),
+    )
+    assert estimate("n1", ENOUGH * 20, known).seconds == pytest.approx(START + MARGIN * 4)
+    assert estimate("n2", ENOUGH * 20, known).seconds == pytest.approx(START + MARGIN * 8)
+    found = estimate("n3", ENOUGH * 20, known)
+    assert found.seconds == pytest.approx(START + MARGIN * 8)
+    assert found.by == "what n2 took last, 4.0 s for 320 MiB, times 1.5"
+
+
+def test_it_is_read_from_the_journal() -> None:
+    """Of all that stands there."""
+    lines = [
+        json.dumps({"run": "a", "event": "start", "task": "defrag"}),
+        json.dumps(
+            {"run": "a", "event": "defragmented", "host": "n2", "before": 9, "after": 4, "seconds": 1.5}
+        ),
+        '{"run": "a", "event": "defragm',
+    ]
+    assert seen(entries(lines)) == (Took("n2", 4, 1.5),)

@@ -1,0 +1,180 @@
+"""Steps in a directory of another user's, who has put links there: two users, so it runs as root only."""
+
+from __future__ import annotations
+
+import os
+import pwd
+import subprocess
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdctl_remote.desired.host.spec import DirSpec
+from etcdctl_remote.errors import CommandFailed
+from etcdctl_remote.observed import database_copies
+from etcdctl_remote.plan.explain import log_command
+from etcdctl_remote.plan.steps.node import MoveAside, Remove
+from etcdctl_remote.plan.steps.upkeep import RemoveCopies
+from etcdctl_remote.preflight import disk
+from etcdctl_remote.remote import files
+from tests.unit.memory import in_memory
+from tests.unit.operations.here import Local
+from tests.unit.plan.released import MOVE_ASIDE
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="has files of two users, so it runs as root only")
+
+ETCD = 1
+"""The number of `daemon`, user and group, on every Linux."""
+
+
+def quiet(done: int, total: int) -> None:
+    """Tell nobody."""
+
+
+@pytest.fixture
+def data(tmp_path: Path) -> Iterator[Path]:
+    """Data of a member, with a file of root's beside it."""
+    assert pwd.getpwuid(ETCD).pw_gid == ETCD
+    with in_memory(tmp_path) as place:
+        place.chmod(0o755)
+        (place / "secret").write_text("root's")
+        (place / "secret").chmod(0o600)
+        (place / "theirs").mkdir()
+        (place / "theirs/secret").write_text("root's")
+        (place / "data/member/snap").mkdir(parents=True)
+        give(place / "data")
+        yield place / "data"
+        assert (place / "secret").read_text() == (place / "theirs/secret").read_text() == "root's"
+        assert [path.name for path in (place / "theirs").iterdir()] == ["secret"]
+
+
+def give(folder: Path) -> None:
+    """Have etcd's user own all of it, and nobody else look in."""
+    folder.chmod(0o700)
+    for path in (folder, *folder.rglob("*")):
+        os.chown(path, ETCD, ETCD, follow_symlinks=False)
+
+
+def mounted(place: Path) -> Any:
+    """Where every directory is a mount point."""
+    (place / "bin").mkdir()
+    (place / "bin/mountpoint").write_text("#!/bin/sh\n")
+    (place / "bin/mountpoint").chmod(0o755)
+    return Local("n1", path=f"{place}/bin:{Local.path}")
+
+
+def test_a_mount_point_after_the_first_release(data: Path) -> None:
+    """What that moved aside lies in a directory of root's; more moves beside it, and links stay links."""
+    (data.parent / "identity").write_text("whose")
+    (data / "etcdctl-remote.identity").symlink_to(data.parent / "secret")
+    (data / "link").symlink_to(data.parent / "theirs")
+    host = mounted(data.parent)
+    words = (str(data), "", f"{data}/moved-aside.1", "")
+    path = f"{data.parent}/bin:{Local.path}"
+    subprocess.run(["sh", "-c", MOVE_ASIDE, "sh", *words], check=True, env={"PATH": path})
+    assert (data / "moved-aside.1").owner() == "root"
+    (data / "member").mkdir()
+    give(data / "member")
+    for _ in range(2):
+        MoveAside("n1", str(data), "2", f"{data.parent}/identity").run(host, quiet)
+    assert sorted(path.name for path in data.iterdir()) == ["moved-aside.1", "moved-aside.2"]
+    assert {path.stat().st_uid for path in data.iterdir()} == {ETCD}
+    assert (data / "moved-aside.2/etcdctl-remote.identity").read_text() == "whose"
+
+
+def test_a_link_where_data_is_to_be_kept(data: Path) -> None:
+    """It leads to no place that he may not write to himself: that is told, and nothing is lost."""
+    (data / "moved-aside.2").symlink_to(data.parent / "theirs")
+    with pytest.raises(CommandFailed, match="Permission denied"):
+        MoveAside("n1", str(data), "2").run(mounted(data.parent), quiet)
+    assert (data / "member/snap").is_dir()
+
+
+def test_what_was_prepared_is_removed(data: Path) -> None:
+    """Inside as he, and the directory itself as what is root's; a link goes, not what it leads to."""
+    host: Any = Local("n1")
+    (data / "restored").symlink_to(data.parent / "theirs")
+    Remove("n1", "remove", (f"{data}/restored", f"{data.parent}/none/restored")).run(host, quiet)
+    assert [path.name for path in data.iterdir()] == ["member"]
+    (data / "member/link").symlink_to(data.parent / "theirs")
+    Remove("n1", "delete", (str(data),)).run(host, quiet)
+    assert not data.exists()
+
+
+def test_certificates_in_a_directory_of_his(data: Path) -> None:
+    """Ours go, root's own among them, and a link to files of root's goes without them."""
+    for name in ("0123456789abcdef", "theirs"):
+        (data / name).mkdir()
+        (data / name / "server.key").write_text("root's")
+    (data / "0123456789abcdee").symlink_to(data.parent / "theirs")
+    Remove("n1", "remove", (), certificates=str(data)).run(Local("n1"), quiet)  # type: ignore[arg-type]
+    assert sorted(path.name for path in data.iterdir()) == ["member", "theirs"]
+
+
+def test_copies_that_are_left_over(data: Path) -> None:
+    """A name with a line break in it names one file, and root works in no folder by a link."""
+    snap, host = data / "member/snap", Local("n1")
+    for name in ("db.tmp.1\nsecret", "db.tmp.2"):
+        (snap / name).write_text("x")
+        os.utime(snap / name, (time.time() - 60,) * 2)
+    give(data)
+    assert database_copies.look(host, str(data)).left == 2  # type: ignore[arg-type]
+    RemoveCopies("n1", str(data), 2).run(host, quiet)  # type: ignore[arg-type]
+    assert list(snap.iterdir()) == []
+
+
+def test_a_log_that_is_a_link(data: Path) -> None:
+    """Only what he may read himself is read; for a pipe nobody waits."""
+    host: Any = Local("n1")
+    (data / "log").write_text("one\ntwo\n")
+    assert host.run(log_command(f"{data}/log")).text == "one\ntwo\n"
+    (data / "link").symlink_to(data.parent / "secret")
+    os.mkfifo(data / "pipe", 0o666)
+    for name in ("link", "pipe"):
+        assert host.run(log_command(f"{data}/{name}"), check=False).text == ""
+
+
+def test_a_directory_in_one_of_his(data: Path) -> None:
+    """One log's in another's, say, or a disk that was just mounted there; by a link he gets nobody else's."""
+    host: Any = Local("n1")
+    (data / "link").symlink_to(data.parent / "theirs")
+    (data / "disk").mkdir()
+    for name in ("logs", "disk"):
+        files.write(host, dirs=[DirSpec(f"{data}/{name}", 0o750, "daemon", "daemon")])
+        assert ((data / name).owner(), (data / name).stat().st_mode & 0o777) == ("daemon", 0o750)
+    with pytest.raises(CommandFailed, match=r"link is a link, and .*/data/, in which it lies, is not root's"):
+        files.write(host, dirs=[DirSpec(f"{data}/link", 0o750, "daemon", "daemon")])
+    assert (data.parent / "theirs").owner() == "root"
+    files.write(host, dirs=[DirSpec(f"{data.parent}/own/logs", 0o750, "daemon", "daemon")])
+    assert [path.owner() for path in (data.parent / "own", data.parent / "own/logs")] == ["root", "daemon"]
+
+
+def test_folders_of_roots_among_his(data: Path) -> None:
+    """An operator has put one there, or the first release: it moves along, and goes with the rest."""
+    (data / "backups").mkdir(mode=0o700)
+    (data / "backups/a.db").touch()
+    (data / "moved-aside.1/member").mkdir(parents=True)
+    MoveAside("n1", str(data), "2").run(mounted(data.parent), quiet)
+    assert sorted(path.name for path in data.iterdir()) == ["moved-aside.1", "moved-aside.2"]
+    assert (data / "moved-aside.2/backups/a.db").exists()
+    (data / "inner/backups").mkdir(parents=True, mode=0o700)
+    (data / "inner/backups/a.db").touch()
+    os.chown(data / "inner", ETCD, ETCD)
+    Remove("n1", "delete", (f"{data}/inner", f"{data}/moved-aside.1")).run(Local("n1"), quiet)  # type: ignore[arg-type]
+    assert [path.name for path in data.iterdir()] == ["moved-aside.2"]
+
+
+def test_the_latency_of_a_disk_that_is_his(data: Path) -> None:
+    """Written as he: a link that takes the place of our file leads nowhere."""
+    host = mounted(data.parent)
+    (data.parent / "bin/dd").write_text("#!/bin/sh\nid -u\n")
+    (data.parent / "bin/dd").chmod(0o755)
+    (data.parent / "bin/stat").write_text(
+        '#!/bin/sh\n[ "$1 $2" != "-c %d" ] || { for last; do :; done; echo "$last"; exit; }\nexec /usr/bin/stat "$@"\n'
+    )
+    (data.parent / "bin/stat").chmod(0o755)
+    assert set(host.run(disk.command(str(data))).text.split()) == {str(ETCD)}
+    assert set(host.run(disk.command(f"{data.parent}/none")).text.split()) == {"0"}

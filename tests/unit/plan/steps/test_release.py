@@ -1,0 +1,263 @@
+"""Steps of upgrades that stop nobody, on this machine."""
+
+from __future__ import annotations
+
+import hashlib
+import shutil
+from dataclasses import dataclass, field
+from pathlib import Path
+from threading import Timer
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from etcdctl_remote.errors import Failed, Refused
+from etcdctl_remote.plan.steps import snapshot
+from etcdctl_remote.plan.steps.release import (
+    AwaitSnapshot,
+    CancelDowngrade,
+    CheckV2Store,
+    EnableDowngrade,
+    SaveSnapshot,
+)
+from etcdctl_remote.plan.steps.snapshot import Trailed, said
+from etcdctl_remote.remote.as_owner import OWN
+from etcdctl_remote.remote.host import Command
+from tests.unit.operations.here import Canned, Local
+from tests.unit.operations.here import said as ended
+
+BODY = bytes(range(256)) * 4
+SOUND = BODY + hashlib.sha256(BODY).digest()
+
+
+def no_progress(done: int, total: int) -> None:
+    """Nobody watches."""
+
+
+@dataclass
+class Streaming:
+    """A host that streams pieces."""
+
+    pieces: list[bytes]
+    code: int = 0
+    name: str = "n1"
+    asked: list[Any] = field(default_factory=list)
+
+    def stream(self, command: Any, stdin: Any, out: Any, err: Any) -> int:
+        self.asked.append(command)
+        for piece in self.pieces:
+            out(piece)
+        if self.code:
+            err(b'{"level":"warn","error":"context deadline exceeded"}\nError: context deadline exceeded\n')
+        return self.code
+
+
+@dataclass
+class Breaking(Streaming):
+    """One that does not get to the end."""
+
+    end: BaseException = field(default_factory=KeyboardInterrupt)
+
+    def stream(self, command: Any, stdin: Any, out: Any, err: Any) -> int:
+        super().stream(command, stdin, out, err)
+        raise self.end
+
+
+def save(host: Any, into: Path, keep: int = 5) -> None:
+    SaveSnapshot("n1", ("etcdctl",), into, keep).run(host, no_progress)
+
+
+@pytest.mark.parametrize("size", [1, 31, 32, 33, 100, 5000])
+def test_a_snapshot_is_verified_in_pieces_of_any_size(tmp_path: Path, size: int) -> None:
+    """It lies where it should, for the operator alone, and git leaves it."""
+    into = tmp_path / "snapshots" / "a.db"
+    save(Streaming([SOUND[at : at + size] for at in range(0, len(SOUND), size)]), into)
+    assert into.read_bytes() == SOUND
+    assert into.stat().st_mode & 0o777 == 0o600
+    assert into.parent.stat().st_mode & 0o777 == 0o700
+    assert (into.parent / ".gitignore").read_text() == "*\n"
+
+
+@pytest.mark.parametrize("content", [SOUND[:-1], SOUND[1:], b"", BODY, SOUND[:-1] + b"\0", b"x" + SOUND])
+def test_a_damaged_snapshot_is_none(tmp_path: Path, content: bytes) -> None:
+    """Nothing is left of it."""
+    into = tmp_path / "a.db"
+    with pytest.raises(Failed, match="bytes came"):
+        save(Streaming([content]), into)
+    assert not list(tmp_path.glob("a.db*"))
+
+
+@dataclass
+class Endless(Streaming):
+    """A member that sends what has no end; `sent` is how much was taken."""
+
+    sent: int = 0
+
+    def stream(self, command: Any, stdin: Any, out: Any, err: Any) -> int:
+        while True:
+            out(bytes(1 << 20))
+            self.sent += 1 << 20
+
+
+def test_a_snapshot_without_an_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It ends at what the database can have become; and where nobody knows its size, before the disk is full."""
+    monkeypatch.setattr(snapshot, "GROWTH", 5 << 20)
+    host: Any = Endless([])
+    step = SaveSnapshot("n1", ("etcdctl",), tmp_path / "a.db", size=10 << 20)
+    with pytest.raises(Failed, match=r"^n1: save .*: it did not end after 25 MiB; nothing was stopped"):
+        step.run(host, no_progress)
+    assert host.sent == 25 << 20
+    assert not list(tmp_path.glob("a.db*"))
+    monkeypatch.setattr(shutil, "disk_usage", lambda place: SimpleNamespace(free=20 << 20))
+    for told in (None, 1 << 40):
+        host = Endless([])
+        with pytest.raises(Failed, match="it did not end after 19 MiB") as caught:
+            snapshot.received(
+                host, Command("", about="take"), tmp_path / f"{told}.db", lambda size: None, told
+            )
+        assert f"make room in {tmp_path}" in caught.value.hint
+        assert host.sent == 19 << 20
+
+
+def test_one_that_cannot_be_saved_says_why(tmp_path: Path) -> None:
+    with pytest.raises(
+        Failed, match=r"n1: save a snapshot to .*: context deadline exceeded .*; nothing was stopped"
+    ):
+        save(Streaming([], 5), tmp_path / "a.db")
+
+
+def test_a_host_without_room_for_it_is_left_alone(tmp_path: Path) -> None:
+    """The member's own data may lie on that file system; with room the snapshot comes."""
+    etcdctl = tmp_path / "etcdctl"
+    pages = tmp_path / "sound"
+    pages.write_bytes(SOUND)
+    etcdctl.write_text(f'#!/bin/sh\nfor last; do :; done\ncp {pages} "$last"\n')
+    etcdctl.chmod(0o755)
+    own = str(tmp_path / "own")
+    host: Any = Local("n1", rename=lambda arg: own if arg == OWN else arg)
+    full = SaveSnapshot("n1", (str(etcdctl),), tmp_path / "a.db", size=10**15)
+    with pytest.raises(Failed, match=rf"{own} has \d+ bytes free, and 1200000000000000 are needed"):
+        full.run(host, no_progress)
+    SaveSnapshot("n1", (str(etcdctl),), tmp_path / "a.db", size=len(SOUND)).run(host, no_progress)
+    assert (tmp_path / "a.db").read_bytes() == SOUND
+    assert list(Path(own).iterdir()) == []
+
+
+@pytest.mark.parametrize("tool", ["etcdutl", "etcdctl"])
+def test_one_that_cannot_be_opened_is_not_sent(tmp_path: Path, tool: str) -> None:
+    """With the words of the tool that looked: etcdutl where there is one, as before 3.5 etcdctl itself."""
+    looks = 'case "$*" in "snapshot status "*) echo "Error: invalid database" >&2; exit 1 ;; esac\n'
+    for name in {"etcdctl", tool}:
+        script = tmp_path / name
+        script.write_text(
+            f"#!/bin/sh\n{looks if name == tool else ''}echo saved; for last; do :; done; echo >$last\n"
+        )
+        script.chmod(0o755)
+    step = SaveSnapshot("n1", (str(tmp_path / "etcdctl"),), tmp_path / "a.db")
+    host: Any = Local("n1", rename=lambda arg: str(tmp_path / "own") if arg == OWN else arg)
+    with pytest.raises(
+        Failed, match=r"what was saved cannot be read: Error: invalid database .*; nothing was stopped"
+    ):
+        step.run(host, no_progress)
+    assert not list(tmp_path.glob("a.db*"))
+
+
+@pytest.mark.parametrize(
+    ("end", "told"), [(KeyboardInterrupt(), KeyboardInterrupt), (OSError(28, "No space left"), Failed)]
+)
+def test_what_breaks_off_leaves_no_copy(
+    tmp_path: Path, end: BaseException, told: type[BaseException]
+) -> None:
+    """It holds what the database holds; and that of a run that was killed goes before the next one begins."""
+    killed, mine = tmp_path / "a-etcd-3.5.33.db.part", tmp_path / "mine.part"
+    killed.write_bytes(BODY)
+    mine.write_bytes(BODY)
+    with pytest.raises(told):
+        save(Breaking([BODY], end=end), tmp_path / "b-etcd-3.5.33.db")
+    assert {path.name for path in tmp_path.iterdir()} == {".gitignore", "mine.part"}
+
+
+def test_the_newest_are_kept(tmp_path: Path) -> None:
+    """Of each release; and nothing else in that folder is touched."""
+    (tmp_path / "mine.db").write_text("mine")
+    for name in "abcd":
+        save(Streaming([SOUND]), tmp_path / f"{name}-etcd-3.5.33.db", keep=2)
+    save(Streaming([SOUND]), tmp_path / "e-etcd-3.6.14.db", keep=1)
+    kept = {path.name.partition("-")[0] for path in tmp_path.iterdir()}
+    assert kept == {"c", "d", "e", "mine.db", ".gitignore"}
+
+
+def test_a_folder_that_takes_nothing_is_named(tmp_path: Path) -> None:
+    """Not a traceback."""
+    (tmp_path / "snapshots").write_text("a file")
+    with pytest.raises(Failed, match="nothing was stopped"):
+        save(Streaming([SOUND]), tmp_path / "snapshots" / "a.db")
+
+
+def test_trailer() -> None:
+    assert not Trailed().sound
+
+
+def test_v2_data_is_refused() -> None:
+    step = CheckV2Store("n1", "etcd", "/opt/etcd/v3.5.33/etcdutl", "/var/lib/etcd", "/wal/wal")
+    host = Canned("n1", {"look": ended("", "Error: detected custom v2 content in WAL records\n", 1)})
+    with pytest.raises(Refused, match="n1: detected custom v2 content in WAL records"):
+        step.run(host, no_progress)  # type: ignore[arg-type]
+    assert host.asked[0].args[-1] == "--wal-dir=/wal/wal"
+
+
+def fake(folder: Path, status: str) -> tuple[str, ...]:
+    """An etcdctl that notes what it is asked."""
+    program = folder / "etcdctl"
+    program.write_text(
+        f"#!/bin/sh\necho \"$*\" >>{folder}/asked\ncase $* in *status*) echo '{status}' ;; esac\n"
+    )
+    program.chmod(0o755)
+    return (str(program), "--endpoints=x")
+
+
+UNDER_WAY = '[{"Status":{"downgradeInfo":{"enabled":true,"targetVersion":"3.6.0"}}}]'
+
+
+def asked(folder: Path) -> list[str]:
+    return [line.removeprefix("--endpoints=x ") for line in (folder / "asked").read_text().splitlines()]
+
+
+@pytest.mark.parametrize(
+    ("status", "calls"),
+    [
+        (UNDER_WAY, ["endpoint status -w json"]),
+        ('[{"Status":{}}]', ["endpoint status -w json", "downgrade validate 3.6", "downgrade enable 3.6"]),
+    ],
+)
+def test_a_downgrade_is_enabled_once(tmp_path: Path, status: str, calls: list[str]) -> None:
+    EnableDowngrade("n1", "3.6", fake(tmp_path, status)).run(Local("n1"), no_progress)  # type: ignore[arg-type]
+    assert asked(tmp_path) == calls
+
+
+@pytest.mark.parametrize(("status", "count"), [(UNDER_WAY, 2), ('[{"Status":{}}]', 1)])
+def test_a_downgrade_is_cancelled_if_there_is_one(tmp_path: Path, status: str, count: int) -> None:
+    CancelDowngrade("n1", fake(tmp_path, status)).run(Local("n1"), no_progress)  # type: ignore[arg-type]
+    assert len(asked(tmp_path)) == count
+
+
+def test_a_snapshot_beyond_an_index_is_awaited(tmp_path: Path) -> None:
+    """File names tell; one at that index is not enough."""
+    place = tmp_path / "member" / "snap"
+    place.mkdir(parents=True)
+    (place / "0000000000000009-00000000000000fe.snap").touch()
+    beyond = place / "0000000000000009-00000000000000ff.snap"
+    later = Timer(0.3, beyond.touch)
+    later.start()
+    AwaitSnapshot("n1", str(tmp_path), 0xFE).run(Local("n1"), no_progress)  # type: ignore[arg-type]
+    assert beyond.exists()
+
+
+def test_the_telling_line() -> None:
+    """An error of the log, or the first plain line."""
+    assert said('{"level":"info"}\n{"level":"warn","error":"unknown cipher"}\n') == "unknown cipher"
+    no_route = '{"level":"info","msg":"failed to detect default host","error":"could not find default route"}'
+    assert said(f'{no_route}\n{{"level":"fatal","error":"unknown cipher"}}\n') == "unknown cipher"
+    assert said("bad value\nUsage:\n") == "bad value"
+    assert said("") == "no message"

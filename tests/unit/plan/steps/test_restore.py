@@ -1,0 +1,474 @@
+"""Restores on real directories, killed at each rename: what was there before always comes back, whole."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import pwd
+import shutil
+import signal
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import count
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdctl_remote.backups.drill import there
+from etcdctl_remote.errors import CommandFailed, Failed, Refused
+from etcdctl_remote.plan.steps.restore import Places, PrepareData, PutBack, SwapData
+from etcdctl_remote.remote.host import Command
+from tests.unit.memory import in_memory
+from tests.unit.operations.here import Canned, Local
+from tests.unit.plan.released import PREPARE, SWAP
+
+ETCD = "daemon" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
+"""Whose the data is: a user who may do nothing else, where we can become one."""
+KEPT, AGAIN = "20261121T050000", "20261121T060000"
+"""Stamps of a restore, and of a later run."""
+
+RESTORING = r"""#!/bin/sh
+# etcdutl snapshot restore, as far as directories go
+for word do
+  case $word in
+    --data-dir=*) data=${word#*=} ;;
+    --wal-dir=*) log=${word#*=} ;;
+    *snapshot) snapshot=$word ;;
+  esac
+done
+case $(cat "$snapshot") in
+  damaged) mkdir -p "$data/member"; echo "Error: sha256 does not match" >&2; exit 1 ;;
+  too*big) mkdir -p "$data/member"; echo "Error: write $log: no space left on device" >&2; exit 1 ;;
+esac
+mkdir -p "$data/member/snap" "${log:=$data/member/wal}"
+cat "$snapshot" >"$data/member/snap/db"
+printf %s "log of $(cat "$snapshot")" >"$log/0.wal"
+"""
+
+DYING = r"""#!/bin/sh
+# A program, until the run is killed before or after one of its calls
+echo >>{calls}
+[ "$(wc -l <{calls})" != {at} ] || {{ {does}; kill -9 "$PPID"; exit 1; }}
+exec {program} "$@"
+"""
+CUTS = (("before", "mv"), ("after", "mv"), *[("before", "setpriv")] * (os.geteuid() == 0))
+"""At which calls it is killed: at renames, and wherever it goes from root to the owner of the data."""
+
+
+def quiet(done: int, total: int) -> None:
+    """Tell nobody."""
+
+
+@dataclass
+class Disks:
+    """One host: its data directory, perhaps one for the log, its configuration, and the programs that scripts find."""
+
+    place: Path
+    apart: bool
+
+    def __post_init__(self) -> None:
+        self.data, self.log, self.config = (self.place / name for name in ("data", "log", "config"))
+        for folder in (self.data, self.log, self.config, self.place / "bin"):
+            folder.mkdir()
+        self.config.chmod(0o700)
+        for folder in (self.data, self.log):
+            self.own(folder)
+        self.program("systemctl", "#!/bin/sh\necho inactive\n")
+        self.program("sync", "#!/bin/sh\n")
+        self.room(1 << 40)
+        self.program("etcdutl", RESTORING)
+        (self.place / "backup").write_text("the backup")
+        self.written = set[str]()
+        self.host: Any = Local("n1", path=f"{self.place}/bin:{Local.path}")
+
+    def program(self, name: str, text: str) -> None:
+        path = self.place / "bin" / name
+        path.write_text(text)
+        path.chmod(0o755)
+
+    @staticmethod
+    def own(folder: Path) -> None:
+        """Have etcd's user own what is there, and nobody else look in."""
+        folder.chmod(0o700)
+        for path in (folder, *folder.rglob("*")):
+            shutil.chown(path, ETCD, pwd.getpwnam(ETCD).pw_gid)
+
+    def room(self, free: int) -> None:
+        """Have df say that so many bytes are free."""
+        self.program("df", f"#!/bin/sh\nprintf '%s\\n' head '/dev/vdb 1 1 {free >> 10} 1% /'\n")
+
+    @property
+    def wal(self) -> Path:
+        return self.log / "wal" if self.apart else self.data / "member/wal"
+
+    def live(self, what: str) -> None:
+        """Have a member's data, and the mark that it leaves when it is ready."""
+        (self.data / "member/snap").mkdir(parents=True)
+        (self.data / "member/snap/db").write_text(what)
+        self.wal.mkdir()
+        (self.wal / "0.wal").write_text(f"log of {what}")
+        self.write(f"written {what}")
+        self.own(self.data)
+        self.own(self.log)
+        self.marked(what)
+
+    def write(self, what: str) -> None:
+        """Have applications write something: it must never be deleted."""
+        (self.data / "member/snap/since").write_text(what)
+        self.written.add(what)
+
+    def marked(self, what: str) -> None:
+        (self.config / "identity").write_text(f"member of {what}")
+        (self.config / "member").unlink(missing_ok=True)
+        (self.config / "member").symlink_to("identity")
+
+    def seen(self) -> dict[str, str]:
+        """All that etcd would find, by path; the identity only where a mark says that somebody was a member."""
+        roots = [self.data / "member", self.log / "wal"]
+        files = [path for root in roots for path in root.rglob("*") if path.is_file()]
+        marks = [self.config / "member"] if (self.config / "member").exists() else []
+        return {str(path.relative_to(self.place)): path.read_text() for path in (*files, *marks)}
+
+    def texts(self) -> set[str]:
+        """Everything that is written anywhere below the directories of data."""
+        files = [path for root in (self.data, self.log) for path in root.rglob("*") if path.is_file()]
+        return {path.read_text() for path in files}
+
+    # -- steps -----------------------------------------------------------------------------------
+
+    def places(self, made: str) -> Places:
+        return Places(str(self.data), str(self.log) if self.apart else "", str(self.config), KEPT, made)
+
+    def swap(self, made: str = f"{KEPT}-unused") -> None:
+        SwapData("n1", self.places(made), "member of the backup").run(self.host, quiet)
+
+    def prepare(self) -> None:
+        words = (str(self.place / "bin/etcdutl"), "snapshot", "restore")
+        log = str(self.log) if self.apart else ""
+        PrepareData("n1", self.place / "backup", ETCD, str(self.data), log, words).run(self.host, quiet)
+
+    def restore(self, made: str = f"{KEPT}-unused") -> None:
+        """Do what a run does on one host; then clients write."""
+        self.prepare()
+        self.swap(made)
+        self.write(f"written after {made}")
+
+    def undo(self, made: str = f"{AGAIN}-undone") -> None:
+        PutBack("n1", self.places(made)).run(self.host, quiet)
+
+    def killed(self, at: int, when: str, run: Callable[[], None], program: str = "mv") -> bool:
+        """Do something, and die before or after a call of a program; whether it came to that one."""
+        calls, real = self.place / "calls", shutil.which(program)
+        calls.write_text("")
+        calls.chmod(0o666)
+        does = f'{real} "$@"' if when == "after" else ":"
+        self.program(program, DYING.format(calls=calls, at=at, program=real, does=does))
+        try:
+            run()
+        except CommandFailed as error:
+            if error.exit_status not in (-signal.SIGKILL, 128 + signal.SIGKILL):
+                raise
+            return True
+        finally:
+            (self.place / "bin" / program).unlink()
+        return False
+
+
+Make = Callable[[], Disks]
+root = pytest.mark.skipif(os.geteuid() != 0, reason="has files of two users, so it runs as root only")
+
+
+@pytest.fixture(params=["together", "apart"])
+def make(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Make]:
+    """Hosts without anything on them, their logs below the data or on a disk of its own."""
+    numbers = count()
+
+    def build() -> Disks:
+        folder = place / str(next(numbers))
+        folder.mkdir()
+        return Disks(folder, request.param == "apart")
+
+    with in_memory(tmp_path) as place:
+        place.chmod(0o755)
+        yield build
+
+
+RESTORED = {"data/member/snap/db": "the backup", "config/member": "member of the backup"}
+
+
+def inodes(disks: Disks) -> dict[str, int]:
+    """Tell what lies beside the directories of data, and that these are the same ones."""
+    return {path.name: path.stat().st_ino for path in disks.place.iterdir()}
+
+
+def test_a_restore_and_back(make: Make) -> None:
+    """All moves within the directories, which may be mount points; back again, it is what it was, and no more is lost."""
+    disks = make()
+    disks.live("before")
+    before, places = disks.seen(), inodes(disks)
+    disks.restore()
+    assert disks.seen().items() >= RESTORED.items()
+    assert "log of the backup" in disks.seen().values()
+    assert "before" not in disks.seen().values()
+    disks.undo()
+    disks.undo(f"{AGAIN}-undone-again")
+    assert disks.seen() == before
+    assert disks.written <= disks.texts()
+    assert inodes(disks) == places
+
+
+def cuts(
+    make: Make, live: bool, run: Callable[[Disks], None], *, restored: bool = False
+) -> Iterator[tuple[Disks, dict[str, str]]]:
+    """Give hosts on which a run was killed before or after each step, with what was there before the restore."""
+    for when, program in CUTS:
+        for at in count(1):
+            disks = make()
+            if live:
+                disks.live("before")
+            before = disks.seen()
+            disks.restore() if restored else disks.prepare()
+            if not disks.killed(at, when, lambda: run(disks), program):  # noqa: B023 (called at once)
+                assert at > 1
+                break
+            if live:
+                assert (disks.config / "member").exists(), "without its mark it would start without its data"
+            if disks.wal.exists():
+                assert (disks.data / "member").exists(), "with its log alone it would start, too"
+                whose = (disks.data / "member/snap/db").read_text()
+                assert (disks.config / "member").read_text() == f"member of {whose}", "taken for another's"
+            yield disks, before
+            assert disks.seen() == before
+            assert disks.written <= disks.texts()
+
+
+either = pytest.mark.parametrize("live", [True, False], ids=["a member", "blank"])
+
+
+@either
+def test_a_restore_that_was_killed(make: Make, live: bool) -> None:
+    """At any rename: the next run ends it, and what was there first can still be put back."""
+    for disks, _ in cuts(make, live, Disks.swap):
+        disks.restore(f"{AGAIN}-unused")
+        assert disks.seen().items() >= RESTORED.items()
+        disks.undo()
+
+
+@either
+def test_a_restore_that_was_killed_and_is_not_wanted_any_more(make: Make, live: bool) -> None:
+    """All that had been moved by then goes back."""
+    for disks, _ in cuts(make, live, Disks.swap):
+        disks.undo()
+
+
+@either
+def test_an_undo_that_was_killed(make: Make, live: bool) -> None:
+    """At any rename: the next one goes on."""
+    for disks, _ in cuts(make, live, Disks.undo, restored=True):
+        disks.undo(f"{AGAIN}-undone-again")
+
+
+@pytest.mark.long
+@either
+def test_a_restore_after_an_undo_that_was_killed(make: Make, live: bool) -> None:
+    """It keeps what was there at first, not what lies half-way."""
+    for disks, _ in cuts(make, live, Disks.undo, restored=True):
+        disks.restore(f"{AGAIN}-unused")
+        assert disks.seen().items() >= RESTORED.items()
+        disks.undo(f"{AGAIN}-undone-again")
+
+
+@pytest.mark.parametrize("make", ["apart"], indirect=True)
+@pytest.mark.parametrize("lost", ["data/member", "log/wal"])
+def test_half_a_member(make: Make, lost: str) -> None:
+    """Where one of two disks was lost: what the other has is kept, the restore can be done again, and undone."""
+    disks = make()
+    disks.live("before")
+    shutil.rmtree(disks.place / lost)
+    disks.written &= disks.texts()
+    before = disks.seen()
+    disks.restore()
+    disks.restore(f"{AGAIN}-unused")
+    assert disks.seen().items() >= RESTORED.items()
+    disks.undo()
+    assert disks.seen() == before
+    assert disks.written <= disks.texts()
+
+
+@pytest.mark.parametrize("at", [1, 2])
+def test_preparing_that_was_killed(make: Make, at: int) -> None:
+    """The member goes on; the next run begins anew, and nothing is left of the first."""
+    disks = make()
+    disks.live("before")
+    before = disks.seen()
+    assert disks.killed(at, "before", disks.prepare)
+    assert disks.seen() == before
+    disks.prepare()
+    assert disks.seen() == before
+    assert sorted(path.name for path in disks.data.iterdir()) == ["member", "restored"]
+
+
+def test_what_cannot_be_restored_leaves_nothing(make: Make) -> None:
+    """A snapshot that etcd does not take, or no room: refused while the member goes on, and how much is missing."""
+    disks = make()
+    disks.live("before")
+    before = disks.seen()
+    (disks.place / "backup").write_text("damaged")
+    with pytest.raises(Refused, match=r"n1: .*sha256 does not match.*stays as it is"):
+        disks.prepare()
+    (disks.place / "backup").write_text("too big")
+    with pytest.raises(Refused, match="no space left on device") as caught:
+        disks.prepare()
+    assert "make room" in caught.value.hint
+    disks.room(1 << 20)
+    with pytest.raises(Refused, match="has 1024 KiB free, 262144 KiB are needed") as caught:
+        disks.prepare()
+    assert "make room" in caught.value.hint
+    assert disks.seen() == before
+    assert [path.name for path in disks.data.iterdir()] == ["member"]
+    assert [path.name for path in disks.log.iterdir()] == (["wal"] if disks.apart else [])
+
+
+def test_killed_for_want_of_memory(make: Make) -> None:
+    """That blames no backup: nobody is sent to another one."""
+    disks = make()
+    disks.live("before")
+    disks.program("etcdutl", "#!/bin/sh\nkill -9 $$\n")
+    with pytest.raises(CommandFailed, match="killed by signal 9"):
+        disks.prepare()
+    assert [path.name for path in disks.data.iterdir()] == ["member"]
+
+
+def test_a_large_snapshot_over_a_slow_line(tmp_path: Path) -> None:
+    """8 GiB to three hosts at once, from a home with 10 Mbit/s: it takes most of a day, and is let."""
+    snapshot = tmp_path / "large"
+    with snapshot.open("wb") as file:
+        file.truncate(8 << 30)
+    host: Any = Canned("n1")
+    PrepareData("n1", snapshot, ETCD, "/data", "", ("etcdutl",)).run(host, quiet)
+    drill_there(host, snapshot)
+    assert min(command.timeout for command in host.asked) > 3 * (8 << 33) / 10e6
+
+
+def drill_there(host: Any, snapshot: Path) -> None:
+    """Send it for a drill; the answer does not matter."""
+    with suppress(Failed):
+        there(host, "/opt/etcd", "/etc/etcd/pki", snapshot)
+
+
+def test_under_an_etcd_nothing_moves(make: Make) -> None:
+    """Whether systemd runs it, or somebody by hand; nor where nothing was prepared."""
+    disks = make()
+    disks.live("before")
+    before = disks.seen()
+    with pytest.raises(CommandFailed, match="nothing was prepared"):
+        disks.swap()
+    disks.prepare()
+    for move in (disks.swap, disks.undo):
+        disks.program("systemctl", "#!/bin/sh\necho activating\n")
+        with pytest.raises(Failed, match=r"etcd.service is activating; its data was not touched"):
+            move()
+        disks.program("systemctl", "#!/bin/sh\necho inactive\n")
+        with (disks.data / "member/snap/db").open() as held:
+            fcntl.flock(held, fcntl.LOCK_EX)
+            with pytest.raises(Failed, match="is locked: an etcd that systemd did not start"):
+                move()
+    assert disks.seen() == before
+    assert sorted(path.name for path in disks.data.iterdir()) == ["member", "restored"]
+
+
+@root
+def test_data_that_an_etcd_of_roots_has_left(make: Make) -> None:
+    """Somebody once started it by hand: that is no reason to fail when all others are stopped."""
+    disks = make()
+    disks.live("before")
+    before = disks.seen()
+    disks.prepare()
+    for path in (disks.data / "member", disks.data / "member/snap", disks.data / "member/snap/db", disks.wal):
+        os.chown(path, 0, 0)
+        path.chmod(0o700 if path.is_dir() else 0o600)
+    disks.swap()
+    assert disks.seen().items() >= RESTORED.items()
+    disks.undo()
+    assert disks.seen() == before
+
+
+@root
+def test_a_host_that_has_lost_its_disk_since(make: Make) -> None:
+    """There is nothing to put back, and no reason to keep the others from it."""
+    disks = make()
+    disks.live("before")
+    disks.restore()
+    shutil.rmtree(disks.data)
+    disks.undo()
+    assert not disks.data.exists()
+
+
+# -- after the first release -----------------------------------------------------------------
+
+
+def released(disks: Disks, script: str, *values: str, backup: bytes = b"") -> None:
+    """Run a script of the first release, which did everything as root."""
+    disks.host.run(Command(script, values), backup)
+
+
+@root
+def test_what_the_first_release_restored_is_undone(make: Make) -> None:
+    """It kept what was there in directories of root's, with files of root's in them."""
+    disks = make()
+    disks.live("before")
+    before, log = disks.seen(), str(disks.log) if disks.apart else ""
+    words = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
+    released(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
+    released(disks, SWAP, *disks.places(f"{KEPT}-unused").words, "member of the backup")
+    kept = disks.data / f"moved-aside.{KEPT}"
+    assert (kept.owner(), (kept / "whole").owner()) == ("root", "root")
+    assert disks.seen().items() >= RESTORED.items()
+    disks.undo()
+    assert disks.seen() == before
+
+
+@root
+@pytest.mark.parametrize("at", [1, 2])
+def test_what_the_first_release_began_is_ended(make: Make, at: int) -> None:
+    """A restore of it that was killed at a rename, with half of another that was being prepared."""
+    disks = make()
+    disks.live("before")
+    before, log = disks.seen(), str(disks.log) if disks.apart else ""
+    words = (str(disks.place / "bin/etcdutl"), "snapshot", "restore")
+
+    def prepare() -> None:
+        released(disks, PREPARE, ETCD, str(disks.data), log, "10", "10", *words, backup=b"the backup")
+
+    prepare()
+    swap = (SWAP, *disks.places(f"{KEPT}-unused").words, "member of the backup")
+    assert disks.killed(at, "after", lambda: released(disks, *swap))
+    disks.program("rm", "#!/bin/sh\n")
+    disks.program("etcdutl", '#!/bin/sh\nkill -9 "$PPID"\n')
+    with pytest.raises(CommandFailed):
+        prepare()
+    (disks.place / "bin/rm").unlink()
+    disks.program("etcdutl", RESTORING)
+    assert (disks.data / "restored.new").owner() == "root"
+    disks.restore(f"{AGAIN}-unused")
+    assert disks.seen().items() >= RESTORED.items()
+    disks.undo()
+    assert disks.seen() == before
+
+
+@root
+def test_only_what_a_release_made_is_handed_over(make: Make) -> None:
+    """A link in its place gives nothing away, and no more does a directory that is somebody's own."""
+    disks = make()
+    disks.live("before")
+    theirs = disks.place / "theirs"
+    (theirs / "restored.new").mkdir(parents=True)
+    (theirs / "restored.new/notes").write_text("mine")
+    for name in ("moved-aside.1", "moved-aside.2", "restored.new"):
+        (disks.data / name).symlink_to(theirs / "restored.new")
+    (disks.data / "mine").mkdir()
+    disks.restore()
+    assert {path.owner() for path in (theirs, *theirs.rglob("*"), disks.data / "mine")} == {"root"}
+    assert (theirs / "restored.new/notes").read_text() == "mine"

@@ -1,0 +1,85 @@
+"""A backup that a node takes for us, in its own time."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdctl_remote.errors import CommandFailed
+from etcdctl_remote.plan.steps.timer import LONGEST, ForgetTimer, TakeBackup
+from tests.unit.operations.here import Canned, Local, said
+
+SYSTEMD = """#!/bin/sh
+# systemctl: a service that takes two looks, and ends so
+case $* in
+  *Job*) echo >>{calls}; [ "$(wc -l <{calls})" -gt 2 ] || echo 7 ;;
+  *Result*) echo {result} ;;
+esac
+"""
+
+
+def test_nobody_waits_for_it_after_us() -> None:
+    """It may take hours, and is the node's own: what keeps the next run out is over at once."""
+    host = Canned("n1", {"take a backup": said("it is the turn of n2\n")})
+    told: Any = TakeBackup("n1").run(host, lambda done, total: None)  # type: ignore[arg-type]
+    assert told == "it is the turn of n2"
+    assert all(command.timeout < 120 for command in host.asked if command.writes)
+    assert host.asked[-1].timeout == LONGEST
+
+
+@pytest.mark.parametrize("result", ["success", "exit-code"])
+def test_it_is_waited_for(tmp_path: Any, result: str) -> None:
+    """Its last line is the answer, or what went wrong."""
+    for name, text in (
+        ("systemctl", SYSTEMD.format(calls=tmp_path / "calls", result=result)),
+        ("journalctl", '#!/bin/sh\n[ "$1" = --sync ] || echo so it is\n'),
+    ):
+        (tmp_path / name).write_text(text)
+        (tmp_path / name).chmod(0o755)
+    host: Any = Local("n1", path=f"{tmp_path}:{Local.path}")
+    step = TakeBackup("n1")
+    if result == "success":
+        assert step.run(host, lambda done, total: None) == "so it is"
+    else:
+        with pytest.raises(CommandFailed, match="so it is"):
+            step.run(host, lambda done, total: None)
+    assert (tmp_path / "calls").read_text().count("\n") == 3
+
+
+REMOVING = """#!/bin/sh
+# rm: it tells as whom it removes what
+for each; do [ "$each" = "${each#/}" ] || echo "$(id -u) ${each##*/}" >>%s; done
+exec /bin/rm "$@"
+"""
+
+
+@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root to become nobody")
+def test_what_lies_among_backups_is_removed_by_their_owner(tmp_path: Path) -> None:
+    """Root removes what is root's; backups stay, and so does their folder."""
+    for place in (tmp_path, *tmp_path.parents):
+        if not place.stat().st_mode & 0o001:
+            place.chmod(0o755)
+    folder, log = tmp_path / "backups", tmp_path / "log"
+    folder.mkdir()
+    os.chown(folder, 65534, 65534)
+    log.touch()
+    log.chmod(0o666)
+    for name, text in (("systemctl", "#!/bin/sh\n"), ("rm", REMOVING % log)):
+        (tmp_path / name).write_text(text)
+        (tmp_path / name).chmod(0o755)
+    names = ["demo-20261121T050000Z.db", "demo-20261121T050000Z.db.json", "demo-20261121T060000Z.db.part"]
+    for name in names:
+        (folder / name).touch()
+    (tmp_path / "backup.sh").touch()
+    host: Any = Local("n1", path=f"{tmp_path}:{Local.path}")
+    ForgetTimer("n1", (str(tmp_path / "backup.sh"),), str(folder)).run(host, lambda done, total: None)
+    assert sorted(path.name for path in folder.iterdir()) == names[:2]
+    assert log.read_text().splitlines() == ["0 backup.sh", "0 stamp-etcd-backup.timer", f"65534 {names[2]}"]
+    (folder / names[0]).unlink()
+    (folder / names[1]).unlink()
+    ForgetTimer("n1", (), str(folder)).run(host, lambda done, total: None)
+    assert not folder.exists()

@@ -1,0 +1,56 @@
+"""What is made of a trial start that fails."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.plan.steps.trial_start import CLIENTS, MEMBERS, OTHERS, RehearseStart
+from tests.unit.operations.here import Canned, said
+
+STEP = RehearseStart("n1", "3.7.1", "etcd", "[Service]\n", "/opt/etcd/v3.7.1", "n1", "10.0.0.1", ("--x=1",))
+REFUSED = '{"level":"warn","msg":"rejected connection","error":"tls: no cipher suite supported by both"}\n'
+
+
+@pytest.mark.parametrize(
+    ("code", "text", "told", "hint"),
+    [
+        (
+            1,
+            "flag provided but not defined: -x\nUsage:\n  etcd\n",
+            "would not start: flag provided but",
+            "take `x` out",
+        ),
+        (
+            CLIENTS,
+            REFUSED,
+            "would start, and no client could use it: tls: no cipher",
+            "mend that under `settings`",
+        ),
+        (
+            MEMBERS,
+            REFUSED,
+            "would start, and no member could connect: tls: no cipher",
+            "mend that under `settings`",
+        ),
+        (
+            OTHERS,
+            REFUSED,
+            "would start, and not come to terms with the members that run: tls",
+            "deploy twice",
+        ),
+        (
+            1,
+            "Failed to set up mount namespacing: /srv/a: No such file or directory\n",
+            "/srv/a: No such",
+            "mount it",
+        ),
+    ],
+)
+def test_a_release_that_does_not_take_its_settings(code: int, text: str, told: str, hint: str) -> None:
+    """With what it said, and what helps."""
+    with pytest.raises(Refused) as caught:
+        STEP.run(Canned("n1", {"ask": said("", text, code)}), lambda done, total: None)  # type: ignore[arg-type]
+    assert told in caught.value.message
+    assert caught.value.message.endswith("; nothing was stopped")
+    assert hint in (caught.value.hint or "")

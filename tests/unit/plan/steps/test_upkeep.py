@@ -1,0 +1,208 @@
+"""Steps that look after a database, on this machine, with an etcdctl that says what etcd's does."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdctl_remote.errors import CommandFailed, Failed, Refused
+from etcdctl_remote.observed import database_copies
+from etcdctl_remote.plan.steps.upkeep import (
+    LOG,
+    AccuseMember,
+    Compact,
+    Defragment,
+    DisarmAlarms,
+    ProveWrites,
+    RemoveCopies,
+)
+from tests.unit.operations.here import Local
+
+Program = Callable[[str], tuple[str, ...]]
+
+
+@pytest.fixture
+def etcdctl(tmp_path: Path) -> Program:
+    """Make a program that notes how it is called, and then does what it is told."""
+
+    def make(does: str) -> tuple[str, ...]:
+        path = tmp_path / "etcdctl"
+        path.write_text(f'#!/bin/sh\necho "$@" >>{tmp_path}/calls\n{does}\n')
+        path.chmod(0o755)
+        return (str(path), "--endpoints=x")
+
+    return make
+
+
+def calls(folder: Path) -> list[str]:
+    return [line.removeprefix("--endpoints=x ") for line in (folder / "calls").read_text().splitlines()]
+
+
+HERE: Any = Local("n1")
+
+
+def run(step: Any) -> None:
+    step.run(HERE, lambda done, total: None)
+
+
+def test_auth_that_denies_it(etcdctl: Program, tmp_path: Path) -> None:
+    """In etcd's own words, without its log; and the role that is missing is named."""
+    denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
+    log = f"""echo '{{"level":"warn","error":"{denial}"}}' >&2"""
+    program = etcdctl(f"{log}; echo 'Failed to defragment etcd member[x] ({denial})' >&2; exit 1")
+    with pytest.raises(CommandFailed, match="permission denied") as caught:
+        run(Defragment("n1", program, str(data(tmp_path)), 100, 100, 1.0))
+    assert "level" not in caught.value.message
+    assert "grant-role etcdctl-n1 root" in caught.value.hint
+
+
+def data(folder: Path) -> Path:
+    """A data directory with a database."""
+    snap = folder / "data/member/snap"
+    snap.mkdir(parents=True)
+    (snap / "db").write_bytes(b"x")
+    return folder / "data"
+
+
+def copy(place: Path, name: str, size: int, age: float = 60) -> Path:
+    path = place / f"member/snap/db.tmp.{name}"
+    path.write_bytes(b"x" * size)
+    os.utime(path, (time.time() - age,) * 2)
+    return path
+
+
+def test_what_is_left_of_a_copy_is_told_from_one_that_is_written(tmp_path: Path) -> None:
+    """One that a process has open, or that was written a moment ago, is somebody's; an hour ahead is a moment ago."""
+    place = data(tmp_path)
+    old, older = copy(place, "1", 300), copy(place, "22", 40)
+    fresh, open_ = copy(place, "333", 5000, age=-3600), copy(place, "4444", 5000)
+    with open_.open("rb"):
+        found = database_copies.look(HERE, str(place))
+        assert found.left == 340
+        assert found.free > 0
+        run(RemoveCopies("n1", str(place), 340))
+    assert not old.exists()
+    assert not older.exists()
+    assert fresh.exists()
+    assert open_.exists()
+    assert (place / "member/snap/db").exists()
+
+
+def test_nothing_is_left_where_there_is_nothing(tmp_path: Path) -> None:
+    place = data(tmp_path)
+    assert database_copies.look(HERE, str(place)).left == 0
+    run(RemoveCopies("n1", str(place), 0))
+
+
+def test_a_defragmentation_looks_for_room_first(tmp_path: Path, etcdctl: Program) -> None:
+    """Of what is free on the disk at that moment."""
+    place = str(data(tmp_path))
+    free = database_copies.look(HERE, place).free
+    with pytest.raises(Refused, match="it was not defragmented"):
+        run(Defragment("n1", etcdctl("exit 0"), place, 2 * free, 2 * free, 1.0))
+    assert not (tmp_path / "calls").exists()
+    run(Defragment("n1", etcdctl("exit 0"), place, 100, 100, 1.0))
+    assert calls(tmp_path) == ["--command-timeout=3600s defrag"]
+
+
+def test_how_much_room_is_enough() -> None:
+    """For the copy and the next piece of the log; what goes first counts as free."""
+    step = Defragment("n1", (), "/data", 900, 500, 1.0)
+    step.refuse_full(database_copies.Beside(LOG + 100, 400))
+    with pytest.raises(Refused):
+        step.refuse_full(database_copies.Beside(LOG + 99, 400))
+
+
+GONE = "echo 'Error: etcdserver: mvcc: required revision has been compacted' >&2; exit 1"
+
+
+@pytest.mark.parametrize("does", ["exit 0", GONE])
+def test_a_compaction_waits_for_this_member(tmp_path: Path, etcdctl: Program, does: str) -> None:
+    """Whoever comes second is told that it is compacted: by then its own database is done, too."""
+    run(Compact("n1", etcdctl(does), 42))
+    assert calls(tmp_path) == ["--command-timeout=3600s compaction --physical 42"]
+
+
+def test_other_trouble_is_told_without_a_log(etcdctl: Program) -> None:
+    does = (
+        """echo '{"level":"warn","error":"x"}' >&2; echo 'Error: etcdserver: corrupt cluster' >&2; exit 1"""
+    )
+    with pytest.raises(CommandFailed, match=r"exit 1: etcdserver: corrupt cluster") as caught:
+        run(Compact("n1", etcdctl(does), 42))
+    assert "level" not in str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("raised", "agreed", "disarmed"),
+    [
+        ("memberID:7 alarm:NOSPACE ", False, True),
+        ("memberID:7 alarm:NOSPACE ", True, True),
+        ("alarm:CORRUPT ", True, True),
+        ("", False, False),
+    ],
+)
+def test_alarms_are_disarmed(
+    tmp_path: Path, etcdctl: Program, raised: str, agreed: bool, disarmed: bool
+) -> None:
+    """All at once; where none is raised nothing is asked for."""
+    run(DisarmAlarms("n1", etcdctl(f'[ "$3" = disarm ] || printf "%s" "{raised}"'), agreed))
+    assert calls(tmp_path) == ["alarm list", *["alarm disarm"] * disarmed]
+
+
+def test_an_alarm_that_came_meanwhile_stays(tmp_path: Path, etcdctl: Program) -> None:
+    """About data that differs, while the space was made: nobody has compared."""
+    told = etcdctl("printf 'memberID:7 alarm:NOSPACE\nmemberID:8  alarm:CORRUPT \n'")
+    with pytest.raises(Refused, match="CORRUPT was raised meanwhile; nothing was disarmed"):
+        run(DisarmAlarms("n1", told))
+    assert calls(tmp_path) == ["alarm list"]
+
+
+def test_the_proof_asks_for_what_is_never_done(tmp_path: Path, etcdctl: Program) -> None:
+    """A transaction with a write in the branch that no key can take."""
+    run(ProveWrites("n1", etcdctl(f"cat >{tmp_path}/txn")))
+    assert (tmp_path / "txn").read_text() == 'mod("etcdctl-remote") < "0"\n\nput etcdctl-remote x\n\n\n'
+    with pytest.raises(CommandFailed, match="database space exceeded"):
+        run(
+            ProveWrites(
+                "n1",
+                etcdctl(
+                    "cat >/dev/null; echo 'Error: etcdserver: mvcc: database space exceeded' >&2; exit 1"
+                ),
+            )
+        )
+
+
+@dataclass
+class Member:
+    """A member that notes what it is asked, and may refuse."""
+
+    refuses: str = ""
+    asked: list[tuple[str, Any]] = field(default_factory=list)
+    closed: bool = False
+
+    def ask(self, path: str, body: Any) -> dict[str, Any]:
+        self.asked.append((path, body))
+        if self.refuses:
+            raise PermissionError(self.refuses)
+        return {}
+
+    def close(self) -> None:
+        self.closed = True
+
+
+def test_a_member_is_accused() -> None:
+    """By its id; where the member that is asked lets nobody speak so, there is a way by hand."""
+    member: Any = Member()
+    run(AccuseMember("n1", "n3", 7, lambda: member))
+    body = {"action": "ACTIVATE", "memberID": "7", "alarm": "CORRUPT"}
+    assert (member.asked, member.closed) == ([("/v3/maintenance/alarm", body)], True)
+    mute: Any = Member("the JSON gateway is off there")
+    with pytest.raises(Failed, match="the JSON gateway is off there") as caught:
+        run(AccuseMember("n1", "n3", 7, lambda: mute))
+    assert "on n3 `sudo systemctl disable --now etcd`" in caught.value.hint

@@ -1,0 +1,111 @@
+"""Which inventory a task takes: what was named, never a folder, and never an example."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.errors import UsageError
+from etcdctl_remote.tasks.inventory_choice import inventory_path
+from tests.unit.program import ROOT
+
+OWN = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.11}\n"
+
+
+@pytest.fixture(autouse=True)
+def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A folder of one's own, and nothing in the environment."""
+    monkeypatch.chdir(tmp_path)
+    for name in ("ETCDCTLREMOTE_INVENTORY", "ETCDCTL_REMOTE_INVENTORY"):
+        monkeypatch.delenv(name, raising=False)
+    return tmp_path
+
+
+def refused(given: str = "") -> str:
+    with pytest.raises(UsageError) as caught:
+        inventory_path(given)
+    return str(caught.value)
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("", ""),
+        ("cluster: demo ", "cluster: mine "),
+        ("jump: [ops@bastion.example:22]", "jump: none"),
+        ("host: bastion-node2.example", "host: 10.0.0.12"),
+    ],
+)
+def test_an_example_is_nobodys_cluster(old: str, new: str, here: Path) -> None:
+    """That of a checkout lies where a task looks first; a copy of which too little was changed is one, too."""
+    text = (ROOT / "inventory.yaml").read_text("utf-8")
+    assert old in text
+    Path("inventory.yaml").write_text(text.replace(old, new) if old else text, "utf-8")
+    told = refused()
+    assert "inventory.yaml is an example, and no cluster of yours: bastion" in told
+    assert ".lab" not in told
+    (here / ".lab/demo").mkdir(parents=True)
+    (here / ".lab/demo/inventory.yaml").write_text(OWN)
+    assert "-i .lab/demo/inventory.yaml" in refused()
+    assert inventory_path(".lab/demo/inventory.yaml").is_file()
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        OWN,
+        OWN.replace(
+            "10.0.0.11", "{host: db.example-hosting.de, address: 10.0.0.11, names: [etcd.example.org]}"
+        ),
+        "nodes: 7\nssh: []\n",
+        "nodes: [",
+    ],
+)
+def test_whatever_else_is_read(text: str) -> None:
+    """Names in certificates may be any; what is wrong with it is told by who reads it."""
+    Path("inventory.yaml").write_text(text)
+    assert inventory_path("") == Path("inventory.yaml")
+
+
+def test_a_folder_is_no_inventory(here: Path) -> None:
+    """What it holds is named."""
+    (here / "mine").mkdir()
+    assert "mine is a folder\n  → `init --inventory mine/inventory.yaml` writes one in it" in refused("mine/")
+    (here / "mine/prod.yml").write_text(OWN)
+    assert "name the file: -i mine/prod.yml" in refused("mine")
+    (here / "mine/inventory.yaml").write_text(OWN)
+    assert refused("mine").endswith("name the file: -i mine/inventory.yaml")
+
+
+def test_a_name_that_is_nearly_right(here: Path) -> None:
+    (here / "inventory.yaml").write_text(OWN)
+    assert "inventory.yml: no such file\n  → did you mean inventory.yaml?" in refused("inventory.yml")
+    assert "no such file\n  → make one with `init`" in refused("/nonexistent/inventory.yaml")
+
+
+def test_what_cannot_be_looked_at_is_told() -> None:
+    """One line, and no bug."""
+    assert "cannot be read: File name too long" in refused("x" * 300)
+    assert "~nobody-of-this-name" in refused("~nobody-of-this-name/x")
+
+
+def test_the_older_variable_goes_on_working(monkeypatch: pytest.MonkeyPatch, here: Path) -> None:
+    """Both may be set, to the same: which of two clusters was meant is not guessed."""
+    for name in ("old", "new"):
+        (here / name).write_text(OWN)
+    monkeypatch.setenv("ETCDCTL_REMOTE_INVENTORY", "old")
+    assert inventory_path("") == Path("old")
+    monkeypatch.setenv("ETCDCTLREMOTE_INVENTORY", "new")
+    with pytest.raises(UsageError, match="name different inventories: new and old"):
+        inventory_path("")
+    assert inventory_path("new") == Path("new")
+    monkeypatch.setenv("ETCDCTL_REMOTE_INVENTORY", "new")
+    assert inventory_path("") == Path("new")
+
+
+def test_a_pipe_is_read_once(here: Path) -> None:
+    """`-i <(sops -d inventory.yaml)`: whoever looked into it would take it away."""
+    os.mkfifo(here / "pipe")
+    assert inventory_path("pipe") == Path("pipe")

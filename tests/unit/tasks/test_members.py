@@ -1,0 +1,104 @@
+"""What is asked of the tasks about members is held against the inventory before any host is dialled."""
+
+from __future__ import annotations
+
+from contextlib import AbstractContextManager
+from pathlib import Path
+
+import pytest
+from invoke.context import Context
+from invoke.exceptions import Exit
+
+from tests.unit.tasks.test_collection import TASKS
+
+TEXT = 'cluster: demo\nversion: "3.6.14"\nnodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n  n3: 10.0.0.3\n'
+ALONE = 'cluster: demo\nversion: "3.6.14"\nnodes:\n  n1: 10.0.0.1\n'
+
+Told = pytest.CaptureFixture[str]
+
+
+class Dialled(Exception):
+    """A host would have been asked."""
+
+
+@pytest.fixture
+def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """An inventory, and hosts that must not be asked."""
+
+    def session(*arguments: object, **options: object) -> AbstractContextManager[object]:
+        raise Dialled
+
+    monkeypatch.setattr("etcdctl_remote.session.session", session)
+    (tmp_path / "i.yaml").write_text(TEXT)
+    return tmp_path
+
+
+@pytest.mark.parametrize(
+    ("task", "words", "code", "said"),
+    [
+        ("readdress", {"address": "10.0.0.9"}, 2, ["--name is missing"]),
+        (
+            "readdress",
+            {"name": "n9", "address": "nonsense"},
+            2,
+            ["n9: not in i.yaml", "'nonsense' is not an IP"],
+        ),
+        ("readdress", {"name": "n1", "address": "127.0.0.1"}, 2, ["the others cannot dial it"]),
+        ("readdress", {"name": "n1", "address": "10.0.0.2"}, 2, ["is the address of n2"]),
+        ("promote", {"name": "n9"}, 2, ["n9: not in i.yaml"]),
+        ("add-node", {"name": ["n8", "n1", "n9"]}, 2, ["n8, n9: not in i.yaml"]),
+        ("move-leader", {"to": "n9"}, 2, ["n9: not in i.yaml"]),
+        ("remove-node", {}, 2, ["--name is missing"]),
+        ("replace-node", {}, 2, ["--name is missing"]),
+        ("replace-node", {"name": "n9"}, 2, ["n9: not in i.yaml"]),
+        ("replace-node", {"with_": "n9"}, 2, ["--name is missing", "n9: not in i.yaml"]),
+        ("replace-node", {"name": "n1", "with_": "n1"}, 2, ["--with n1 is whom it replaces"]),
+        ("backup.save", {"node": "n9"}, 2, ["n9: not in i.yaml"]),
+        ("may", {"act": "jump"}, 2, ["--act jump", "--node is missing"]),
+        ("downgrade", {"to": "2.3"}, 2, ["no such line is known"]),
+        ("upgrade", {"to": "3.9.0"}, 2, ["etcd 3.9 is not known"]),
+    ],
+)
+def test_mistakes_are_told_before_anybody_is_dialled(
+    task: str, words: dict[str, object], code: int, said: list[str], folder: Path, capsys: Told
+) -> None:
+    """All of them at once; nothing was changed."""
+    with pytest.raises(Exit) as caught:
+        TASKS[task](Context(), inventory=str(folder / "i.yaml"), **words)
+    assert caught.value.code == code
+    told = capsys.readouterr().err
+    assert [each for each in said if each not in told] == [], told
+
+
+def test_the_only_node_is_not_removed(folder: Path, capsys: Told) -> None:
+    """A cluster cannot be without a member."""
+    (folder / "i.yaml").write_text(ALONE)
+    with pytest.raises(Exit) as caught:
+        TASKS["remove-node"](Context(), inventory=str(folder / "i.yaml"), name="n1")
+    assert caught.value.code == 2
+    assert "n1 is the only node of i.yaml" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("task", "words"),
+    [
+        ("remove-node", {"name": "n9"}),
+        ("remove-node", {"name": "8e9e05c52164694d"}),
+        ("replace-node", {"name": "n9", "with_": "n1"}),
+        ("replace-node", {"name": "n1"}),
+        ("readdress", {"name": "n1", "address": "10.0.0.1"}),
+        ("readdress", {}),
+        ("may", {"node": ["n9"]}),
+        ("promote", {}),
+        ("add-node", {}),
+        ("downgrade", {"to": "3.5"}),
+    ],
+)
+def test_who_may_be_a_member_all_the_same_is_looked_for(
+    task: str, words: dict[str, object], folder: Path, capsys: Told
+) -> None:
+    """A ghost has a name, too; and a member may be at its new address already."""
+    with pytest.raises(Exit) as caught:
+        TASKS[task](Context(), inventory=str(folder / "i.yaml"), **words)
+    assert caught.value.code == 1
+    assert "Dialled" in capsys.readouterr().err

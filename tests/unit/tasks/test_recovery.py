@@ -1,0 +1,160 @@
+"""`restore` and `recover` from outside: what they ask before any host hears of it, and what of hosts that never do."""
+
+from __future__ import annotations
+
+import hashlib
+import shutil
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pyrage
+import pytest
+
+from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.manifest import pki_of
+from etcdctl_remote.backups.witness import signed
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.operations.backups.save import sealed_pki
+from etcdctl_remote.pki.store import Store
+from tests.unit.backups.stored import NOW, manifest
+from tests.unit.operations.backups.test_fetch import put, sized
+from tests.unit.program import run
+
+HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9, user: nobody}\n'
+
+
+@pytest.mark.parametrize(("have", "said"), [(True, "127.0.0.1"), (False, "pki.age cannot be read")])
+def test_certificates_are_fetched_where_there_are_none(tmp_path: Path, have: bool, said: str) -> None:
+    """Somebody copied the backup without them: where this computer has its own, that is no reason to stop."""
+    (tmp_path / "inventory.yaml").write_text(HEAD)
+    found = put(Folder(tmp_path / "backups"), replace(manifest(), pki=pki_of(manifest().name)))
+    if have:
+        cluster = reader.load(tmp_path / "inventory.yaml")
+        store = Store.beside(cluster)
+        store.save(store.prepare(cluster, datetime.now(UTC)))
+    done = run("restore", "--from", found.name, "--confirm", "demo", folder=tmp_path)
+    assert done.returncode
+    assert said in done.stderr
+
+
+def deployed(folder: Path) -> tuple[ClusterSpec, Store]:
+    """Have an inventory whose backups are encrypted, and its certificates."""
+    identity = pyrage.x25519.Identity.generate()
+    (folder / "identity").write_text(str(identity))
+    (folder / "inventory.yaml").write_text(
+        f"{HEAD}backup: {{encrypt: [{identity.to_public()}], identity: {folder}/identity}}\n"
+    )
+    cluster = reader.load(folder / "inventory.yaml")
+    store = Store.beside(cluster)
+    store.save(store.prepare(cluster, datetime.now(UTC)))
+    return cluster, store
+
+
+@pytest.mark.parametrize("file", [False, True])
+def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, file: bool) -> None:
+    """Also where the backup is a file from elsewhere. The command that is named puts them in place."""
+    cluster, _ = deployed(tmp_path)
+    place, old = Folder(tmp_path / "backups"), manifest(NOW - timedelta(days=9))
+    put(place, replace(old, pki=pki_of(old.name)))
+    (place.path / pki_of(old.name)).write_bytes(sealed_pki(cluster))
+    shutil.rmtree(tmp_path / "certs")
+    found = put(Folder(tmp_path / "from a node") if file else place, manifest())
+    words = ("restore", "--from", f"from a node/{found.name}" if file else "latest", "--confirm", "demo")
+
+    done = run(*words, folder=tmp_path)
+    assert (done.returncode, (tmp_path / "certs").exists()) == (4, False), done.stderr
+    command = f"certs.restore --from {place.path}/{pki_of(old.name)}"
+    assert f"`{command}`, then run this again" in done.stderr
+    assert run(*command.split(), folder=tmp_path).returncode == 0
+    assert "127.0.0.1" in run(*words, folder=tmp_path).stderr, "it goes on to the hosts"
+
+
+def test_the_certificates_of_a_lost_laptop(tmp_path: Path) -> None:
+    """They come from where the backup lies, and nothing proves who made either: it takes the name before any is in place."""
+    cluster, store = deployed(tmp_path)
+    place, signer, pki = Folder(tmp_path / "backups"), store.signer(), sealed_pki(cluster)
+    found = replace(manifest(), pki=pki_of(manifest().name), pki_sha256=hashlib.sha256(pki).hexdigest())
+    found = put(place, signed(sized(found), signer))
+    (place.path / found.pki).write_bytes(pki)
+    shutil.rmtree(tmp_path / "certs")
+
+    unproven = f"nothing proves who made {found.name} (it is signed, and there is no backups.key here that could tell)"
+    for words, code, said in (
+        (("-y",), 2, "to agree, give --confirm demo"),
+        (("-y", "--confirm", "other"), 2, "--confirm other is not the cluster's name"),
+        (("--dry-run",), 4, "a dry run writes nothing"),
+    ):
+        done = run("restore", "--from", "latest", *words, folder=tmp_path)
+        assert (done.returncode, said in done.stderr) == (code, True), done.stderr
+        assert not (tmp_path / "certs").exists()
+        assert (unproven in done.stderr) is (code == 2)
+    done = run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path)
+    assert unproven in done.stderr
+    assert "certs/demo restored" in done.stderr
+    assert "127.0.0.1" in done.stderr, "it goes on to the hosts"
+    assert Store.beside(cluster).signer().signed(b"x", signer.sign(b"x")), "the key has come back with them"
+    again = run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path)
+    assert "nothing proves" not in again.stderr
+
+
+def test_no_backup_has_certificates(tmp_path: Path) -> None:
+    """Then a new CA is all there is: it goes on to the hosts."""
+    (tmp_path / "inventory.yaml").write_text(HEAD)
+    put(Folder(tmp_path / "backups"), manifest())
+    (tmp_path / "backups" / pki_of(manifest(cluster="demo-eu").name)).touch()
+    assert "127.0.0.1" in run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path).stderr
+
+
+@pytest.mark.parametrize(("settings", "refused"), [("quota-backend-bytes: 1572864", True), ("", False)])
+def test_a_backup_that_fills_the_quota(tmp_path: Path, settings: str, refused: bool) -> None:
+    """Every member would serve it, and take no write: refused before any host hears of it, with both figures."""
+    (tmp_path / "inventory.yaml").write_text(f"{HEAD}settings: {{{settings}}}\n")
+    found = put(Folder(tmp_path / "backups"), manifest())
+    done = run("restore", "--from", found.name, "--confirm", "demo", folder=tmp_path)
+    assert (done.returncode == 4) == refused, done.stderr
+    assert (f"{found.name} has a database of " in done.stderr) == refused
+    assert ("members with a `quota-backend-bytes` of 1.5 MiB would take no write" in done.stderr) == refused
+
+
+def test_another_clusters_backup(tmp_path: Path) -> None:
+    """Refused before any host hears of it, with the flag that takes it on purpose."""
+    (tmp_path / "inventory.yaml").write_text(HEAD)
+    found = put(Folder(tmp_path / "there"), manifest(cluster="other"))
+    words = ("restore", "--from", f"there/{found.name}", "--confirm", "demo")
+    refused = run(*words, folder=tmp_path)
+    assert refused.returncode == 4
+    assert "is a backup of other" in refused.stderr
+    assert "add `--foreign`" in refused.stderr
+    assert "127.0.0.1" in run(*words, "--foreign", folder=tmp_path).stderr, "it goes on to the hosts"
+
+
+@pytest.mark.parametrize(
+    ("words", "said"),
+    [
+        (("--undo", "--from", "latest"), "--undo and --from: one at a time"),
+        (("--undo", "--foreign"), "--undo and --foreign: one at a time"),
+        ((), "which backup?"),
+    ],
+)
+def test_what_is_wanted_is_asked_first(tmp_path: Path, words: tuple[str, ...], said: str) -> None:
+    """Both or neither: no host hears of it."""
+    done = run("restore", *words, folder=tmp_path)
+    assert done.returncode == 2
+    assert said in done.stderr
+
+
+def test_hosts_that_are_lost_for_good(tmp_path: Path) -> None:
+    """Who recovers has some: the first thing to say of a host that cannot be reached is what to put in its place."""
+    nodes = ", ".join(f"n{at}: {{address: 10.0.0.{at}, host: 127.0.0.{at}}}" for at in (1, 2))
+    (tmp_path / "inventory.yaml").write_text(HEAD.replace("n1: 127.0.0.1", nodes))
+    way = "if {} is lost for good, put a blank machine at its address, or take it out of the inventory"
+    done = run("recover", "--confirm", "demo", folder=tmp_path)
+    assert done.returncode == 3
+    assert "n2: cannot connect" in done.stderr
+    assert f"→ {way.format('a host')}" in done.stderr
+    tried = run("recover", "--dry-run", folder=tmp_path)
+    assert tried.returncode == 1
+    assert f"n2 cannot be reached; {way.format('it')}" in tried.stdout
+    assert "nothing to do" not in tried.stdout
