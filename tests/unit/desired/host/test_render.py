@@ -238,4 +238,4 @@ def test_the_wrapper_says_who_may_use_it(wrapper: Path) -> None:
     command = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", str(wrapper), "get", "k"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
     assert done.returncode == 1
-    assert f"use sudo {wrapper}, or join the group etcd" in done.stderr
+    assert "use sudo, or join the group etcd" in done.stderr
