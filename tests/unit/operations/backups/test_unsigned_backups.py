@@ -7,9 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import json
-import shlex
 import shutil
-import subprocess
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -23,12 +21,11 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.operations.backups.fetch import Fetching
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.journal import beside
+from tests import released
 from tests.unit.backups import stored
-from tests.unit.program import PROGRAM, ROOT, Done, run
+from tests.unit.program import PROGRAM, Done, run
 
 DATA = Path(stored.__file__).parent / "data"
-FORMER = "09ad2a7"
-"""The last commit whose backups are not signed."""
 SNAPSHOT = b"x" * 512 + hashlib.sha256(b"x" * 512).digest()
 HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9, user: nobody}\n'
 
@@ -73,13 +70,7 @@ def test_they_are_taken_and_said_to_be_unproven(laptop: Path) -> None:
 @pytest.fixture(scope="module")
 def former(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The sources of the last release whose backups are not signed."""
-    folder = tmp_path_factory.mktemp("former")
-    command = (
-        f"git -C {shlex.quote(str(ROOT))} archive {FORMER} etcdctl_remote templates | tar -C {folder} -x"
-    )
-    if subprocess.run(["bash", "-o", "pipefail", "-c", command], capture_output=True).returncode:
-        pytest.skip(f"commit {FORMER} is not here: this is no clone with all of its history")
-    return folder
+    return released.sources(tmp_path_factory.mktemp("former"))
 
 
 def test_a_colleague_with_the_former_release(laptop: Path, former: Path) -> None:
