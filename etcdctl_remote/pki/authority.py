@@ -177,7 +177,7 @@ class Authority:
         An outside CA may sign through intermediates of its own: those that the leaf carries.
         """
         if self.outside:
-            return chain.upwards(leaf, (*carried, *self.chain))[-1] in self.chain
+            return chain.leads_to(leaf, carried, self.chain)
         return any(chain.signed(leaf, one) for one in self.chain)
 
     @property

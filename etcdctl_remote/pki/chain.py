@@ -68,6 +68,13 @@ def upwards(first: x509.Certificate, pool: Sequence[x509.Certificate]) -> tuple[
     return tuple(found)
 
 
+def leads_to(
+    leaf: x509.Certificate, carried: Iterable[x509.Certificate], trusted: Sequence[x509.Certificate]
+) -> bool:
+    """Whether one of `trusted` signed `leaf`, directly or through the intermediates in `carried`."""
+    return any(signed(one, ca) for one in upwards(leaf, (*carried, *trusted)) for ca in trusted)
+
+
 def towards(
     first: x509.Certificate, pool: Sequence[x509.Certificate], ends: Sequence[x509.Certificate]
 ) -> tuple[x509.Certificate, ...]:

@@ -183,16 +183,10 @@ def taken(
 def _signer_of(
     found: x509.CertificateRevocationList, trusted: Authority, carried: Sequence[x509.Certificate]
 ) -> bool:
-    """Whether this CA signed a list, or one that leads to it."""
-    return any(
-        found.is_signature_valid(_public(one))
-        for one in (*trusted.chain, *filter(is_ca, carried))
-        if chain.upwards(one, (*carried, *trusted.chain))[-1] in trusted.chain
-    )
-
-
-def _public(one: x509.Certificate) -> Any:
-    return one.public_key()
+    """Whether this CA signed a list, or an intermediate below it."""
+    below = (one for one in carried if is_ca(one) and chain.leads_to(one, carried, trusted.chain))
+    keys: list[Any] = [one.public_key() for one in (*trusted.chain, *below)]
+    return any(map(found.is_signature_valid, keys))
 
 
 def read(directory: Path, document: object) -> Revocations:

@@ -95,13 +95,12 @@ def holders(root: Path, here: Generation, now: datetime) -> tuple[Holder, ...]:
     may be of several applications under one name. One that was given away counts until newer files lie elsewhere: its
     owner copies them from there.
     """
-    trusted = chain.load(here.ca_bundle)
     register = [
         one
         for one in issued(root)
         if one.valid(now)
         and one.leaf.serial not in here.revocations.serials
-        and chain.upwards(one.leaf.certificate, (*one.leaf.carried, *trusted))[-1] in trusted
+        and one.leaf.trusted_by(here.ca_bundle)
     ]
     order = {one.leaf.serial: number for number, one in enumerate(register)}
     noted = [each for each in given(root) if each.serial in order]
@@ -129,11 +128,9 @@ def _followed(one: Holder, later: Iterable[Holder]) -> bool:
 
 def cut_off(root: Path, here: Generation, then: Generation, now: datetime) -> Iterator[Cut]:
     """Name the applications that the step from one state to another would part from the cluster."""
-    trusted = chain.load(then.ca_bundle)
     shown, before = (_fingerprints(each.authorities.client.trust) for each in (then, here))
     for each in holders(root, here, now):
-        leaf = each.one.leaf
-        if chain.upwards(leaf.certificate, (*leaf.carried, *trusted))[-1] not in trusted:
+        if not each.one.leaf.trusted_by(then.ca_bundle):
             yield Cut(each, refused=True)
         elif shown != before and not shown <= each.trusts:
             yield Cut(each, refused=False)

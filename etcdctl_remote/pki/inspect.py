@@ -42,6 +42,15 @@ class Leaf:
     carried: tuple[x509.Certificate, ...] = field(default=(), repr=False, compare=False)
     """Intermediates, which it is served with."""
 
+    @property
+    def last_third(self) -> timedelta:
+        """A third of its lifetime: by default it is renewed when no more than that is left."""
+        return (self.not_after - self.not_before) / 3
+
+    def trusted_by(self, bundle: bytes) -> bool:
+        """Whether its chain leads to a CA of this bundle (PEM)."""
+        return chain.leads_to(self.certificate, self.carried, chain.load(bundle))
+
     def days_left(self, now: datetime) -> int:
         """Whole days until it ends; negative once it has."""
         return (self.not_after - now) // timedelta(days=1)
@@ -120,7 +129,7 @@ def _expired(leaf: Leaf, now: datetime) -> str:
 
 def _expiring(leaf: Leaf, ca: Authority, now: datetime, within: timedelta | None) -> str:
     if within is None:
-        within = (leaf.not_after - leaf.not_before) / 3
+        within = leaf.last_third
     if leaf.not_after - now <= within and leaf.not_after < ca.not_after:
         return f"expires in {leaf.days_left(now)} days, on {leaf.not_after:%Y-%m-%d}"
     return ""
@@ -148,16 +157,6 @@ def key_matches(certificate: x509.Certificate, key: Secret) -> bool:
         return load_key(key).public_key() == certificate.public_key()
     except TypeError as error:  # encrypted
         raise ValueError(str(error)) from error
-
-
-def signed_by(leaf: x509.Certificate, carried: bytes, bundle: bytes) -> bool:
-    """Whether a CA of `bundle` (PEM) signed `leaf`, by way of the certificates in `carried` (PEM) or directly."""
-    trusted = chain.load(bundle)
-    return any(
-        chain.signed(one, root)
-        for one in chain.upwards(leaf, (*chain.load(carried), *trusted))
-        for root in trusted
-    )
 
 
 def is_ca(certificate: x509.Certificate) -> bool:

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from ..errors import UsageError
 from ..secret import Secret
-from . import chain, reading
+from . import reading
 from .applications import KINDS, NAME
 from .authority import Authority, Credential
 from .inspect import Leaf, read_leaf
@@ -166,14 +166,9 @@ def usable(
         if one.valid(now)
         and one.leaf.serial not in revoked
         and "client" in one.leaf.usages
-        and _trusted(one, bundle)
+        and one.leaf.trusted_by(bundle)
     ]
     return good[-1] if good else None
-
-
-def _trusted(one: Issued, bundle: bytes) -> bool:
-    roots = chain.load(bundle)
-    return chain.upwards(one.leaf.certificate, (*one.leaf.carried, *roots))[-1] in roots
 
 
 def _entry(folder: Path) -> Issued:

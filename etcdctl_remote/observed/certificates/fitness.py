@@ -11,7 +11,7 @@ from cryptography.exceptions import UnsupportedAlgorithm
 
 from ...desired.inventory.durations import duration
 from ...pki import chain
-from ...pki.inspect import Leaf, read_leaf, signed_by
+from ...pki.inspect import Leaf, read_leaf
 from ...pki.profiles import Kind, Profile, node_profiles
 from .verdicts import CLIENT_BETWEEN, CLIENT_CA, PEER_CA, Fault, Sight, Verdict
 
@@ -66,9 +66,9 @@ def faults(
     """Judge what a leaf says, wherever it is: dates, issuer, names, usages."""
     signer = sight.held.authorities.signer(kind) if sight.held else None
     renew = ROTATE_CA if cure == ROTATE and signer and leaf.not_after >= signer.not_after else cure
-    if renew == ROTATE and sight.within and sight.within > third(leaf):
+    if renew == ROTATE and sight.within and sight.within > leaf.last_third:
         renew = f"`rotate-certs --within {duration(sight.within)}`"
-    yield from dates(sight, node, leaf, ahead, sight.within or third(leaf), renew)
+    yield from dates(sight, node, leaf, ahead, sight.within or leaf.last_third, renew)
     yield from _issuer(sight, node, kind, leaf, cure)
     profile = _profile(sight, node, kind)
     lacks = sorted(profile.names - leaf.names) if profile else []
@@ -109,21 +109,17 @@ def _issuer(sight: Sight, node: str, kind: Kind, leaf: Leaf, cure: str) -> Itera
         "the laptop's bundle": held_bundle(sight, role),
         f"{BUNDLES[role]} of {node}": bundle(file.pem) if file else (),
     }
-    between = _intermediates(sight, node, kind)
-    strange = [where for where, cas in trusting.items() if cas and not chains(leaf, cas, between)]
+    between = [*leaf.carried, *(one.certificate for one in _intermediates(sight, node, kind))]
+    strange = [
+        where
+        for where, cas in trusting.items()
+        if cas and not chain.leads_to(leaf.certificate, between, [ca.certificate for ca in cas])
+    ]
     if strange:
         yield Fault(Verdict.WRONG_ISSUER, f"{leaf.issuer} is not in {' nor in '.join(strange)}", cure)
-    elif sight.held and not sight.held.authorities.signer(kind).signed(
-        leaf.certificate, [one.certificate for one in between]
-    ):
+    elif sight.held and not sight.held.authorities.signer(kind).signed(leaf.certificate, between):
         now = sight.held.authorities.signer(kind).common_name
         yield Fault(Verdict.WRONG_ISSUER, f"{leaf.issuer} signed it, {now} signs now", cure)
-
-
-def chains(leaf: Leaf, trusted: tuple[Leaf, ...], between: tuple[Leaf, ...] = ()) -> bool:
-    """Whether signatures lead from a leaf to a trusted CA, over intermediates if need be."""
-    carried = chain.pem((leaf.certificate, *leaf.carried, *(one.certificate for one in between)))
-    return signed_by(leaf.certificate, carried, chain.pem(ca.certificate for ca in trusted))
 
 
 def _intermediates(sight: Sight, node: str, kind: Kind) -> tuple[Leaf, ...]:
@@ -161,8 +157,3 @@ def newer(sight: Sight) -> str:
 def port(sight: Sight, kind: Kind) -> int:
     """Return the port on which a leaf of this kind is shown, or is shown to."""
     return sight.cluster.ports.peer if kind is Kind.PEER else sight.cluster.ports.client
-
-
-def third(leaf: Leaf) -> timedelta:
-    """Return the last third of its life, in which it is to be renewed."""
-    return (leaf.not_after - leaf.not_before) / 3

@@ -20,7 +20,6 @@ from .intermediates import intermediates
 from .on_node import File, NodeCertificates
 from .verdicts import (
     APPLICATION,
-    CLIENT_CA,
     DISK,
     LAPTOP,
     OWNERS,
@@ -108,7 +107,7 @@ def _authority(sight: Sight, row: Row, *more: Fault) -> Row:
     """Judge one CA of a bundle. It is due while a leaf that it signs today still gets its whole life."""
     if row.leaf is None:
         return row
-    window = sight.within or min(fitness.third(row.leaf), timedelta(days=sight.cluster.pki.leaf_days))
+    window = sight.within or min(row.leaf.last_third, timedelta(days=sight.cluster.pki.leaf_days))
     ahead = sight.nodes[row.node].ahead if row.node in sight.nodes else None
     found = fitness.dates(sight, row.node, row.leaf, ahead, window, OWNERS if row.anew else ROTATE_CA)
     fit = is_ca(row.leaf.certificate)
@@ -270,9 +269,9 @@ def _application(sight: Sight, one: Used) -> Row:
     row = Row(one.name, APPLICATION, LAPTOP, leaf, anew=one.anew)
     if sight.held and leaf.serial in sight.held.revocations.serials:
         return _judged(sight, row, (Fault(Verdict.REVOKED, f"issued by {leaf.issuer}", ""),))
-    cure, trusted = f"`{one.anew}`", held_bundle(sight, CLIENT_CA)
-    if trusted and not fitness.chains(leaf, trusted):
+    cure = f"`{one.anew}`"
+    if sight.held and not leaf.trusted_by(sight.held.ca_bundle):
         return _judged(sight, row, (Fault(Verdict.RETIRED, f"{leaf.issuer} was replaced", cure),))
     return _judged(
-        sight, row, fitness.dates(sight, one.name, leaf, None, sight.within or fitness.third(leaf), cure)
+        sight, row, fitness.dates(sight, one.name, leaf, None, sight.within or leaf.last_third, cure)
     )

@@ -111,7 +111,7 @@ class Row:
         """When the last third of its life begins, in which it is renewed; None once it has begun."""
         if self.leaf is None or self.left is None:
             return None
-        third = (self.leaf.not_after - self.leaf.not_before) / 3
+        third = self.leaf.last_third
         return self.leaf.not_after - third if self.left > third else None
 
     def failing(self, within: timedelta) -> bool:

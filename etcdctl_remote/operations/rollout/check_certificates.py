@@ -13,9 +13,10 @@ from ...errors import Refused
 from ...observed.certificates.wire import shown
 from ...observed.ports import placed
 from ...observed.state import ClusterState, HostState
+from ...pki import chain
 from ...pki.authority import Credential
 from ...pki.generation import Generation
-from ...pki.inspect import Leaf, key_matches, signed_by
+from ...pki.inspect import Leaf, key_matches
 from ...pki.profiles import Kind, node_profiles
 from ...remote.host import Host
 from ..laptop_clock import refuse_wrong_clock
@@ -81,7 +82,7 @@ def _unfit(want: Wish, name: str, host: HostState) -> Iterator[str]:
         if lacking := sorted(profiles[kind].names - leaf.names):
             yield f"{kind.value}: it does not name {', '.join(lacking)}"
         bundle = want.generation.peer_ca_bundle if kind is Kind.PEER else want.generation.ca_bundle
-        if not signed_by(leaf.certificate, credential.certificate_pem, bundle):
+        if not chain.leads_to(leaf.certificate, credential.carried, chain.load(bundle)):
             yield f"{kind.value}: no CA of the bundle has signed it"
 
 

@@ -9,12 +9,11 @@ from datetime import datetime
 from functools import cache
 
 from cryptography import x509
-from cryptography.hazmat.primitives.serialization import Encoding
 
 from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.host.identity import Marker as MarkerFile
 from etcdctl_remote.observed.state import Data, Marker, PathState, Told, UnitState
-from etcdctl_remote.pki.inspect import signed_by
+from etcdctl_remote.pki import chain
 
 MARKER = "/etc/etcd/member"
 IDENTITY = "/etc/etcd/identity"
@@ -153,7 +152,7 @@ def taken(certificate: str, bundle: str, clock: datetime | None) -> bool:
         return False
     leaf = x509.load_pem_x509_certificate(certificate.encode())
     return any(
-        signed_by(leaf, certificate.encode(), root.public_bytes(Encoding.PEM))
+        chain.leads_to(leaf, chain.load(certificate.encode()), [root])
         and all(valid(each, clock) for each in (leaf, root))
         for root in x509.load_pem_x509_certificates(bundle.encode())
     )

@@ -16,7 +16,6 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, PkiSpec
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.pki import rotation
 from etcdctl_remote.pki.generation import Generation, State, renewed
-from etcdctl_remote.pki.inspect import signed_by
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.rotation import Which
 from etcdctl_remote.pki.store import Store
@@ -37,10 +36,7 @@ def trusted(generation: Generation, of: Generation) -> bool:
     bundles = {
         kind: generation.peer_ca_bundle if kind is Kind.PEER else generation.ca_bundle for kind in Kind
     }
-    return all(
-        signed_by(leaf.certificate, of.credentials[slot].certificate_pem, bundles[slot[1]])
-        for slot, leaf in of.leaves.items()
-    )
+    return all(leaf.trusted_by(bundles[slot[1]]) for slot, leaf in of.leaves.items())
 
 
 def states(store: Store, cluster: ClusterSpec, which: frozenset[Which] = rotation.BOTH) -> list[Generation]:
