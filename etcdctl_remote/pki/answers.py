@@ -7,14 +7,16 @@ from __future__ import annotations
 
 import base64
 import re
+import shlex
 import warnings
 from collections.abc import Iterator
+from pathlib import Path
 
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.serialization import pkcs7
 
-from ..desired.inventory.encoding import as_ascii
+from ..desired.inventory.encoding import as_ascii, whole
 
 SUFFIXES = (".crt", ".cer", ".pem", ".der", ".p7b", ".p7c")
 """What such files are called."""
@@ -26,6 +28,14 @@ _PKCS12 = re.compile(rb"\x30[\x80-\x84].{0,4}\x02\x01\x03\x30", re.DOTALL)
 warnings.filterwarnings(
     "ignore", "PKCS#7 certificates could not be parsed as DER"
 )  # openssl sorts them otherwise
+
+
+def read(path: Path) -> tuple[x509.Certificate, ...]:
+    """Read the certificates of a file; ValueError says why there are none."""
+    try:
+        return certificates(whole(path), shlex.quote(str(path)))
+    except OSError as error:
+        raise ValueError(f"cannot be read: {error.strerror}") from error
 
 
 def certificates(content: bytes, source: str) -> tuple[x509.Certificate, ...]:

@@ -7,7 +7,6 @@ what lies beside them by then. The private keys wait in the store, never in that
 from __future__ import annotations
 
 import os
-import shlex
 import subprocess
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -20,7 +19,6 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 
-from ..desired.inventory.encoding import whole
 from ..desired.inventory.model import ExternalSpec
 from ..errors import Failed, Refused, UsageError
 from ..secret import Secret
@@ -228,11 +226,9 @@ class Folder:
 
 
 def _certificates(path: Path) -> tuple[tuple[x509.Certificate, ...], str]:
-    """Read a file that somebody at the CA wrote; or say what is wrong with it."""
+    """Read a file that the CA wrote; or say what is wrong with it."""
     try:
-        return answers.certificates(whole(path), shlex.quote(str(path))), ""
-    except OSError as error:
-        return (), f"cannot be read: {error.strerror}"
+        return answers.read(path), ""
     except ValueError as error:
         return (), str(error)
 

@@ -7,7 +7,7 @@ wrong with it is said at once.
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from pathlib import Path
@@ -24,12 +24,10 @@ from . import answers, chain
 from .authority import Authority, PrivateKey, key_pem, plain_name
 from .constraints import forbidden
 from .inspect import is_ca, key_type
+from .keyring import Ask
 from .profiles import Profile
 
 TAKEN = "taken are RSA from 2048 bits, ECDSA P-256 and P-384"
-
-Ask = Callable[[str], Secret]
-"""Asks for the passphrase of a file."""
 
 
 @dataclass
@@ -83,12 +81,10 @@ def candidate(certificate: Path, key_file: Path, use: Use) -> Candidate:
 
 def _certificates(path: Path, found: Candidate) -> tuple[x509.Certificate, ...]:
     try:
-        return answers.certificates(whole(path), shlex.quote(str(path)))
-    except OSError as error:
-        found.wrong.append(f"{path} cannot be read: {error.strerror}")
+        return answers.read(path)
     except ValueError as error:
         found.wrong.append(f"{path} {error}")
-    return ()
+        return ()
 
 
 def _key(path: Path, passphrase: Ask, found: Candidate) -> PrivateKey | None:

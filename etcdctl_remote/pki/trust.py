@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-import shlex
 from pathlib import Path
 
-from ..desired.inventory.encoding import whole
 from ..desired.inventory.model import ExternalSpec
 from ..errors import UsageError
 from . import answers, chain
@@ -14,29 +12,25 @@ from .inspect import is_ca
 
 
 def read(spec: ExternalSpec) -> tuple[Authority, Authority | None]:
-    """Read whom clients and servers trust, and whom peers; UsageError says all that is wrong."""
-    found: list[Authority | None] = []
+    """Read the roots for clients and servers, and those for peers; UsageError says all that is wrong."""
+    found: dict[Path, Authority] = {}
     wrong: dict[str, str] = {}
-    for path in (spec.trust, spec.peer_trust):
+    for path in filter(None, (spec.trust, spec.peer_trust)):
         try:
-            found.append(_roots(path) if path else None)
+            found[path] = _roots(path)
         except ValueError as error:
             wrong[str(path)] = str(error)
-    client, peer = (*found, None, None)[:2]
-    if wrong or client is None:
+    if wrong:
         raise UsageError(
             "whom to trust cannot be read (`pki.external`); nothing was changed",
             "each file holds the root certificate, or several",
             wrong,
         )
-    return client, peer
+    return found[spec.trust], found[spec.peer_trust] if spec.peer_trust else None
 
 
 def _roots(path: Path) -> Authority:
-    try:
-        found = answers.certificates(whole(path), shlex.quote(str(path)))
-    except OSError as error:
-        raise ValueError(f"{error.strerror}") from error
+    found = answers.read(path)
     roots = [one for one in found if chain.is_root(one) and is_ca(one)]
     below = [one for one in found if one not in roots]
     others = [

@@ -140,7 +140,7 @@ def test_trust_files_are_roots_that_can_be_read(
     wrong = replace(spec, trust=ca.certificate, peer_trust=tmp_path / "none.crt")
     problem = refusal(replace(folder, pki=PkiSpec(external=wrong)), UsageError)
     assert "'signer' is no root" in problem.hosts[str(ca.certificate)]
-    assert problem.hosts[str(tmp_path / "none.crt")] == "No such file or directory"
+    assert problem.hosts[str(tmp_path / "none.crt")] == "cannot be read: No such file or directory"
 
 
 @pytest.mark.filterwarnings("ignore:PKCS#7 certificates could not be parsed as DER")
