@@ -14,9 +14,10 @@ from pathlib import Path
 
 from cryptography import x509
 
-from ..errors import Failed, Refused, UsageError
+from ..errors import Refused, UsageError
 from . import placing
 from .applications import stem
+from .disk import writing
 from .generation import Generation
 from .issued import Issued
 from .placing import Present
@@ -50,15 +51,10 @@ class Bundle:
 
     def write(self) -> Mapping[str, Present]:
         """Put all files in their places, with the readers of those that were there; return these."""
-        try:
-            with self._opened(make=True) as folder:
-                before = self._present(folder)
-                placing.put(folder, self.files, before)
-        except OSError as error:
-            raise Failed(
-                f"{error.filename or self.folder}: writing failed: {error.strerror}",
-                "the certificate is in the store; `certs.export` writes it again once there is room",
-            ) from error
+        hint = "the certificate is in the store; `certs.export` writes it again once there is room"
+        with writing("the files", self.folder, hint), self._opened(make=True) as folder:
+            before = self._present(folder)
+            placing.put(folder, self.files, before)
         return before
 
     @contextmanager

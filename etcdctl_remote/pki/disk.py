@@ -15,7 +15,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from ..errors import Refused
+from ..errors import Failed, Refused
 
 PARTIAL = ".partial-"
 """Names that begin so are leftovers of an interrupted change: nobody reads them."""
@@ -118,6 +118,15 @@ class Disk:
             os.fsync(number)
         finally:
             os.close(number)
+
+
+@contextmanager
+def writing(what: str, place: Path, hint: str) -> Iterator[None]:
+    """Turn an error of the disk into Failed, with the file, the cause and `hint`."""
+    try:
+        yield
+    except OSError as error:
+        raise Failed(f"{error.filename or place}: writing {what} failed: {error.strerror}", hint) from error
 
 
 @contextmanager

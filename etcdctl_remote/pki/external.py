@@ -8,9 +8,8 @@ from __future__ import annotations
 
 import os
 import subprocess
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import datetime
 from functools import cached_property
@@ -25,7 +24,7 @@ from ..secret import Secret
 from . import answers
 from .authority import Credential
 from .csr import Asked, Request, accepted
-from .disk import Disk, exclusive
+from .disk import Disk, exclusive, writing
 from .inspect import is_ca, read_leaf
 
 PENDING = "pending"
@@ -34,6 +33,7 @@ TIMEOUT = 60.0
 """Seconds for one run of a command."""
 _AT_ONCE = 4
 """Commands side by side."""
+_MEND = "mend the disk and run again; nothing else was changed"
 
 Answers = dict[str, Credential]
 """What was signed, by label."""
@@ -203,7 +203,7 @@ class Folder:
 
     def _write(self, names: Collection[str], asked: Mapping[str, Asked]) -> None:
         """Keep the keys first: a request whose key is lost is worth nothing."""
-        with _writing(self.path):
+        with writing("the requests", self.path, _MEND):
             for folder in (self.store / PENDING, self.path):
                 self.disk.directory(folder)
             with exclusive(self.store / ".lock"):
@@ -217,7 +217,7 @@ class Folder:
         """Remove the requests that were answered, and their keys, which lie with the certificates now."""
         leaves = [read_leaf(each.certificate_pem).certificate for each in signed]
         folder = self.store / PENDING
-        with _writing(folder):
+        with writing("the requests", folder, _MEND):
             for path in sorted(folder.glob("*.key")):
                 pending = _read(path.with_suffix(""))
                 if pending and any(map(pending.is_for, leaves)):
@@ -240,14 +240,3 @@ def _read(place: Path) -> Asked | None:
         return Asked(place.with_name(f"{place.name}.csr").read_bytes(), key)
     except FileNotFoundError:
         return None
-
-
-@contextmanager
-def _writing(folder: Path) -> Iterator[None]:
-    try:
-        yield
-    except OSError as error:
-        raise Failed(
-            f"{error.filename or folder}: writing the requests failed: {error.strerror}",
-            "mend the disk and run again; nothing else was changed",
-        ) from error

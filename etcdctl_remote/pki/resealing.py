@@ -12,7 +12,7 @@ from pathlib import Path
 from ..errors import Failed, UsageError
 from . import chain, reading
 from .authority import load_key
-from .disk import exclusive
+from .disk import exclusive, writing
 from .keyring import by_passphrase
 from .sealed import Sealed
 from .store import Store
@@ -61,15 +61,10 @@ def _kept(path: Path) -> set[str]:
 
 def reseal(store: Store, paths: tuple[Path, ...]) -> None:
     """Bring each key to how it should lie; Failed if the disk does not take it."""
-    try:
-        with exclusive(store.root / ".lock"):
-            for path in paths:
-                _one(store, path)
-    except OSError as error:
-        raise Failed(
-            f"{error.filename or store.root}: writing the CA key failed: {error.strerror}",
-            "every key that was there is still there; mend the disk and run again",
-        ) from error
+    hint = "every key that was there is still there; mend the disk and run again"
+    with writing("the CA key", store.root, hint), exclusive(store.root / ".lock"):
+        for path in paths:
+            _one(store, path)
 
 
 def _one(store: Store, path: Path) -> None:

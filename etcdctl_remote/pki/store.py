@@ -21,19 +21,19 @@ needs no lock, and a crash leaves the old state or the new one.
 from __future__ import annotations
 
 import json
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Collection, Mapping, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from pathlib import Path
 
 from ..desired.inventory.model import ClusterSpec
-from ..errors import Failed, Refused, UsageError
+from ..errors import Refused, UsageError
 from ..secret import Secret
 from . import external, issued, reading, signing
 from .authority import Authority, Credential
 from .csr import Request
-from .disk import PARTIAL, Disk, exclusive
+from .disk import PARTIAL, Disk, exclusive, writing
 from .generation import (
     EXPIRED,
     Authorities,
@@ -218,15 +218,9 @@ class Store:
                 self.disk.put(self.root / signing.FILE, signing.new())
         return signing.read(self.root)
 
-    @contextmanager
-    def _writing(self) -> Iterator[None]:
-        try:
-            yield
-        except OSError as error:
-            raise Failed(
-                f"{error.filename or self.root}: writing the certificates failed: {error.strerror}",
-                "the former certificates are still in force; mend the disk and run again",
-            ) from error
+    def _writing(self) -> AbstractContextManager[None]:
+        hint = "the former certificates are still in force; mend the disk and run again"
+        return writing("the certificates", self.root, hint)
 
     def _save(self, generation: Generation) -> None:
         files = _files(generation)

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Failed, Refused, UsageError
+from ...errors import Refused, UsageError
 from ...pki.archive import LARGEST, Archive, Tree, pack, tree, unpack, write
-from ...pki.disk import PARTIAL, exclusive
+from ...pki.disk import PARTIAL, exclusive, writing
 from ...pki.generation import refuse_other_nodes
 from ...pki.keyring import Keyring, Passphrase, encrypt
 from ...pki.signing import FILE
@@ -21,6 +20,7 @@ from ...pki.store import Store
 
 ASIDE = ".moved-aside."
 """What stands between the name of a store and the time at which it was moved aside."""
+_MEND = "what was there is as it was; mend the disk and run it again"
 
 
 def backup(
@@ -43,7 +43,7 @@ def backup(
         found = Archive(cluster.name, tree(store.root))
     to = recipients or passphrase.get(f"for {out.name}", new=True)
     content = encrypt(pack(found), to)
-    with _writing(out):
+    with writing("the backup", out, _MEND):
         store.disk.put(out, content)
     return found
 
@@ -67,7 +67,7 @@ def restore(
     if store.root.exists() and tree(store.root) == found.tree:
         return ""
     partial = store.root.with_name(f"{PARTIAL}restore-{cluster.name}")
-    with _writing(store.root):
+    with writing("the certificates", store.root, _MEND):
         write(found, partial, store.disk)
         try:
             _refuse_unfit(cluster, replace(store, root=partial), source, moving=moving)
@@ -98,17 +98,6 @@ def _read(source: Path) -> bytes:
             "name a file that `certs.backup` wrote",
         )
     return content
-
-
-@contextmanager
-def _writing(place: Path) -> Iterator[None]:
-    try:
-        yield
-    except OSError as error:
-        raise Failed(
-            f"{error.filename or place}: writing failed: {error.strerror}; what was there is as it was",
-            "mend the disk and run it again",
-        ) from error
 
 
 def _refuse_unfit(cluster: ClusterSpec, restored: Store, source: Path, *, moving: bool) -> None:
