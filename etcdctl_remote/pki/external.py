@@ -16,7 +16,6 @@ from functools import cached_property
 from pathlib import Path
 
 from cryptography import x509
-from cryptography.hazmat.primitives import hashes
 
 from ..desired.inventory.model import ExternalSpec
 from ..errors import Failed, Refused, UsageError
@@ -121,25 +120,23 @@ class Folder:
     store: Path
     disk: Disk
 
-    def sign(
-        self, requests: Sequence[Request], used: Collection[str], now: datetime
-    ) -> Mapping[str, Credential]:
-        """Take what was signed; as long as anything is missing, leave the requests and refuse.
-
-        `used` are the fingerprints of certificates that the store holds: to be renewed, not taken again.
-        """
-        asked = {request.label: self._asked(request, used) for request in requests}
+    def sign(self, requests: Sequence[Request], now: datetime) -> Mapping[str, Credential]:
+        """Take what was signed; as long as anything is missing, leave the requests and refuse."""
         signed: Answers = {}
         wrong: dict[str, str] = {}
         missing: dict[str, str] = {}
+        unanswered: dict[str, Asked] = {}
         for request in requests:
-            found = self._answer(request, asked[request.label], now)
+            pending = _read(self.store / PENDING / request.label)
+            asked = pending if pending and pending.fits(request.profile) else Asked.make(request.profile)
+            found = self._answer(request, asked, now)
             if found.credential:
                 signed[request.label] = found.credential
             elif found.wrong:
                 wrong[found.name] = "; ".join(found.wrong)
             else:
                 missing[f"{request.label}.csr"] = f"{request}{found.absent}"
+                unanswered[request.label] = asked
         if wrong:
             raise UsageError(
                 f"{self.path}: what lies there signed cannot be taken; none is in use",
@@ -148,7 +145,7 @@ class Folder:
                 wrong,
             )
         if missing:
-            self._write({f"{request.label}.csr" for request in requests} & missing.keys(), asked)
+            self._write(unanswered)
             raise self._refusal(requests, missing)
         return signed
 
@@ -160,22 +157,6 @@ class Folder:
             "sign each with the CA of its kind, names and usages kept; put the chain beside it as "
             f"{one}.crt; then run the task again",
             missing,
-        )
-
-    def _asked(self, request: Request, used: Collection[str]) -> Asked:
-        """Take the request that is pending, unless it asks for something else or was answered already."""
-        place = self.store / PENDING / request.label
-        pending = _read(place)
-        if pending and pending.fits(request.profile) and not self._taken(request.label, pending, used):
-            return pending
-        return Asked.make(request.profile)
-
-    def _taken(self, label: str, asked: Asked, used: Collection[str]) -> bool:
-        """Whether the answer to this request is in the store: a run that was killed just after."""
-        return any(
-            asked.is_for(one) and one.fingerprint(hashes.SHA256()).hex() in used
-            for path in self._beside(label)
-            for one in _certificates(path)[0]
         )
 
     def _answer(self, request: Request, asked: Asked, now: datetime) -> Answer:
@@ -201,17 +182,16 @@ class Folder:
         found = (path for path in sorted(self.path.iterdir()) if path.suffix in answers.SUFFIXES)
         return tuple(one for path in found for one in _certificates(path)[0] if is_ca(one))
 
-    def _write(self, names: Collection[str], asked: Mapping[str, Asked]) -> None:
+    def _write(self, unanswered: Mapping[str, Asked]) -> None:
         """Keep the keys first: a request whose key is lost is worth nothing."""
         with writing("the requests", self.path, _MEND):
             for folder in (self.store / PENDING, self.path):
                 self.disk.directory(folder)
             with exclusive(self.store / ".lock"):
-                for name in sorted(names):
-                    label = name.removesuffix(".csr")
-                    self.disk.put(self.store / PENDING / f"{label}.key", asked[label].key.reveal)
-                    self.disk.put(self.store / PENDING / name, asked[label].csr)
-                    self.disk.put(self.path / name, asked[label].csr)
+                for label, asked in unanswered.items():
+                    self.disk.put(self.store / PENDING / f"{label}.key", asked.key.reveal)
+                    self.disk.put(self.store / PENDING / f"{label}.csr", asked.csr)
+                    self.disk.put(self.path / f"{label}.csr", asked.csr)
 
     def tidy(self, signed: Collection[Credential]) -> None:
         """Remove the requests that were answered, and their keys, which lie with the certificates now."""

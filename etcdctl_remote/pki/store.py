@@ -138,16 +138,9 @@ class Store:
         return completed(generation, done) if done else generation
 
     def requested(
-        self,
-        cluster: ClusterSpec,
-        requests: Sequence[Request],
-        now: datetime,
-        used: Collection[str] = frozenset(),
+        self, cluster: ClusterSpec, requests: Sequence[Request], now: datetime
     ) -> Mapping[str, Credential]:
-        """Have requests signed as `pki.external` says; what was signed, by label.
-
-        `used` are fingerprints of certificates that are to be renewed, besides the nodes'.
-        """
+        """Have requests signed as `pki.external` says; what was signed, by label."""
         spec = cluster.pki.external
         if spec is None:
             raise Refused(
@@ -155,22 +148,17 @@ class Store:
                 "says where (`pki.external`)",
                 "put `pki.external` back until the CA is replaced",
             )
-        if spec.command:
+        if spec.command or spec.folder is None:
             return external.by_command(spec, requests, cluster.source.absolute().parent, now)
-        held = self.load()
-        nodes = {leaf.fingerprint for leaf in held.leaves.values()} if held else set()
-        return self._folder(cluster).sign(requests, {*nodes, *used}, now)
+        # A killed run may have saved an answer and left its request: that would be taken for a renewal.
+        if held := self.load():
+            self.tidy(cluster, tuple(held.credentials.values()))
+        return external.Folder(spec.folder, self.root, self.disk).sign(requests, now)
 
-    def tidy(self, cluster: ClusterSpec, signed: Collection[Credential]) -> None:
-        """Remove requests that were answered: what was signed is saved by now."""
-        if cluster.pki.external and cluster.pki.external.folder:
-            self._folder(cluster).tidy(signed)
-
-    def _folder(self, cluster: ClusterSpec) -> external.Folder:
-        spec = cluster.pki.external
-        if spec is None or spec.folder is None:
-            raise ValueError("the inventory names no folder for requests")
-        return external.Folder(spec.folder, self.root, self.disk)
+    def tidy(self, cluster: ClusterSpec, saved: Collection[Credential]) -> None:
+        """Remove the requests that these certificates answer."""
+        if (spec := cluster.pki.external) and spec.folder:
+            external.Folder(spec.folder, self.root, self.disk).tidy(saved)
 
     def save(self, generation: Generation) -> None:
         """Make this state the current one, durably; nothing to do if it holds nothing new.

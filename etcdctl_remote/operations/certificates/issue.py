@@ -85,8 +85,8 @@ def _signed(
     if not signer.outside:
         return signer.issue(wanted.profile, now)
     request = Request(wanted.name, "application", wanted.profile, signer)
-    used = {one.leaf.fingerprint for one in issued.issued(store.root)}
-    return store.requested(cluster, [request], now, used)[request.label]
+    store.tidy(cluster, [one.credential for one in issued.issued(store.root) if one.credential])
+    return store.requested(cluster, [request], now)[request.label]
 
 
 def _refuse_elsewhere(wanted: Application, signer: Authority, csr: str) -> None:
