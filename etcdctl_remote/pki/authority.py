@@ -24,7 +24,8 @@ PublicKey = ec.EllipticCurvePublicKey | rsa.RSAPublicKey | ed25519.Ed25519Public
 BACKDATE = timedelta(minutes=5)
 """How far a node's clock may lag behind the laptop's before a new certificate is refused there."""
 
-_RESTORE = "put the file back from a backup of this directory"
+RESTORE = "put the file back from a backup of this directory"
+"""The hint for a damaged file of the store."""
 _CA_NAME = 55  # with a blank and eight digits: the 64 that RFC 5280 allows
 
 USAGES: dict[Usage, x509.ObjectIdentifier] = {
@@ -210,9 +211,9 @@ class Authority:
         try:
             fits = load_key(key).public_key() == self.parsed.public_key()
         except (ValueError, TypeError) as error:
-            raise UsageError(f"{self.key_file} holds no private key: {error}", _RESTORE) from error
+            raise UsageError(f"{self.key_file} holds no private key: {error}", RESTORE) from error
         if not fits:
-            raise UsageError(f"{self.key_file} is not the key of the CA {self.common_name!r}", _RESTORE)
+            raise UsageError(f"{self.key_file} is not the key of the CA {self.common_name!r}", RESTORE)
         return key
 
     @cached_property

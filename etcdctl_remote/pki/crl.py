@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from ..errors import UsageError
 from . import chain
-from .authority import Authority
+from .authority import RESTORE, Authority
 from .inspect import is_ca
 
 Port = Literal["client", "peer"]
@@ -28,8 +28,6 @@ FILES: Mapping[Port, str] = {"client": "ca.crl", "peer": "peer-ca.crl"}
 """The file of each port, beside its bundle of CAs."""
 FAR = timedelta(days=36500)
 """A list says when the next one comes; etcd does not look, and other readers shall not stumble."""
-
-_RESTORE = "put the file back from a backup of this directory"
 
 
 @dataclass(frozen=True)
@@ -198,15 +196,15 @@ def read(directory: Path, document: object) -> Revocations:
     try:
         entries = tuple(_entry(about) for about in document) if isinstance(document, list) else ()
     except (ValueError, KeyError, TypeError) as error:
-        raise UsageError(f"{directory}: what is revoked is damaged: {error!r}", _RESTORE) from error
+        raise UsageError(f"{directory}: what is revoked is damaged: {error!r}", RESTORE) from error
     for port, name in FILES.items():
         if name not in files and any(port in entry.ports for entry in entries):
-            raise UsageError(f"{directory / name} is missing: a store copied in part?", _RESTORE)
+            raise UsageError(f"{directory / name} is missing: a store copied in part?", RESTORE)
     for name, der in files.items():
         try:
             serials(der)
         except ValueError as error:
-            raise UsageError(f"{directory / name} is damaged: {error}", _RESTORE) from error
+            raise UsageError(f"{directory / name} is damaged: {error}", RESTORE) from error
     return Revocations(entries, files)
 
 

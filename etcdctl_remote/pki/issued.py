@@ -18,14 +18,11 @@ from ..errors import UsageError
 from ..secret import Secret
 from . import reading
 from .applications import KINDS, NAME
-from .authority import Authority, Credential
+from .authority import RESTORE, Authority, Credential
 from .inspect import Leaf, read_leaf
 
-FORMAT = 1
 FOLDER = "issued"
 META = "issued.json"
-
-_RESTORE = "put the file back from a backup of this directory"
 
 
 @dataclass(frozen=True)
@@ -104,7 +101,7 @@ def entry_files(one: Issued) -> Mapping[str, bytes]:
     """The files of an entry, by name."""
     leaf = one.leaf
     about = {
-        "format": FORMAT,
+        "format": reading.FORMAT,
         "name": one.name,
         "kind": one.kind,
         "usages": list(leaf.usages),
@@ -172,38 +169,22 @@ def usable(
 
 
 def _entry(folder: Path) -> Issued:
-    meta = folder / META
-    try:
-        about = json.loads(meta.read_bytes())
+    with reading.record(folder / META) as about:
         name, kind, authority = str(about["name"]), str(about["kind"]), str(about["authority"])
-        version, serial, days = about["format"], str(about["serial"]), int(about.get("days", 0))
+        serial, days = str(about["serial"]), int(about.get("days", 0))
         if not NAME.fullmatch(name):
             raise ValueError(f"{name!r} is no name")
-    except FileNotFoundError as error:
-        raise UsageError(f"{meta} is missing: a store copied in part?", _RESTORE) from error
-    except (ValueError, KeyError, TypeError) as error:
-        raise UsageError(f"{meta} is damaged: {error!r}", _RESTORE) from error
-    if version != FORMAT or kind not in KINDS:
+    if kind not in KINDS:
         raise UsageError(
-            f"{meta} has format {version} and kind {kind!r}, which this release does not know",
+            f"{folder / META} has the kind {kind!r}, which this release does not know",
             "use the release of etcdctl-remote that wrote it, or a newer one",
         )
-    path, key = folder / f"{name}.crt", _key(folder / f"{name}.key")
+    path = folder / f"{name}.crt"
+    pem, key = reading.required(path), reading.private_key(folder / f"{name}.key", folder.parents[1])
     try:
-        pem = path.read_bytes()
         leaf = read_leaf(pem, key)
-    except FileNotFoundError as error:
-        raise UsageError(f"{path} is missing: a store copied in part?", _RESTORE) from error
     except ValueError as error:
-        raise UsageError(f"{path} or its key cannot be read: {error}", _RESTORE) from error
+        raise UsageError(f"{path} or its key cannot be read: {error}", RESTORE) from error
     if leaf.serial != serial or leaf.key_matches is False:
-        raise UsageError(f"{path}, {META} and the key do not belong together", _RESTORE)
+        raise UsageError(f"{path}, {META} and the key do not belong together", RESTORE)
     return Issued(folder.name, name, kind, authority, pem, key, leaf, days)
-
-
-def _key(path: Path) -> Secret | None:
-    """Read a key that only its owner may; None where it never was here."""
-    if not path.exists():
-        return None
-    reading.refuse_open(path, path.parents[2])
-    return Secret(path.read_bytes())

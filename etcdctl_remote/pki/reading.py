@@ -8,15 +8,17 @@ from __future__ import annotations
 
 import json
 import shlex
-from collections.abc import Iterator
-from dataclasses import dataclass, replace
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
+from typing import Any
 
 from ..errors import UsageError
 from ..secret import Secret
 from . import chain, crl
-from .authority import Authority, Credential, plain_name
+from .authority import RESTORE, Authority, Credential, plain_name
 from .generation import Authorities, Formed, Generation, Rotation, Slot, State, adopt
 from .inspect import Leaf, is_ca, key_matches, read_leaf
 from .profiles import Kind
@@ -27,8 +29,6 @@ META = "generation.json"
 FORMED = "cluster.json"
 RESERVED = frozenset({META, "ca.crt", "peer-ca.crt", *crl.FILES.values()})
 """What lies in a generation beside the nodes' directories."""
-
-_RESTORE = "put the file back from a backup of this directory"
 
 OUTSIDE = "external"
 """The suffix of a file that says: the key of this CA is elsewhere."""
@@ -76,6 +76,17 @@ def former(root: Path, opener: Opener) -> tuple[str, Generation] | None:
     return None
 
 
+def former_leaf(root: Path, serial: str) -> tuple[Slot, Credential, Leaf] | None:
+    """Find a node's leaf by its serial in the generations on disk. One that is damaged is passed over."""
+    for number in reversed(numbered(root / "generations")):
+        for kind in Kind:
+            for path in sorted((root / "generations" / number).glob(f"*/{kind.stem}.crt")):
+                with suppress(UsageError, OSError):
+                    if (pair := _pair(path)) and pair[1].serial == serial:
+                        return (path.parent.name, kind), *pair
+    return None
+
+
 def _content(generation: Generation) -> tuple[object, ...]:
     return generation.token, generation.ca_bundle, generation.peer_ca_bundle, generation.credentials
 
@@ -120,53 +131,38 @@ def _only(names: tuple[str, ...], place: Path) -> str:
     )
 
 
-@dataclass(frozen=True)
-class Meta:
-    """The content of `generation.json`."""
-
-    token: str
-    signs: str
-    """The directory under `ca/` that signs new leaves."""
-    rotation: tuple[State, str] | None = None
-    """How far a replacement of the CAs has come, and the directory of the other ones."""
-    revoked: object = ()
-
-
-def _meta(path: Path) -> Meta:
-    try:
-        data = json.loads(_need(path))
-        version, token, signs = data["format"], data["token"], data["signs"]
-        found = data.get("rotation")
-        rotation = (State(found["state"]), str(found["other"])) if found else None
-    except (ValueError, KeyError, TypeError, AttributeError) as error:
-        raise UsageError(f"{path} is damaged: {error!r}", _RESTORE) from error
-    if version != FORMAT:
-        raise UsageError(
-            f"{path} has format {version}; this release knows {FORMAT}",
-            "use the release of etcdctl-remote that wrote it, or a newer one",
-        )
-    return Meta(str(token), str(signs), rotation, data.get("revoked", []))
-
-
 def _generation(root: Path, directory: Path, opener: Opener) -> Generation:
-    meta = _meta(directory / META)
-    signs = authorities(root / "ca" / meta.signs, opener)
-    rotation = None
-    if meta.rotation:
-        state, other = meta.rotation
-        rotation = Rotation(state, authorities(root / "ca" / other, opener))
+    with record(directory / META) as meta:
+        token, signs, begun = str(meta["token"]), str(meta["signs"]), meta.get("rotation")
+        state, other = (State(begun["state"]), str(begun["other"])) if begun else (None, "")
+    signers = authorities(root / "ca" / signs, opener)
     held = dict(_held(directory))
     return Generation(
-        token=meta.token,
-        authorities=signs,
-        ca_bundle=_bundle(directory / "ca.crt", signs.client),
-        peer_ca_bundle=_bundle(directory / "peer-ca.crt", signs.peer),
+        token=token,
+        authorities=signers,
+        ca_bundle=_bundle(directory / "ca.crt", signers.client),
+        peer_ca_bundle=_bundle(directory / "peer-ca.crt", signers.peer),
         credentials={slot: credential for slot, (credential, _) in held.items()},
         leaves={slot: leaf for slot, (_, leaf) in held.items()},
-        rotation=rotation,
-        formed=_formed(formed_at(root, meta.token) / FORMED),
-        revocations=crl.read(directory, meta.revoked),
+        rotation=Rotation(state, authorities(root / "ca" / other, opener)) if state else None,
+        formed=_formed(formed_at(root, token) / FORMED),
+        revocations=crl.read(directory, meta.get("revoked", [])),
     )
+
+
+@contextmanager
+def record(path: Path) -> Iterator[Mapping[str, Any]]:
+    """Open a JSON file of the store; UsageError if it is of another format, or a field that is read is wrong."""
+    try:
+        about = json.loads(required(path))
+        if about["format"] != FORMAT:
+            raise UsageError(
+                f"{path} has format {about['format']}; this release knows {FORMAT}",
+                "use the release of etcdctl-remote that wrote it, or a newer one",
+            )
+        yield about
+    except (ValueError, KeyError, TypeError, AttributeError) as error:
+        raise UsageError(f"{path} is damaged: {error!r}", RESTORE) from error
 
 
 def formed_at(root: Path, token: str) -> Path:
@@ -182,13 +178,13 @@ def _formed(path: Path) -> Formed | None:
         data = json.loads(content)
         return Formed(int(data["cluster_id"], 16), datetime.fromisoformat(data["seen"]))
     except (ValueError, KeyError, TypeError) as error:
-        raise UsageError(f"{path} is damaged: {error!r}", _RESTORE) from error
+        raise UsageError(f"{path} is damaged: {error!r}", RESTORE) from error
 
 
 def _bundle(path: Path, signer: Authority) -> bytes:
-    bundle = _need(path)
+    bundle = required(path)
     if missing := [root for root in chain.roots(signer.chain) if chain.pem([root]).strip() not in bundle]:
-        raise UsageError(f"{path} lacks the CA that signs: {plain_name(missing[0].subject)}", _RESTORE)
+        raise UsageError(f"{path} lacks the CA that signs: {plain_name(missing[0].subject)}", RESTORE)
     return bundle
 
 
@@ -204,27 +200,27 @@ def authorities(directory: Path, opener: Opener) -> Authorities:
 def _authority(path: Path, opener: Opener) -> Authority:
     key, key_file = ca_key(path, opener)
     outside = path.with_suffix(f".{OUTSIDE}").exists()
-    authority = Authority(_need(path), key, str(key_file), outside)
+    authority = Authority(required(path), key, str(key_file), outside)
     try:
         fit = is_ca(authority.parsed)
         matches = not isinstance(key, Secret) or key_matches(authority.parsed, key)
     except ValueError as error:
-        raise UsageError(f"{path} or its key cannot be read: {error}", _RESTORE) from error
+        raise UsageError(f"{path} or its key cannot be read: {error}", RESTORE) from error
     if not fit:
-        raise UsageError(f"{path} is not the certificate of a CA", _RESTORE)
+        raise UsageError(f"{path} is not the certificate of a CA", RESTORE)
     if not authority.trust:
-        raise UsageError(f"{path} does not hold the root of its CA: the chain belongs in it", _RESTORE)
+        raise UsageError(f"{path} does not hold the root of its CA: the chain belongs in it", RESTORE)
     if not matches:
-        raise UsageError(f"{key_file} is not the key of {path.name}", _RESTORE)
+        raise UsageError(f"{key_file} is not the key of {path.name}", RESTORE)
     return authority
 
 
 def ca_key(path: Path, opener: Opener) -> tuple[Secret | Sealed | None, Path]:
     """Read a CA's key as it lies there, and where. Of two, left by a killed `certs.init`, the plain one."""
     store, plain, sealed = path.parents[2], path.with_suffix(".key"), path.with_suffix(f".{SEALED}")
-    if (key := _read_key(plain, store)) is not None:
+    if (key := private_key(plain, store)) is not None:
         return key, plain
-    content = _read_key(sealed, store)
+    content = private_key(sealed, store)
     return (None, plain) if content is None else (Sealed(content.reveal, str(sealed), opener), sealed)
 
 
@@ -241,7 +237,7 @@ def _held(directory: Path) -> Iterator[tuple[Slot, tuple[Credential, Leaf]]]:
 def _pair(path: Path) -> tuple[Credential, Leaf] | None:
     """Read a leaf and its key; None if both are missing, which is what a new leaf mends."""
     key_file = path.with_suffix(".key")
-    pem, key = _read(path), _read_key(key_file, store=path.parents[3])
+    pem, key = _read(path), private_key(key_file, store=path.parents[3])
     if pem is None and key is None:
         return None
     missing, other = (path, key_file) if pem is None else (key_file, path)
@@ -259,10 +255,11 @@ def _pair(path: Path) -> tuple[Credential, Leaf] | None:
         ) from error
 
 
-def _need(path: Path) -> bytes:
+def required(path: Path) -> bytes:
+    """Read a file that every whole store has."""
     content = _read(path)
     if content is None:
-        raise UsageError(f"{path} is missing: a store copied in part?", _RESTORE)
+        raise UsageError(f"{path} is missing: a store copied in part?", RESTORE)
     return content
 
 
@@ -273,7 +270,7 @@ def _read(path: Path) -> bytes | None:
         return None
 
 
-def _read_key(path: Path, store: Path) -> Secret | None:
+def private_key(path: Path, store: Path) -> Secret | None:
     """Read a key that only its owner may; what was copied with other modes is mended at once in all the store."""
     content = _read(path)
     if content is None:

@@ -27,7 +27,7 @@ from ...pki.crl import Port, Revocations, Revoked
 from ...pki.generation import Generation
 from ...pki.issued import Issued
 from ...pki.profiles import Kind
-from ...pki.replaced import replaced
+from ...pki.reading import former_leaf
 from ...pki.standin import StandIns
 from ...pki.store import Store
 from ...plan.step import Plan
@@ -294,14 +294,12 @@ def _by_serial(
         if not (one.valid(now) or wanted.crl):
             raise _expired(one)
         return _issued(one, held, now)
-    leaf = replaced(root, serial)
-    if leaf is None:
+    former = former_leaf(root, serial)
+    if former is None:
         return Target(Revoked(serial, "", now, None, ("client", "peer")), None, accounted=False, known=False)
-    name = f"the former {leaf.kind.value} certificate of {leaf.node}"
-    until = leaf.leaf.not_after
-    return Target(
-        Revoked(serial, name, now, until, _ports(leaf.kind, held)), leaf.credential, accounted=False
-    )
+    (node, kind), credential, leaf = former
+    name = f"the former {kind.value} certificate of {node}"
+    return Target(Revoked(serial, name, now, leaf.not_after, _ports(kind, held)), credential, accounted=False)
 
 
 def _issued(one: Issued, held: Generation, now: datetime) -> Target:
