@@ -95,13 +95,7 @@ def holders(root: Path, here: Generation, now: datetime) -> tuple[Holder, ...]:
     may be of several applications under one name. One that was given away counts until newer files lie elsewhere: its
     owner copies them from there.
     """
-    register = [
-        one
-        for one in issued(root)
-        if one.valid(now)
-        and one.leaf.serial not in here.revocations.serials
-        and one.leaf.trusted_by(here.ca_bundle)
-    ]
+    register = [one for one in issued(root) if one.accepted(here, now)]
     order = {one.leaf.serial: number for number, one in enumerate(register)}
     noted = [each for each in given(root) if each.serial in order]
     placed: dict[tuple[str, str], Holder] = {}

@@ -11,47 +11,19 @@ import json
 import shlex
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import datetime
 from pathlib import Path
 
 from ..errors import UsageError
 from ..secret import Secret
 from . import reading
 from .applications import KINDS, NAME
-from .authority import RESTORE, Authority, Credential
+from .authority import RESTORE, Credential
+from .generation import Generation
 from .inspect import Leaf, read_leaf
 
 FOLDER = "issued"
 META = "issued.json"
-
-
-@dataclass(frozen=True)
-class Used:
-    """What an application uses, as far as we know."""
-
-    name: str
-    leaf: Leaf
-    kind: str = ""
-    requested: bool = False
-    """Whether it was made from a request: the key is its owner's."""
-    days: int = 0
-    """What was asked for; 0: what the inventory said, or not known."""
-
-    @property
-    def anew(self) -> str:
-        """The line that makes another one of the same sort."""
-        return self.anew_in("")
-
-    def anew_in(self, folder: str) -> str:
-        """The same, written to a folder."""
-        words = ["certs.issue", "--name", self.name, *(("--kind", self.kind) if self.kind else ())]
-        if self.leaf.usages and self.leaf.usages != ("client",):
-            words += ["--usage", ",".join(self.leaf.usages)]
-        if names := sorted(name for name in self.leaf.names if not name.startswith("urn:")):
-            words += ["--names", ",".join(names)]
-        words += ["--days", str(self.days)] if self.days else []
-        words += ["--out", folder] if folder else []
-        return shlex.join([*words, *(("--csr", "FILE") if self.requested else ())])
 
 
 @dataclass(frozen=True)
@@ -72,11 +44,6 @@ class Issued:
     """What was asked for; 0: what the inventory said, or not known."""
 
     @property
-    def used(self) -> Used:
-        """The same without what only the store needs."""
-        return Used(self.name, self.leaf, self.kind, self.key_pem is None, self.days)
-
-    @property
     def credential(self) -> Credential | None:
         """What one dials with; None without the key."""
         return None if self.key_pem is None else Credential(self.certificate_pem, self.key_pem)
@@ -84,6 +51,22 @@ class Issued:
     def valid(self, now: datetime) -> bool:
         """Whether it has not expired."""
         return now < self.leaf.not_after
+
+    def accepted(self, held: Generation, now: datetime) -> bool:
+        """Whether members accept it: not expired, not revoked, and of a CA that they trust."""
+        revoked = self.leaf.serial in held.revocations.serials
+        return self.valid(now) and not revoked and self.leaf.trusted_by(held.ca_bundle)
+
+    def reissue_command(self, folder: str = "") -> str:
+        """The command that makes another one of the same sort, written to `folder` if one is given."""
+        words = ["certs.issue", "--name", self.name, *(("--kind", self.kind) if self.kind else ())]
+        if self.leaf.usages and self.leaf.usages != ("client",):
+            words += ["--usage", ",".join(self.leaf.usages)]
+        if names := sorted(name for name in self.leaf.names if not name.startswith("urn:")):
+            words += ["--names", ",".join(names)]
+        words += ["--days", str(self.days)] if self.days else []
+        words += ["--out", folder] if folder else []
+        return shlex.join([*words, *(() if self.key_pem else ("--csr", "FILE"))])
 
 
 def issued(root: Path) -> tuple[Issued, ...]:
@@ -117,55 +100,20 @@ def entry_files(one: Issued) -> Mapping[str, bytes]:
     return files if one.key_pem is None else files | {f"{one.name}.key": one.key_pem.reveal}
 
 
-def accounted(root: Path, revoked: Collection[str], now: datetime) -> tuple[Used, ...]:
+def accounted(root: Path, revoked: Collection[str], now: datetime) -> tuple[Issued, ...]:
     """By name, what applications use as far as we know: the newest of each that was not revoked.
 
     And what was, until it ends.
     """
     register = issued(root)
-    newest = {one.name: one.used for one in register if one.leaf.serial not in revoked}
-    gone = [one.used for one in register if one.leaf.serial in revoked and one.valid(now)]
+    newest = {one.name: one for one in register if one.leaf.serial not in revoked}
+    gone = [one for one in register if one.leaf.serial in revoked and one.valid(now)]
     return tuple(sorted([*newest.values(), *gone], key=lambda one: one.name))
-
-
-def applications_of(root: Path, old: Iterable[Authority], now: datetime | None = None) -> list[str]:
-    """Name what these CAs signed and members still accept, with its end: refused once nobody trusts them.
-
-    Of each name the newest alone: what was issued anew took the place of what was there.
-    """
-    held, clock, authorities = reading.load(root, _unopened), now or datetime.now(UTC), tuple(old)
-    revoked = held.revocations.serials if held else frozenset()
-    good = [one for one in issued(root) if one.valid(clock) and one.leaf.serial not in revoked]
-    newest = {one.name: one for one in good}
-    return [
-        f"{name} (serial {one.leaf.serial}, until {one.leaf.not_after:%Y-%m-%d})"
-        for name, one in sorted(newest.items())
-        if any(ca.signed(one.leaf.certificate, one.leaf.carried) for ca in authorities)
-    ]
-
-
-def _unopened(content: bytes, place: str) -> Secret:
-    raise ValueError(f"{place}: nothing is signed here, so no key is opened")
 
 
 def named(found: Iterable[Issued], name: str) -> tuple[Issued, ...]:
     """All certificates that were issued under a name, oldest first."""
     return tuple(one for one in found if one.name == name)
-
-
-def usable(
-    found: Iterable[Issued], name: str, revoked: Collection[str], bundle: bytes, now: datetime
-) -> Issued | None:
-    """The newest client certificate of a name that members accept: not ended, not revoked, of a trusted CA."""
-    good = [
-        one
-        for one in named(found, name)
-        if one.valid(now)
-        and one.leaf.serial not in revoked
-        and "client" in one.leaf.usages
-        and one.leaf.trusted_by(bundle)
-    ]
-    return good[-1] if good else None
 
 
 def _entry(folder: Path) -> Issued:

@@ -11,7 +11,7 @@ from dataclasses import replace
 from datetime import timedelta
 
 from ...pki.inspect import Leaf, is_ca
-from ...pki.issued import Used
+from ...pki.issued import Issued
 from ...pki.profiles import Kind
 from ..state import Served
 from . import fitness
@@ -263,13 +263,13 @@ def _unreached(sight: Sight, node: str) -> Fault:
 # -- applications ----------------------------------------------------------------------------
 
 
-def _application(sight: Sight, one: Used) -> Row:
+def _application(sight: Sight, one: Issued) -> Row:
     """Judge a certificate that was issued to an application; only the laptop's copy is known."""
     leaf = one.leaf
-    row = Row(one.name, APPLICATION, LAPTOP, leaf, anew=one.anew)
+    row = Row(one.name, APPLICATION, LAPTOP, leaf, anew=one.reissue_command())
     if sight.held and leaf.serial in sight.held.revocations.serials:
         return _judged(sight, row, (Fault(Verdict.REVOKED, f"issued by {leaf.issuer}", ""),))
-    cure = f"`{one.anew}`"
+    cure = f"`{one.reissue_command()}`"
     if sight.held and not leaf.trusted_by(sight.held.ca_bundle):
         return _judged(sight, row, (Fault(Verdict.RETIRED, f"{leaf.issuer} was replaced", cure),))
     return _judged(

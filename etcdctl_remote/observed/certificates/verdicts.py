@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from ...desired.inventory.model import ClusterSpec
     from ...pki.generation import Generation
     from ...pki.inspect import Leaf
-    from ...pki.issued import Used
+    from ...pki.issued import Issued
     from .on_node import File, NodeCertificates
 
 LAPTOP, DISK, WIRE = "laptop", "disk", "wire"
@@ -133,7 +133,7 @@ class Sight:
     now: datetime
     within: timedelta | None = None
     """When something counts as expiring; None: when a third of its life is left."""
-    applications: tuple[Used, ...] = ()
+    applications: tuple[Issued, ...] = ()
     ways_out: Mapping[str, str] = field(default_factory=dict)
     """What to do about hosts that could not be looked at, where it is known."""
 

@@ -20,8 +20,8 @@ from ...pki import rotation
 from ...pki.authority import Authority
 from ...pki.bundle import CA
 from ...pki.generation import Generation, State
-from ...pki.given import Cut, cut_off
-from ...pki.issued import applications_of, issued
+from ...pki.given import Cut, cut_off, holders
+from ...pki.issued import issued
 
 READS = {
     "apiserver": "a kube-apiserver reads ca.crt only when it starts: restart one after the other",
@@ -129,7 +129,12 @@ def clients(states: Sequence[Generation], store: Path, clock: datetime) -> Itera
         f"clients with certificates of {old.common_name!r} are refused {when}{waits}; "
         f"after {old.not_after:%Y-%m-%d} in any case"
     )
-    if concerned := [str(each) for each in applications_of(store, [old], clock)]:
+    concerned = dict.fromkeys(
+        f"{one.name} (serial {one.leaf.serial}, until {one.leaf.not_after:%Y-%m-%d})"
+        for one in (each.one for each in holders(store, first, clock))
+        if old.signed(one.leaf.certificate, one.leaf.carried)
+    )
+    if concerned:
         yield f"to be issued anew before that, once members have certificates of the new CA: {', '.join(concerned)}"
 
 
@@ -168,8 +173,8 @@ def _told(found: Sequence[Cut], then: Generation) -> Iterator[str]:
 
 
 def _command(each: Cut) -> str:
-    one, holder = each.holder.one.used, each.holder
+    one, holder = each.holder.one, each.holder
     folder = "FOLDER" if holder.given_away or not holder.folder else holder.folder
     if each.refused or "client" not in one.leaf.usages:
-        return one.anew_in(folder)
+        return one.reissue_command(folder)
     return shlex.join(["certs.export", "--name", one.name, "--out", folder])

@@ -31,20 +31,20 @@ def export(
             "`certs.issue --name` makes one",
         )
     name = name or OPERATOR
-    revoked = held.revocations.serials
-    found = issued.usable(register, name, revoked, held.ca_bundle, now)
+    clients = [one for one in issued.named(register, name) if "client" in one.leaf.usages]
+    found = next((one for one in reversed(clients) if one.accepted(held, now)), None)
     old = found and not held.authorities.client.signed(found.leaf.certificate, found.leaf.carried)
     if name == OPERATOR and (found is None or old):
         return issue(cluster, Asked(OPERATOR), now, out=out, keys=keys)
     if found is None:
         raise Refused(
             f"no member accepts what was issued to {name}: expired, revoked, of a former CA, or for no client",
-            f"`{issued.named(register, name)[-1].used.anew}` makes a new one",
+            f"`{issued.named(register, name)[-1].reissue_command()}` makes a new one",
         )
     given = given_out(cluster, held, found, out)
     notes = [*handed_over(given, found)]
     note(Store.beside(cluster), found, given.folder, given.files[CA])
-    anew = found.used.anew_in(str(given.folder))
+    anew = found.reissue_command(str(given.folder))
     notes += [] if found.key_pem else ["its key is with its owner, and was not written"]
     if old:
         notes.append(f"{found.leaf.issuer!r} is being replaced: `{anew}` makes one of its successor")

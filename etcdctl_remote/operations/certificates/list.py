@@ -15,11 +15,11 @@ from ..session import Session
 
 if TYPE_CHECKING:
     from ...pki.generation import Generation
-    from ...pki.issued import Used
+    from ...pki.issued import Issued
 
 
 def certs(
-    session: Session, within: timedelta | None = None, applications: Iterable[Used] | None = None
+    session: Session, within: timedelta | None = None, applications: Iterable[Issued] | None = None
 ) -> Report:
     """Look at every place at once, and judge. Hosts that cannot be reached are in it, with the reason.
 
@@ -48,7 +48,7 @@ def certs(
     )
 
 
-def _applications(session: Session) -> tuple[tuple[Used, ...], str]:
+def _applications(session: Session) -> tuple[tuple[Issued, ...], str]:
     """Read what applications use, and what of it was revoked; and why it can't be read."""
     from ...pki.issued import accounted
     from ...pki.store import Store
@@ -64,7 +64,7 @@ def _revoked(session: Session) -> frozenset[str]:
     return held.revocations.serials if held else frozenset()
 
 
-def _sight(session: Session, within: timedelta | None, applications: tuple[Used, ...]) -> tuple[Sight, str]:
+def _sight(session: Session, within: timedelta | None, applications: tuple[Issued, ...]) -> tuple[Sight, str]:
     """Look at everything once; and why the laptop's own could not be read."""
     held, damaged = _held(session)
     nodes, problems = _seen(session, held)

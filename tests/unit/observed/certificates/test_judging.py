@@ -12,7 +12,7 @@ from etcdctl_remote.observed.certificates.verdicts import GRAVITY, MILD, Report,
 from etcdctl_remote.observed.state import Served, Wire
 from etcdctl_remote.pki.authority import Authority, Credential
 from etcdctl_remote.pki.inspect import read_leaf
-from etcdctl_remote.pki.issued import Used
+from etcdctl_remote.pki.issued import Issued
 from etcdctl_remote.pki.profiles import Kind
 from tests.unit.observed.sights import (
     BORN,
@@ -268,8 +268,10 @@ def test_applications() -> None:
     good = issued(Kind.CLIENT, days=30)
     strange = issued(Kind.CLIENT, ca=STRANGER)
     named = [
-        Used("billing", read_leaf(good.certificate_pem)),
-        Used("old", read_leaf(strange.certificate_pem)),
+        Issued("", "billing", "", "", good.certificate_pem, good.key_pem, read_leaf(good.certificate_pem)),
+        Issued(
+            "", "old", "", "", strange.certificate_pem, strange.key_pem, read_leaf(strange.certificate_pem)
+        ),
     ]
     sight = replace(healthy(now=BORN + 25 * DAY), applications=tuple(named))
     found = rows(sight)

@@ -141,7 +141,7 @@ def test_who_speaks_to_the_json_gateway_has_no_common_name(
     assert len(certificate.subject.rdns) == 0
     assert certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).critical
     assert "db: no common name, serial" in applications.issued(spec, handed)
-    assert issued(root(spec))[0].used.anew == f"certs.issue --name db --kind {kind}"
+    assert issued(root(spec))[0].reissue_command() == f"certs.issue --name db --kind {kind}"
     again = export(spec, NOW, out=str(tmp_path / "again"), name="db")
     assert again.certificate.leaf == handed.certificate.leaf
 
@@ -232,11 +232,11 @@ def test_a_bad_request_or_folder_changes_nothing(spec: ClusterSpec, tmp_path: Pa
 def test_the_line_that_makes_another_repeats_what_was_asked_for(spec: ClusterSpec, tmp_path: Path) -> None:
     """Kind, usages, names, and that there was a request."""
     asked = Asked("a", "patroni", "server,client", "b.example.net,10.0.0.9")
-    assert issue(spec, asked, NOW).certificate.used.anew == (
+    assert issue(spec, asked, NOW).certificate.reissue_command() == (
         "certs.issue --name a --kind patroni --usage server,client --names 10.0.0.9,b.example.net"
     )
     made = issue(spec, Asked("app"), NOW, csr=csr(tmp_path)).certificate
-    assert made.used.anew == "certs.issue --name app --csr FILE"
+    assert made.reissue_command() == "certs.issue --name app --csr FILE"
 
 
 def test_without_a_ca_nothing_is_made(tmp_path: Path) -> None:
@@ -339,13 +339,13 @@ def test_the_line_that_makes_another_has_the_same_flags(spec: ClusterSpec) -> No
     issue(spec, Asked("short", "patroni", days=7), NOW)
     issue(spec, Asked("usual", usage="client,server", names="a.example"), NOW)
     short, usual = issued(root(spec))
-    assert short.used.anew == "certs.issue --name short --kind patroni --days 7"
-    assert usual.used.anew == "certs.issue --name usual --usage server,client --names a.example"
+    assert short.reissue_command() == "certs.issue --name short --kind patroni --days 7"
+    assert usual.reissue_command() == "certs.issue --name usual --usage server,client --names a.example"
     meta = root(spec) / "issued" / short.number / "issued.json"
     about = json.loads(meta.read_text())
     del about["days"]
     meta.write_text(json.dumps(about))
-    assert issued(root(spec))[0].used.anew == "certs.issue --name short --kind patroni"
+    assert issued(root(spec))[0].reissue_command() == "certs.issue --name short --kind patroni"
 
 
 def test_export_issues_an_operator_once(spec: ClusterSpec, tmp_path: Path) -> None:

@@ -24,7 +24,8 @@ from etcdctl_remote.pki import chain, crl
 from etcdctl_remote.pki.applications import Asked
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
-from etcdctl_remote.pki.issued import accounted, applications_of, issued
+from etcdctl_remote.pki.given import holders
+from etcdctl_remote.pki.issued import accounted, issued
 from etcdctl_remote.pki.keyring import Keyring
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
@@ -358,10 +359,9 @@ def test_the_issuing_cas_list_is_taken(plain: ClusterSpec, ca: openssl.Made, tmp
 
 
 def test_applications_of_old_cas_are_named(plain: ClusterSpec) -> None:
-    """Unexpired, not revoked, signed by one of them; with the day."""
+    """The newest of each name that is neither expired nor revoked."""
     now, spec = datetime.now(UTC), stored(plain)
-    old = [held(spec).authorities.client]
-    assert applications_of(root(spec) / "none", old) == []
+    assert holders(root(spec), held(spec), now) == ()
     issue(spec, Asked("old", days=50), now)
     issue(spec, Asked("old", days=1), now)
     one = issue(spec, Asked("old", days=50), now).certificate
@@ -370,7 +370,5 @@ def test_applications_of_old_cas_are_named(plain: ClusterSpec) -> None:
     lists = revoking(spec, None)
     Store.beside(spec).save(replace(held(spec), revocations=lists, issued=("revoked",)))
     assert gone.leaf.serial in lists.serials
-    said = f"old (serial {one.leaf.serial}, until {now + timedelta(days=50):%Y-%m-%d})"
-    assert applications_of(root(spec), old, now + timedelta(days=2)) == [said]
-    assert [line.split()[0] for line in applications_of(root(spec), old)] == ["old", "short"]
-    assert applications_of(root(spec), [held(spec).authorities.peer]) == []
+    assert [each.one.leaf for each in holders(root(spec), held(spec), now + timedelta(days=2))] == [one.leaf]
+    assert [each.one.name for each in holders(root(spec), held(spec), now)] == ["old", "short"]
