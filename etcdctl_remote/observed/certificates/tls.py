@@ -18,7 +18,6 @@ from ...pki.authority import Credential
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...remote.host import Tunnel
-from ...secret import Secret
 
 T = TypeVar("T")
 
@@ -46,73 +45,53 @@ class Contexts:
 
 def contexts(generation: Generation, nodes: Iterable[str]) -> dict[str, Contexts]:
     """Load every node's certificates, as etcd on that node will use them."""
-    return {
-        node: _contexts(_trusting_stand_ins(generation, node), _presented(generation, node)) for node in nodes
-    }
+    return {node: _contexts(generation, node) for node in nodes}
 
 
 def client(generation: Generation, node: str) -> ssl.SSLContext:
     """Be etcdctl on a node: with its certificate, and wanting the server's to be good."""
-    return _client(generation.ca_bundle, generation.credential(node, Kind.CLIENT))
+    return _context(ssl.PROTOCOL_TLS_CLIENT, generation.ca_bundle, generation.credential(node, Kind.CLIENT))
 
 
 def peer(generation: Generation, node: str) -> ssl.SSLContext:
     """Be a member that connects to another one."""
-    return _client(generation.peer_ca_bundle, generation.credential(node, Kind.PEER))
-
-
-@functools.lru_cache(maxsize=256)
-def _client(bundle: bytes, own: Credential) -> ssl.SSLContext:
-    files: dict[str, bytes | Secret] = {
-        "ca.crt": bundle,
-        "own.crt": own.certificate_pem,
-        "own.key": own.key_pem,
-    }
-    return _context(ssl.PROTOCOL_TLS_CLIENT, files, "own", "ca.crt")
-
-
-def _trusting_stand_ins(generation: Generation, node: str) -> dict[str, bytes | Secret]:
-    """What is not signed yet shakes hands all the same: it is the network that is looked at."""
-    trust = {"ca.crt": generation.ca_bundle, "peer-ca.crt": generation.peer_ca_bundle}
-    return {
-        **generation.node_files(node),
-        **{name: bundle + generation.stand_in_trust for name, bundle in trust.items()},
-    }
-
-
-def _presented(generation: Generation, node: str) -> dict[str, bytes | Secret]:
-    """What a dialler shows in the place of stand-ins, if it has anything: a member that runs knows that."""
-    files: dict[str, bytes | Secret] = {}
-    for (name, kind), credential in generation.present.items():
-        if name == node:
-            files |= {f"{kind.stem}.crt": credential.certificate_pem, f"{kind.stem}.key": credential.key_pem}
-    return files
-
-
-def _contexts(files: Mapping[str, bytes | Secret], presented: Mapping[str, bytes | Secret]) -> Contexts:
-    """etcd's client port shows `server`, etcdctl shows `etcdctl`; peers show `peer` both ways."""
-    server, client = ssl.PROTOCOL_TLS_SERVER, ssl.PROTOCOL_TLS_CLIENT
-    shown = {**files, **presented}
-    return Contexts(
-        serve={
-            "client": _context(server, files, "server", "ca.crt"),
-            "peer": _context(server, files, "peer", "peer-ca.crt"),
-        },
-        dial={
-            "client": _context(client, shown, "etcdctl", "ca.crt"),
-            "peer": _context(client, shown, "peer", "peer-ca.crt"),
-        },
+    return _context(
+        ssl.PROTOCOL_TLS_CLIENT, generation.peer_ca_bundle, generation.credential(node, Kind.PEER)
     )
 
 
-def _context(protocol: int, files: Mapping[str, bytes | Secret], stem: str, ca: str) -> ssl.SSLContext:
+def _contexts(generation: Generation, node: str) -> Contexts:
+    """etcd's client port shows `server`, etcdctl shows `etcdctl`; peers show `peer` both ways.
+
+    Placeholders are trusted too, since the network is what is tested. A running member does not trust them,
+    so a node dials with the certificate that it has now, if it has one.
+    """
+    clients, peers = (
+        each + generation.stand_in_trust for each in (generation.ca_bundle, generation.peer_ca_bundle)
+    )
+
+    def serving(bundle: bytes, kind: Kind) -> ssl.SSLContext:
+        return _context(ssl.PROTOCOL_TLS_SERVER, bundle, generation.credential(node, kind))
+
+    def dialling(bundle: bytes, kind: Kind) -> ssl.SSLContext:
+        own = generation.present.get((node, kind)) or generation.credential(node, kind)
+        return _context(ssl.PROTOCOL_TLS_CLIENT, bundle, own)
+
+    return Contexts(
+        serve={"client": serving(clients, Kind.SERVER), "peer": serving(peers, Kind.PEER)},
+        dial={"client": dialling(clients, Kind.CLIENT), "peer": dialling(peers, Kind.PEER)},
+    )
+
+
+@functools.lru_cache(maxsize=256)
+def _context(protocol: int, bundle: bytes, own: Credential) -> ssl.SSLContext:
     context = ssl.SSLContext(protocol)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.verify_mode = ssl.CERT_REQUIRED
-    context.load_verify_locations(cadata=_bytes(files[ca]).decode())
+    context.load_verify_locations(cadata=bundle.decode())
     context.set_ecdh_curve(CURVE)
     context.set_alpn_protocols(["http/1.1"])
-    with _file(_bytes(files[f"{stem}.crt"]) + _bytes(files[f"{stem}.key"])) as pair:
+    with _file(own.certificate_pem + own.key_pem.reveal) as pair:
         context.load_cert_chain(pair)
     return context
 
@@ -153,10 +132,6 @@ def _file(content: bytes) -> Iterator[Path]:
         pair.touch(0o600)
         pair.write_bytes(content)
         yield pair
-
-
-def _bytes(content: bytes | Secret) -> bytes:
-    return content.reveal if isinstance(content, Secret) else content
 
 
 class Stream:
