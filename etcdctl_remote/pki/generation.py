@@ -16,7 +16,7 @@ from ..errors import Refused
 from ..secret import Secret
 from . import trust
 from .authority import Authority, Credential
-from .crl import Revocations
+from .crl import Port, Revocations
 from .csr import Request
 from .inspect import Leaf, read_leaf, why_renew
 from .profiles import Kind, Profile, node_profiles, split_names
@@ -42,6 +42,16 @@ class Authorities:
     def peer(self) -> Authority:
         """The CA that signs peer certificates."""
         return self.own_peer or self.client
+
+    @property
+    def by_port(self) -> dict[Port, Authority]:
+        """The CA that each port trusts; a shared one stands twice."""
+        return {"client": self.client, "peer": self.peer}
+
+    @property
+    def distinct(self) -> dict[Port, Authority]:
+        """The same, a shared one as `client` only."""
+        return self.by_port if self.own_peer else {"client": self.client}
 
     def signer(self, kind: Kind) -> Authority:
         """The CA that signs this kind of leaf."""

@@ -17,6 +17,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...pki import importing
 from ...pki.authority import Authority
+from ...pki.crl import Port
 from ...pki.generation import Authorities, Generation, adopt, new_authorities
 from ...pki.keyring import Passphrase
 from ...pki.profiles import Profile, node_profiles
@@ -48,12 +49,9 @@ class Result:
 
     def document(self) -> dict[str, object]:
         """The same for programs."""
-        peer = self.authorities.own_peer
-        cas: Mapping[str, Authority | None] = {"client": self.authorities.client, "peer": peer}
         shown = {
             name: {"subject": ca.common_name, "not_after": ca.not_after.isoformat()}
-            for name, ca in cas.items()
-            if ca
+            for name, ca in self.authorities.distinct.items()
         }
         return {"done": list(self.done), "warnings": list(self.warnings), "authorities": shown}
 
@@ -82,28 +80,15 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
     wanted, warnings = _imported(cluster, imports, now)
     held = store.load()
     if held:
-        _refuse_other(cluster, held, wanted, imports)
+        _refuse_other(cluster, held, wanted)
         return Result(tuple(_resealed(cluster, store, dry_run=dry_run)), warnings, held.authorities)
-    made = new_authorities(cluster, now) if len(wanted) < _count(cluster) else None
-    client = wanted.get("client") or (made.client if made else None)
-    peer = wanted.get("peer") or (made.own_peer if made else None)
-    if client is None:
-        raise ValueError("no CA for clients was made or taken in")
-    authorities = Authorities(client, peer)
-    done = tuple(_line(cluster, name, ca, taken=name in wanted) for name, ca in _each(authorities))
+    made = new_authorities(cluster, now)
+    authorities = Authorities(wanted.get("client", made.client), wanted.get("peer", made.own_peer))
+    done = tuple(_line(cluster, name, ca, taken=name in wanted) for name, ca in authorities.distinct.items())
     if not dry_run:
         begun = replace(adopt(authorities), issued=done, new_authorities=True, seen=seen(store.root))
         store.save(begun)
     return Result(done, warnings, authorities)
-
-
-def _count(cluster: ClusterSpec) -> int:
-    return 1 if cluster.pki.peer_ca == "same" else 2
-
-
-def _each(authorities: Authorities) -> tuple[tuple[str, Authority], ...]:
-    peer = authorities.own_peer
-    return (("client", authorities.client), *((("peer", peer),) if peer else ()))
 
 
 def _refuse_senseless(cluster: ClusterSpec, imports: Imports) -> None:
@@ -121,9 +106,12 @@ def _refuse_senseless(cluster: ClusterSpec, imports: Imports) -> None:
 
 def _imported(
     cluster: ClusterSpec, imports: Imports, now: datetime
-) -> tuple[dict[str, Authority], tuple[str, ...]]:
+) -> tuple[dict[Port, Authority], tuple[str, ...]]:
     """Read what is to be taken in; UsageError with everything that is wrong with all of it."""
-    given = {"client": (imports.client, "--import"), "peer": (imports.peer, "--import-peer")}
+    given: dict[Port, tuple[str, str]] = {
+        "client": (imports.client, "--import"),
+        "peer": (imports.peer, "--import-peer"),
+    }
     files = {name: importing.pair(text, flag) for name, (text, flag) in given.items() if text}
     found = {
         name: importing.candidate(
@@ -156,10 +144,8 @@ def _profiles(cluster: ClusterSpec, name: str) -> list[Profile]:
     ]
 
 
-def _refuse_other(
-    cluster: ClusterSpec, held: Generation, wanted: Mapping[str, Authority], imports: Imports
-) -> None:
-    has = {"client": held.authorities.client, "peer": held.authorities.peer}
+def _refuse_other(cluster: ClusterSpec, held: Generation, wanted: Mapping[Port, Authority]) -> None:
+    has = held.authorities.by_port
     other = [name for name, ca in wanted.items() if has[name].certificate != ca.certificate]
     if other:
         raise Refused(

@@ -83,7 +83,7 @@ def _shown(session: Session, held: Generation, target: Target) -> dict[Port, Cre
     """What each port is dialled with: the certificate itself, or a twin."""
     if target.credential:
         return dict.fromkeys(target.revoked.ports, target.credential)
-    signers = {"client": held.authorities.client, "peer": held.authorities.peer}
+    signers = held.authorities.by_port
     if any(signers[port].key is None for port in target.revoked.ports):
         raise Failed(
             f"the list is on the nodes; that {target} is refused is not proven: neither its key nor the CA's is here",

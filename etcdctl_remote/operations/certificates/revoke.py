@@ -22,7 +22,7 @@ from ...desired.inventory import reader
 from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
 from ...pki import crl, issued
-from ...pki.authority import Authority, Credential
+from ...pki.authority import Credential
 from ...pki.crl import Port, Revocations, Revoked
 from ...pki.generation import Generation
 from ...pki.issued import Issued
@@ -98,7 +98,7 @@ def revoke(session: Session, consent: Consent, wanted: Wanted) -> Plan:
     def sign(generation: Generation) -> Generation:
         return session.signed(replace(generation, revocations=listed(held, targets, wanted, now)))
 
-    sealed = not wanted.crl and any(ca.waits and not ca.outside for ca in _signers(held).values())
+    sealed = not wanted.crl and any(ca.waits and not ca.outside for ca in held.authorities.by_port.values())
     plan = planner(held, targets, sealed=sealed)
     agreed = consent.insisting(UNKNOWN)
     todo = apply.carried_out(session, agreed, want, plan, before, sign if sealed else None)
@@ -147,7 +147,7 @@ def listed(
 
     One that is only `planned` opens no key that is sealed: a stand-in signs it.
     """
-    signers = _signers(held)
+    signers = held.authorities.by_port
     if wanted.crl:
         return given(held, targets, wanted.crl, signers, now)
     new = _new(held, targets)
@@ -177,17 +177,13 @@ def where_listed(
     )
 
 
-def _signers(held: Generation) -> dict[Port, Authority]:
-    return {"client": held.authorities.client, "peer": held.authorities.peer}
-
-
 def _new(held: Generation, targets: Sequence[Target]) -> list[Revoked]:
     return [target.revoked for target in targets if target.revoked.serial not in held.revocations.serials]
 
 
 def _refuse_unsigned(held: Generation, new: Sequence[Revoked]) -> None:
     """Refuse to revoke without a list where the key that would sign one is not here."""
-    signers = _signers(held)
+    signers = held.authorities.by_port
     lacking = {port: signers[port] for one in new for port in one.ports if signers[port].key is None}
     if not lacking:
         return
