@@ -182,6 +182,11 @@ class Authority:
         return any(chain.signed(leaf, one) for one in self.chain)
 
     @property
+    def key_lost(self) -> bool:
+        """Whether it should sign here, and its key is gone: so it is after a restore from the hosts."""
+        return self.key is None and not self.outside
+
+    @property
     def waits(self) -> bool:
         """Whether signing takes somebody else, or a key that is sealed: it is done after consent."""
         return self.outside or isinstance(self.key, Sealed)

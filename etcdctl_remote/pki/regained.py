@@ -7,7 +7,6 @@ nodes: a CA that one of them alone trusts would else be trusted by all.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sized
-from dataclasses import replace
 from datetime import datetime
 
 from cryptography import x509
@@ -44,15 +43,6 @@ def save(store: Store, cluster: ClusterSpec, token: str, nodes: Mapping[str, Fil
             f"the certificates on {', '.join(nodes)} cannot be read: {error}; nothing was changed",
             "see `pki/current` below `paths.config` on each host",
         ) from error
-    authorities = generation.authorities
-    if not authorities.client.outside:
-        peer = authorities.own_peer
-        files = {"ca.crt": authorities.client.certificate} | (
-            {"peer-ca.crt": peer.certificate} if peer else {}
-        )
-        store.disk.directory(store.root / "ca")
-        store.disk.tree(store.root / "ca" / "0001", files)
-        generation = replace(generation, authorities=replace(authorities, place="0001"), seen=("0001", "-"))
     store.save(generation)
     return generation
 

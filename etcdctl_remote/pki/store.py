@@ -249,7 +249,7 @@ class Store:
         if authority.outside:
             return files | {f"{stem}.{reading.OUTSIDE}": _ELSEWHERE}
         if key is None:
-            raise ValueError(f"a new CA without its key: {authority.common_name}")
+            return files
         if isinstance(key, Sealed):
             return files | {f"{stem}.{reading.SEALED}": key.content}
         if self.keys.spec.protect == "none":

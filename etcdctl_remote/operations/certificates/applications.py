@@ -89,8 +89,7 @@ class Company:
         return (
             "client" in rotation.under_way(here)
             and rotation.of(here).state is not State.TRUST_NEW
-            and old.key is None
-            and not old.outside
+            and old.key_lost
             and not any(old.signed(one.leaf.certificate, one.leaf.carried) for one in issued(self.store))
         )
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
@@ -66,14 +67,22 @@ def restore(
     found = replace(found, tree={**own_key(store.root), **found.tree})
     if store.root.exists() and tree(store.root) == found.tree:
         return ""
-    partial = store.root.with_name(f"{PARTIAL}restore-{cluster.name}")
-    with writing("the certificates", store.root, _MEND):
-        write(found, partial, store.disk)
-        try:
-            _refuse_unfit(cluster, replace(store, root=partial), source, moving=moving)
-            return in_place(store, partial, now)
-        finally:
-            shutil.rmtree(partial, ignore_errors=True)
+    with staged(store) as restored:
+        write(found, restored.root, store.disk)
+        _refuse_unfit(cluster, restored, source, moving=moving)
+        return in_place(store, restored.root, now)
+
+
+@contextmanager
+def staged(store: Store) -> Iterator[Store]:
+    """Provide an empty store beside this one, to be filled and then swapped in; what is left of it is removed."""
+    partial = store.root.with_name(f"{PARTIAL}restore-{store.root.name}")
+    shutil.rmtree(partial, ignore_errors=True)
+    try:
+        with writing("the certificates", store.root, _MEND):
+            yield replace(store, root=partial)
+    finally:
+        shutil.rmtree(partial, ignore_errors=True)
 
 
 def own_key(root: Path) -> Tree:

@@ -12,17 +12,16 @@ Dangers, and what is done about them:
 from __future__ import annotations
 
 import base64
-import shutil
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, Refused, UsageError, bare, gather, none_reached
 from ...observed.state import HostState
 from ...pki import regained
-from ...pki.disk import PARTIAL
+from ...pki.archive import Archive, write
 from ...pki.generation import Generation
 from ...pki.regained import NAMES, Files
 from ...remote.host import Command, Host
@@ -30,7 +29,7 @@ from ...remote.recording import LOOK, recording
 from ..ownership import identity_path, named, token_of
 from ..rollout import lost_certificates
 from ..session import Session
-from .backup import in_place, own_key
+from .backup import in_place, own_key, staged
 
 _SCRIPT = r"""
 cd "$1" || exit 1
@@ -61,18 +60,10 @@ def regain(session: Session, now: datetime) -> Regained:
     if _whole(session, token):
         return Regained()
     files, without = _read(session, hosts)
-    partial = store.root.with_name(f"{PARTIAL}restore-{cluster.name}")
-    shutil.rmtree(partial, ignore_errors=True)
-    try:
-        for name, content in own_key(store.root).items():
-            store.disk.directory(partial)
-            store.disk.file(
-                partial / name, bytes(content) if isinstance(content, bytes) else content.encode()
-            )
-        generation = regained.save(replace(store, root=partial), cluster, token, files)
-        done = in_place(store, partial, now)
-    finally:
-        shutil.rmtree(partial, ignore_errors=True)
+    with staged(store) as restored:
+        write(Archive(cluster.name, own_key(store.root)), restored.root, store.disk)
+        generation = regained.save(restored, cluster, token, files)
+        done = in_place(store, restored.root, now)
     session.remember(generation, seen)
     return Regained(
         f"{done}, out of what {' '.join(files)} hold",
@@ -102,8 +93,7 @@ def _whole(session: Session, token: str) -> bool:
     with suppress(UsageError):
         held = session.held()
         if held and held.token == token:
-            ca = held.authorities.client
-            return ca.outside or ca.key is not None
+            return not held.authorities.client.key_lost
     return False
 
 

@@ -45,9 +45,7 @@ def keyless(session: Session) -> bool:
     """Whether certificates are here, and of a CA that should sign here no key."""
     with suppress(Problem):
         held = session.held()
-        return (
-            held is not None and not held.authorities.client.outside and held.authorities.client.key is None
-        )
+        return held is not None and held.authorities.client.key_lost
     return False
 
 
@@ -78,9 +76,7 @@ def refuse_lacking(cluster: ClusterSpec, held: Generation) -> None:
         node.name
         for node in cluster.nodes
         for kind in Kind
-        if (node.name, kind) not in held.leaves
-        and held.authorities.signer(kind).key is None
-        and not held.authorities.signer(kind).outside
+        if (node.name, kind) not in held.leaves and held.authorities.signer(kind).key_lost
     ]
     if names := list(dict.fromkeys(lacking)):
         raise Refused(

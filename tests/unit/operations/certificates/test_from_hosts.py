@@ -66,6 +66,17 @@ def test_new_cas_come_while_the_cluster_serves(found: Found, pki: str) -> None:
     town.assert_unharmed()
 
 
+def test_one_ca_is_replaced_while_the_key_of_the_other_is_lost(found: Found) -> None:
+    """The other one stays trusted, and stays without its key."""
+    town = found()
+    lost(town)
+    town.replace_ca(which=frozenset(("peer",)))
+    assert state(town) is None
+    assert (town.held.authorities.client.key_lost, town.held.authorities.peer.key_lost) == (True, False)
+    town.assert_whole()
+    town.assert_unharmed()
+
+
 def test_lost_while_a_ca_was_replaced(found: Found) -> None:
     """Members trust two CAs, and the leaves are of the second: both are trusted on, and both replaced."""
     town = found()
