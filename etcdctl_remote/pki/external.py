@@ -24,7 +24,7 @@ from . import answers
 from .authority import Credential
 from .csr import Asked, Request, accepted
 from .disk import Disk, exclusive, writing
-from .inspect import is_ca, read_leaf
+from .inspect import is_ca
 
 PENDING = "pending"
 """Where in the store the private keys of requests wait."""
@@ -193,14 +193,12 @@ class Folder:
                     self.disk.put(self.store / PENDING / f"{label}.csr", asked.csr)
                     self.disk.put(self.path / f"{label}.csr", asked.csr)
 
-    def tidy(self, signed: Collection[Credential]) -> None:
+    def tidy(self, saved: Collection[Credential]) -> None:
         """Remove the requests that were answered, and their keys, which lie with the certificates now."""
-        leaves = [read_leaf(each.certificate_pem).certificate for each in signed]
-        folder = self.store / PENDING
+        keys, folder = {each.key_pem for each in saved}, self.store / PENDING
         with writing("the requests", folder, _MEND):
             for path in sorted(folder.glob("*.key")):
-                pending = _read(path.with_suffix(""))
-                if pending and any(map(pending.is_for, leaves)):
+                if Secret(path.read_bytes()) in keys:
                     for name in (self.path / f"{path.stem}.csr", path.with_suffix(".csr"), path):
                         name.unlink(missing_ok=True)
 
