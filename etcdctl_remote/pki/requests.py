@@ -44,8 +44,6 @@ def _parsed(content: bytes, source: str) -> x509.CertificateSigningRequest:
     content = as_ascii(content)
     read = x509.load_pem_x509_csr if b"-----BEGIN" in content else x509.load_der_x509_csr
     try:
-        if len(content) > LIMIT:
-            raise ValueError
         return read(content)
     except ValueError as error:
         raise UsageError(
@@ -57,8 +55,6 @@ def _parsed(content: bytes, source: str) -> x509.CertificateSigningRequest:
 
 def _instead(content: bytes) -> str:
     """Say what it is instead, as far as that can be seen."""
-    if len(content) > LIMIT:
-        return f"it has more than {LIMIT} bytes"
     if not content.strip():
         return "it is empty"
     if b"PRIVATE KEY-----" in content:

@@ -10,6 +10,7 @@ from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
+from ...desired.inventory.encoding import whole
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...pki.archive import LARGEST, Archive, Tree, pack, tree, unpack, write
@@ -94,19 +95,12 @@ def own_key(root: Path) -> Tree:
 
 def _read(source: Path) -> bytes:
     try:
-        with source.open("rb") as file:
-            content = file.read(LARGEST + 1)
+        return whole(source, LARGEST)
     except OSError as error:
         raise UsageError(
             f"{source} cannot be read: {error.strerror}; nothing was changed",
             "name a file that `certs.backup` wrote",
         ) from error
-    if len(content) > LARGEST:
-        raise UsageError(
-            f"{source} is larger than any backup of certificates; nothing was changed",
-            "name a file that `certs.backup` wrote",
-        )
-    return content
 
 
 def _refuse_unfit(cluster: ClusterSpec, restored: Store, source: Path, *, moving: bool) -> None:

@@ -15,6 +15,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from pathlib import Path
 
+from ...desired.inventory.encoding import whole
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...pki import issued, reading, requests, rotation
@@ -149,8 +150,7 @@ def _notes(wanted: Application, one: Issued, held: Generation, now: datetime) ->
 def _read(path: str) -> bytes:
     """Read a request; UsageError if it cannot be."""
     try:
-        with Path(path).expanduser().open("rb") as file:
-            return file.read(requests.LIMIT + 1)
+        return whole(Path(path).expanduser(), requests.LIMIT)
     except OSError as error:
         raise UsageError(
             f"--csr {path}: {error.strerror}", "name a file with a request for a certificate"

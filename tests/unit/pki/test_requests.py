@@ -79,7 +79,6 @@ def test_a_request_whose_signature_is_wrong_is_refused() -> None:
         (b"-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n-----END CERTIFICATE REQUEST-----\n", "it is damaged"),
         (b"-----BEGIN PRIVATE KEY-----\nAAAA\n", "it holds a private key"),
         (b"-----BEGIN CERTIFICATE-----\nAAAA\n", "it holds a certificate"),
-        (b"0" * 70_000, "it has more than 65536 bytes"),
     ],
 )
 def test_garbage_is_refused(content: bytes, what: str) -> None:

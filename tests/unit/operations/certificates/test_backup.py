@@ -258,5 +258,5 @@ def test_a_file_without_an_end(cluster: ClusterSpec, store: Store, identity: Pat
     """It is no backup of certificates, and is not read to find that out."""
     with (tmp_path / "endless.age").open("wb") as file:
         file.truncate(1 << 40)
-    with pytest.raises(UsageError, match="is larger than any backup of certificates; nothing was changed"):
+    with pytest.raises(UsageError, match=r"at most 256 MiB are read.*nothing was changed"):
         restore(cluster, store, tmp_path / "endless.age", keys(identity), NOW)

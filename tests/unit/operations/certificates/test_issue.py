@@ -386,3 +386,11 @@ def test_export_gives_nothing_that_members_refuse(spec: ClusterSpec, tmp_path: P
         export(spec, NOW, out=str(tmp_path / "out"), name="nobody")
     with pytest.raises(UsageError, match="--out is missing"):
         export(spec, NOW, out="")
+
+
+def test_a_request_far_too_large_is_not_read(spec: ClusterSpec, tmp_path: Path) -> None:
+    """It is another file; nothing is issued."""
+    (tmp_path / "big.csr").write_bytes(b"0" * 70_000)
+    with pytest.raises(UsageError, match="at most 64 KiB are read"):
+        issue(spec, Asked("app"), NOW, csr=str(tmp_path / "big.csr"))
+    assert not issued(root(spec))
