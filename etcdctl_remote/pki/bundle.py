@@ -8,18 +8,17 @@ from __future__ import annotations
 import os
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from os.path import exists  # Path raises where it may not look
 from pathlib import Path
 
 from cryptography import x509
 
 from ..errors import Refused, UsageError
-from . import placing
-from .applications import stem
+from . import chain, placing
+from .applications import Application, stem
 from .disk import writing
-from .generation import Generation
-from .issued import Issued
+from .issued import Issued, issued
 from .placing import Present
 
 CA = "ca.crt"
@@ -27,18 +26,18 @@ CA = "ca.crt"
 
 @dataclass(frozen=True)
 class Bundle:
-    """Files by name, and what may lie in their places already: what we issued before under the same name."""
+    """An application's files in one folder, and what may be overwritten there."""
 
     folder: Path
-    files: Mapping[str, bytes]
-    former: Mapping[str, frozenset[bytes]]
+    former: Mapping[str, frozenset[bytes]] = field(repr=False)
+    """For each of its files, by name, all that was issued under the application's name."""
     authorities: frozenset[x509.Certificate]
     """All CAs that this cluster ever had."""
 
     @property
     def paths(self) -> tuple[Path, ...]:
         """Where the files are."""
-        return tuple(self.folder / name for name in self.files)
+        return tuple(self.folder / name for name in self.former)
 
     def refuse_others(self) -> None:
         """Refuse to write over anything that is not the predecessor of these files, or where its owner would change."""
@@ -49,12 +48,12 @@ class Bundle:
         with suppress(FileNotFoundError), self._opened() as folder:
             self._present(folder)
 
-    def write(self) -> Mapping[str, Present]:
+    def write(self, files: Mapping[str, bytes]) -> Mapping[str, Present]:
         """Put all files in their places, with the readers of those that were there; return these."""
         hint = "the certificate is in the store; `certs.export` writes it again once there is room"
         with writing("the files", self.folder, hint), self._opened(make=True) as folder:
             before = self._present(folder)
-            placing.put(folder, self.files, before)
+            placing.put(folder, files, before)
         return before
 
     @contextmanager
@@ -70,7 +69,7 @@ class Bundle:
     def _present(self, folder: int) -> Mapping[str, Present]:
         """Read what these files take the places of; Refused if it is something else, or would not be whose it is."""
         strange, others, found = [], [], {}
-        for name in self.files:
+        for name in self.former:
             try:
                 was = placing.present(folder, name)
             except PermissionError:
@@ -103,36 +102,26 @@ class Bundle:
     def _paths(self, names: Iterable[str]) -> str:
         return ", ".join(str(self.folder / name) for name in names)
 
-    def _predecessor(self, name: str, has: bytes) -> bool:
-        known = {self.files[name]} | self.former.get(name, frozenset())
-        return has in known or (name == CA and self._ours(has))
-
-    def _ours(self, bundle: bytes) -> bool:
-        """Whether a file holds CAs of this cluster, and nothing else."""
+    def _predecessor(self, name: str, content: bytes) -> bool:
+        """Whether a file was issued here under this name; for the CA file, whether it holds only our CAs."""
         try:
-            found = x509.load_pem_x509_certificates(bundle)
+            return (
+                set(chain.load(content)) <= self.authorities if name == CA else content in self.former[name]
+            )
         except ValueError:
             return False
-        return set(found) <= self.authorities
 
 
-def bundle(
-    folder: str, one: Issued, register: Iterable[Issued], held: Generation, authorities: Iterable[bytes]
-) -> Bundle:
-    """All that the holder of a certificate needs; whose key is his own gets the rest."""
-    name = stem(one.name, one.kind)
-    files = {f"{name}.crt": one.certificate_pem, CA: held.ca_bundle}
-    if one.key_pem:
-        files = {f"{name}.key": one.key_pem.reveal, **files}
-    before = [other for other in register if other.name == one.name]
-    return Bundle(
-        Path(folder).expanduser().absolute(),
-        files,
-        {
-            f"{name}.crt": frozenset(other.certificate_pem for other in before),
-            f"{name}.key": frozenset(other.key_pem.reveal for other in before if other.key_pem),
-        },
-        frozenset(
-            ca for pem in (held.ca_bundle, *authorities) for ca in x509.load_pem_x509_certificates(pem)
-        ),
+def bundle(folder: str, root: Path, application: Application | Issued, *, with_key: bool) -> Bundle:
+    """Name an application's files in a folder; Refused if others are in their places. `root` is the store's."""
+    name = stem(application.name, application.kind)
+    before = [one for one in issued(root) if one.name == application.name]
+    former = (
+        {f"{name}.key": frozenset(one.key_pem.reveal for one in before if one.key_pem)} if with_key else {}
     )
+    former |= {f"{name}.crt": frozenset(one.certificate_pem for one in before), CA: frozenset()}
+    places = (*root.glob(f"ca/[0-9]*/{CA}"), *root.glob(f"current/{CA}"))
+    authorities = frozenset(ca for place in places for ca in chain.load(place.read_bytes()))
+    found = Bundle(Path(folder).expanduser().absolute(), former, authorities)
+    found.refuse_others()
+    return found

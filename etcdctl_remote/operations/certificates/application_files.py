@@ -7,34 +7,41 @@ import shlex
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from ...pki.applications import KINDS
+from ...pki.applications import KINDS, stem
 from ...pki.bundle import CA, Bundle
+from ...pki.given import note
 from ...pki.issued import Issued
 from ...pki.placing import Present
+from ...pki.store import Store
 
 OPERATOR = "operator"
 """Who is given out where nobody is named: whoever runs this."""
 
 
-def handed_over(given: Bundle, one: Issued) -> tuple[str, ...]:
-    """Write the files; what is to be known of them."""
-    before = given.write()
-    return (*_read_again(given, before), *_unreadable(given, before, one))
-
-
-def _read_again(given: Bundle, before: Mapping[str, Present]) -> Iterator[str]:
-    """Tell of new CAs: many a program loads them once."""
-    if CA in before and before[CA].content != given.files[CA]:
-        yield (
+def handed_over(store: Store, given: Bundle, one: Issued, ca_bundle: bytes) -> tuple[str, ...]:
+    """Write the files and record that in the store; return what the operator should know of them."""
+    name = stem(one.name, one.kind)
+    key = {f"{name}.key": one.key_pem.reveal} if one.key_pem else {}
+    before = given.write({**key, f"{name}.crt": one.certificate_pem, CA: ca_bundle})
+    note(store, one, given.folder, ca_bundle)
+    notes = []
+    if CA in before and before[CA].content != ca_bundle:
+        notes.append(
             f"{given.folder / CA} holds other CAs than before: restart what reads it only at its start, as kube-apiserver "
             "does, one host after the other"
         )
+    return (*notes, *_unreadable(given, before, one))
 
 
 def _unreadable(given: Bundle, before: Mapping[str, Present], one: Issued) -> Iterator[str]:
     """Tell of a key that nobody but its writer can read: the application runs as somebody else."""
-    key, user = next((name for name in given.files if name.endswith(".key")), ""), KINDS[one.kind].user
-    if not key or one.name == OPERATOR or user == "root" or (key in before and not before[key].private):
+    key, user = f"{stem(one.name, one.kind)}.key", KINDS[one.kind].user
+    if (
+        not one.key_pem
+        or one.name == OPERATOR
+        or user == "root"
+        or (key in before and not before[key].private)
+    ):
         return
     told = f"{given.folder / key} can be read by you alone, and {one.name} has to read it, " + (
         f"usually as the user {user}" if user else "as the USER it runs as"

@@ -8,12 +8,11 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...pki import issued
 from ...pki.applications import KINDS, Asked
-from ...pki.bundle import CA
-from ...pki.given import note
+from ...pki.bundle import bundle
 from ...pki.keyring import Keyring
 from ...pki.store import Store
 from .application_files import OPERATOR, handed_over
-from .issue import Handed, given_out, held_by, issue
+from .issue import Handed, held_by, issue
 
 
 def export(
@@ -41,9 +40,8 @@ def export(
             f"no member accepts what was issued to {name}: expired, revoked, of a former CA, or for no client",
             f"`{issued.named(register, name)[-1].reissue_command()}` makes a new one",
         )
-    given = given_out(cluster, held, found, out)
-    notes = [*handed_over(given, found)]
-    note(Store.beside(cluster), found, given.folder, given.files[CA])
+    given = bundle(out, root, found, with_key=found.key_pem is not None)
+    notes = [*handed_over(Store.beside(cluster), given, found, held.ca_bundle)]
     anew = found.reissue_command(str(given.folder))
     notes += [] if found.key_pem else ["its key is with its owner, and was not written"]
     if old:

@@ -18,17 +18,15 @@ from pathlib import Path
 from ...desired.inventory.encoding import whole
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
-from ...pki import issued, reading, requests, rotation
+from ...pki import issued, requests, rotation
 from ...pki.applications import Application, Asked, application
 from ...pki.authority import Authority, Credential
-from ...pki.bundle import CA, Bundle, bundle
+from ...pki.bundle import Bundle, bundle
 from ...pki.csr import Request, told
 from ...pki.generation import Generation, State, refuse_other_nodes, refuse_other_signer
-from ...pki.given import note
 from ...pki.inspect import read_leaf
 from ...pki.issued import Issued
 from ...pki.keyring import Keyring
-from ...pki.standin import StandIns
 from ...pki.store import Store
 from ..rollout import lost_certificates
 from .application_files import handed_over
@@ -63,18 +61,13 @@ def issue(
     signer = held.authorities.client
     if key and signer.outside:
         _refuse_elsewhere(wanted, signer, csr)
-    if out and signer.waits:
-        made = StandIns(now).issue(signer, wanted.profile)
-        given_out(cluster, held, _entry(wanted, held, made.certificate_pem if key else made), out)
+    given = bundle(out, store.root, wanted, with_key=key is None) if out else None
     signed = signer.certify(wanted.profile, key, now) if key else _signed(store, cluster, wanted, signer, now)
     one = _entry(wanted, held, signed)
-    given = given_out(cluster, held, one, out) if out else None
     number = store.enrol(issued.entry_files(one))
     if one.credential:
         store.tidy(cluster, [one.credential])
-    said = handed_over(given, one) if given else ()
-    if given:
-        note(store, one, given.folder, given.files[CA])
+    said = handed_over(store, given, one, held.ca_bundle) if given else ()
     kept = store.root / issued.FOLDER / number
     return Handed(replace(one, number=number), kept, given, (*_notes(wanted, one, held, now), *said))
 
@@ -111,15 +104,6 @@ def held_by(cluster: ClusterSpec, keys: Keyring | None = None) -> Generation:
         )
     refuse_other_nodes(held, cluster, "if its hosts have other addresses by now, `readdress` first")
     return held
-
-
-def given_out(cluster: ClusterSpec, held: Generation, one: Issued, out: str) -> Bundle:
-    """Name the files for a folder of the operator's; Refused if others are in their places."""
-    root = Store.beside(cluster).root
-    authorities = [(root / "ca" / number / "ca.crt").read_bytes() for number in reading.numbered(root / "ca")]
-    found = bundle(out, one, issued.issued(root), held, authorities)
-    found.refuse_others()
-    return found
 
 
 def _entry(wanted: Application, held: Generation, made: Credential | bytes) -> Issued:

@@ -106,7 +106,7 @@ def test_nobody_gives_away_the_folder_that_newer_files_go_to(
 def test_a_folder_in_which_one_may_not_look(spec: ClusterSpec, tmp_path: Path) -> None:
     """It is refused as any other that cannot be written to."""
     (tmp_path / "theirs").mkdir(0o700)
-    found = Bundle(tmp_path / "theirs" / "out", {"ca.crt": b""}, {}, frozenset())
+    found = Bundle(tmp_path / "theirs" / "out", {"ca.crt": frozenset()}, frozenset())
     os.setresuid(POSTGRES, POSTGRES, 0)
     try:
         with pytest.raises(UsageError, match="cannot be written to"):
