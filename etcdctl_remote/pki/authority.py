@@ -15,8 +15,8 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from ..errors import Refused, UsageError
 from ..secret import Secret
 from . import chain
+from .keyring import Sealed
 from .profiles import KeyType, Profile, Usage
-from .sealed import Sealed
 
 PrivateKey = ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey
 PublicKey = ec.EllipticCurvePublicKey | rsa.RSAPublicKey | ed25519.Ed25519PublicKey

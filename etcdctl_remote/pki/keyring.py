@@ -19,6 +19,9 @@ from ..errors import UsageError
 from ..secret import Secret
 
 Ask = Callable[[str], Secret]
+"""Asks for a passphrase, by a prompt."""
+Opener = Callable[[bytes, str], Secret]
+"""Opens the content of an age file; the path is for messages and questions."""
 
 HEADER = b"age-encryption.org/v1\n"
 _SCRYPT = b"-> scrypt "
@@ -28,6 +31,19 @@ ENOUGH, SEALINGS = 15, 3
 """How much work guessing a passphrase has to be, in doublings: a busy computer takes itself for a slow one, finds less
 enough, and is asked again, so often at most."""
 _INVENTORY = "`pki.ca_key.passphrase`"
+
+
+@dataclass(frozen=True)
+class Sealed:
+    """The content of a `.key.age` file, and what opens it."""
+
+    content: bytes = field(repr=False)
+    place: str
+    opener: Opener = field(repr=False, compare=False)
+
+    def open(self) -> Secret:
+        """Decrypt it; UsageError if the passphrase is wrong."""
+        return self.opener(self.content, self.place)
 
 
 def by_passphrase(content: bytes) -> bool:

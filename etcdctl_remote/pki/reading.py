@@ -21,8 +21,8 @@ from . import chain, crl
 from .authority import RESTORE, Authority, Credential, plain_name
 from .generation import Authorities, Formed, Generation, Rotation, Slot, State, adopt
 from .inspect import Leaf, is_ca, key_matches, read_leaf
+from .keyring import Opener, Sealed
 from .profiles import Kind
-from .sealed import Opener, Sealed
 
 FORMAT = 1
 META = "generation.json"
@@ -190,32 +190,32 @@ def _bundle(path: Path, signer: Authority) -> bytes:
 
 def authorities(directory: Path, opener: Opener) -> Authorities:
     """Read the CAs of one directory under `ca/`."""
-    client = _authority(directory / "ca.crt", opener)
+    client = authority(directory / "ca.crt", opener)
     peer = None
     if any(directory.glob("peer-ca.*")):
-        peer = _authority(directory / "peer-ca.crt", opener)
+        peer = authority(directory / "peer-ca.crt", opener)
     return Authorities(client, peer, directory.name)
 
 
-def _authority(path: Path, opener: Opener) -> Authority:
-    key, key_file = ca_key(path, opener)
-    outside = path.with_suffix(f".{OUTSIDE}").exists()
-    authority = Authority(required(path), key, str(key_file), outside)
+def authority(path: Path, opener: Opener) -> Authority:
+    """Read one CA. A key in the clear is held against the certificate now, a sealed one when it is opened."""
+    key, key_file = _ca_key(path, opener)
+    found = Authority(required(path), key, str(key_file), path.with_suffix(f".{OUTSIDE}").exists())
     try:
-        fit = is_ca(authority.parsed)
-        matches = not isinstance(key, Secret) or key_matches(authority.parsed, key)
+        fit = is_ca(found.parsed)
+        matches = not isinstance(key, Secret) or key_matches(found.parsed, key)
     except ValueError as error:
         raise UsageError(f"{path} or its key cannot be read: {error}", RESTORE) from error
     if not fit:
         raise UsageError(f"{path} is not the certificate of a CA", RESTORE)
-    if not authority.trust:
+    if not found.trust:
         raise UsageError(f"{path} does not hold the root of its CA: the chain belongs in it", RESTORE)
     if not matches:
         raise UsageError(f"{key_file} is not the key of {path.name}", RESTORE)
-    return authority
+    return found
 
 
-def ca_key(path: Path, opener: Opener) -> tuple[Secret | Sealed | None, Path]:
+def _ca_key(path: Path, opener: Opener) -> tuple[Secret | Sealed | None, Path]:
     """Read a CA's key as it lies there, and where. Of two, left by a killed `certs.init`, the plain one."""
     store, plain, sealed = path.parents[2], path.with_suffix(".key"), path.with_suffix(f".{SEALED}")
     if (key := private_key(plain, store)) is not None:

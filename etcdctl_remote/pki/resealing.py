@@ -9,12 +9,10 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from ..errors import Failed, UsageError
-from . import chain, reading
-from .authority import load_key
+from ..errors import Failed
+from . import reading
 from .disk import exclusive, writing
 from .keyring import by_passphrase
-from .sealed import Sealed
 from .store import Store
 
 PROTECTION = {
@@ -69,14 +67,7 @@ def reseal(store: Store, paths: tuple[Path, ...]) -> None:
 
 def _one(store: Store, path: Path) -> None:
     plain, sealed = path.with_suffix(".key"), path.with_suffix(f".{reading.SEALED}")
-    key, _ = reading.ca_key(path, store.keys.open)
-    opened = key.open() if isinstance(key, Sealed) else key
-    if opened is None:
-        return
-    if load_key(opened).public_key() != chain.load(path.read_bytes())[0].public_key():
-        raise UsageError(
-            f"{plain} is not the key of {path}; nothing was changed", "put it back from a backup"
-        )
+    opened = reading.authority(path, store.keys.open).opened
     if store.keys.spec.protect == "none":
         store.disk.put(plain, opened.reveal)
         store.disk.forget(sealed)

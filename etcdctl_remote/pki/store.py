@@ -45,9 +45,8 @@ from .generation import (
     refuse_other_signer,
     renewed,
 )
-from .keyring import Keyring, by_passphrase
+from .keyring import Keyring, Sealed, by_passphrase
 from .reasons import Reversal
-from .sealed import Sealed
 
 _ELSEWHERE = b"The key of this CA is not on this computer: see pki.external in the inventory.\n"
 
@@ -56,8 +55,6 @@ KEPT = 4
 
 A destroy, the deploy after it and the destroy of that one are three: the first can still be undone.
 """
-
-"""How the line begins that says what `former` took."""
 
 
 @dataclass(frozen=True)
