@@ -104,10 +104,9 @@ def _issuer(sight: Sight, node: str, kind: Kind, leaf: Leaf, cure: str) -> Itera
     """Say who does not trust its issuer; or that this CA signs no longer."""
     role = PEER_CA if kind is Kind.PEER else CLIENT_CA
     seen = sight.nodes.get(node)
-    file = seen.files.get(BUNDLES[role]) if seen else None
     trusting = {
         "the laptop's bundle": held_bundle(sight, role),
-        f"{BUNDLES[role]} of {node}": bundle(file.pem) if file else (),
+        f"{BUNDLES[role]} of {node}": bundle(seen.pem(BUNDLES[role])) if seen else (),
     }
     between = [*leaf.carried, *(one.certificate for one in _intermediates(sight, node, kind))]
     strange = [
@@ -126,8 +125,8 @@ def _intermediates(sight: Sight, node: str, kind: Kind) -> tuple[Leaf, ...]:
     """What stands behind this leaf in its files: on the wire the chain is not seen."""
     held = sight.held.credentials.get((node, kind)) if sight.held else None
     seen = sight.nodes.get(node)
-    file = seen.files.get(f"{kind.stem}.crt") if seen else None
-    return (*bundle(held.certificate_pem if held else None)[1:], *bundle(file.pem if file else None)[1:])
+    files = (held.certificate_pem if held else None, seen.pem(f"{kind.stem}.crt") if seen else None)
+    return tuple(one for pem in files for one in bundle(pem)[1:])
 
 
 def _profile(sight: Sight, node: str, kind: Kind) -> Profile | None:

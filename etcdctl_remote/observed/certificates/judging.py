@@ -39,7 +39,7 @@ def judge(sight: Sight) -> tuple[Row, ...]:
     rows = [*_laptop_authorities(sight)]
     for node in sight.cluster.nodes:
         rows += _node_authorities(sight, node.name)
-    rows += [_authority(sight, row, *lacks) for row, lacks in intermediates(sight)]
+    rows += [_authority(sight, row, *row.faults) for row in intermediates(sight)]
     for node in sight.cluster.nodes:
         for kind in Kind:
             rows += _leaves(sight, node.name, kind)
@@ -155,10 +155,9 @@ def _refused(sight: Sight, node: str, kind: Kind) -> Iterator[Fault]:
 
     Where its list of revoked certificates is missing, etcd closes after the handshake, without an alert.
     """
-    wire = sight.nodes[node].wire if node in sight.nodes else None
-    if wire is None or kind is Kind.SERVER:
+    if node not in sight.nodes or kind is Kind.SERVER:
         return
-    port, served = fitness.port(sight, kind), wire.client if kind is Kind.CLIENT else wire.peer
+    port, served = fitness.port(sight, kind), sight.nodes[node].served(kind)
     if served.certificate and not served.accepted and ("alert" in served.error or served.closed):
         do = f"`plan`; `logs --node {node}`" if served.closed else f"`logs --node {node}`"
         yield Fault(Verdict.REFUSED, f"{node} refuses it on {port}: {served.error}", do)
@@ -212,8 +211,7 @@ def _on_wire(sight: Sight, node: str, kind: Kind) -> Row:
     row, seen = Row(node, kind.value, f"{WIRE}:{fitness.port(sight, kind)}"), sight.nodes.get(node)
     if seen is None:
         return _judged(sight, row, (_unreached(sight, node),))
-    wire = seen.wire
-    served = (wire.peer if kind is Kind.PEER else wire.client) if wire else Served(error="nobody dialled")
+    served = seen.served(kind)
     read = bundle(served.certificate)
     if not read:
         return _judged(sight, row, (_unseen(seen, served, _on_disk(sight, node, kind)),))
@@ -228,8 +226,7 @@ def _on_wire(sight: Sight, node: str, kind: Kind) -> Row:
 
 
 def _as_on_disk(seen: NodeCertificates, kind: Kind, leaf: Leaf) -> Iterator[Fault]:
-    file = seen.files.get(f"{kind.stem}.crt")
-    disk = bundle(file.pem) if file else ()
+    disk = bundle(seen.pem(f"{kind.stem}.crt"))
     if disk and disk[0].fingerprint != leaf.fingerprint:
         other = f"etcd shows another one than {seen.place}/{kind.stem}.crt"
         yield Fault(Verdict.DIFFERS_FROM_DISK, other, f"`plan`; `logs --node {seen.node}`")

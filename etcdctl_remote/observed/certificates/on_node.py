@@ -16,9 +16,10 @@ from ... import untrusted
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed
 from ...pki.generation import Generation
+from ...pki.profiles import Kind
 from ...remote.host import Command, Host
 from ..observe import END, sections
-from ..state import Wire
+from ..state import Served, Wire
 from . import wire
 
 # Where the certificates lie is told by the unit that is installed; the inventory may want another
@@ -76,6 +77,16 @@ class NodeCertificates:
     stale: bool = False
     """Whether the running process was started with something else than the unit says by now."""
     wire: Wire | None = None
+
+    def pem(self, name: str) -> bytes | None:
+        """The content of a certificate or a bundle; None if it is not there."""
+        return self.files[name].pem if name in self.files else None
+
+    def served(self, kind: Kind) -> Served:
+        """What was seen on the port where a leaf of this kind is used."""
+        if self.wire is None:
+            return Served(error="not dialled")
+        return self.wire.peer if kind is Kind.PEER else self.wire.client
 
 
 def look(cluster: ClusterSpec, held: Generation | None, host: Host) -> NodeCertificates:
