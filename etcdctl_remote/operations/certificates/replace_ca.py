@@ -29,14 +29,14 @@ from ..rollout.canary import watched
 from ..rollout.check_certificates import refuse_misfit
 from ..rollout.check_links import refuse_cutting_off
 from ..rollout.desired_state import Wish
-from ..rollout.lost_certificates import refuse_lacking
+from ..rollout.lost_certificates import kept, refuse_lacking
 from ..rollout.plan_notes import DIGEST, with_unsigned
 from ..rollout.safety_checks import refuse_unsafe
 from ..rollout.verify import prove, refuse_silent, seen
 from ..session import Session, resolved
 from .applications import Company
 from .expired_ca import replace_at_once
-from .rotate import cut_off, kept
+from .rotate import cut_off
 
 Pause = Literal["", "before-leaves", "before-drop"]
 PAUSES: dict[State, Pause] = {State.TRUST_BOTH: "before-leaves", State.NEW_LEAVES: "before-drop"}
@@ -185,7 +185,7 @@ def whole(cluster: ClusterSpec, states: tuple[Generation, ...], now: ClusterStat
         for stage in _plan(want, now).stages:
             steps = tuple(map(_said_shortly, stage.steps))
             stages.append(replace(stage, title=f"{named}: {stage.title}", steps=steps))
-        now = imagined(want, now)
+        now = planner.imagined(want, now)
     end = (
         "" if rotation.of(states[-1]).state is State.TRUST_NEW else f", up to {rotation.reached(states[-1])}"
     )
@@ -198,18 +198,6 @@ def _said_shortly(step: Step) -> Step:
         return step
     lines = [line for line in step.diff.splitlines() if line[:1] in "+-" and line[:3] not in ("+++", "---")]
     return replace(step, diff="") if all(DIGEST in line for line in lines) else step
-
-
-def imagined(want: Wish, now: ClusterState) -> ClusterState:
-    """Imagine every host as wanted, its member restarted."""
-    hosts = {}
-    for name, host in now.hosts.items():
-        spec = want.spec(want.cluster.node(name), host, formed=True)
-        written = planner.as_written(host, spec)
-        hosts[name] = replace(
-            written, unit=replace(written.unit, digest=spec.digest, flags=tuple(spec.flags))
-        )
-    return replace(now, hosts=hosts)
 
 
 def notes(states: tuple[Generation, ...]) -> Iterator[str]:

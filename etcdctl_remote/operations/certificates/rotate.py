@@ -24,10 +24,11 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.node import WriteFiles
 from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
-from ..rollout import lost_certificates, planner, switch_certificates
+from ..rollout import planner, switch_certificates
 from ..rollout.canary import watched
 from ..rollout.check_certificates import refuse_misfit
 from ..rollout.desired_state import Wish
+from ..rollout.lost_certificates import kept
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.planner import data_stayed
 from ..rollout.restart_member import RESTART_DEADLINE, in_turn
@@ -90,17 +91,6 @@ def _trusted(held: Generation, former: Generation) -> Iterator[str]:
                 f"the CA {plain_name(ca.subject)!r} is trusted no longer: every member restarts, and whoever shows a "
                 "certificate of it is refused from then on"
             )
-
-
-def kept(session: Session) -> Generation:
-    """Return the certificates this laptop has; Refused if it has none."""
-    held = session.held()
-    if held is None:
-        raise Refused(
-            f"there are no certificates of {session.cluster.name} here",
-            f"{lost_certificates.way(session.cluster)}; for a new cluster `deploy` makes them",
-        )
-    return held
 
 
 def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:

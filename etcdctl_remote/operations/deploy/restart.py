@@ -18,11 +18,11 @@ from ...plan.entries import Entry
 from ...plan.journal import boot
 from ...plan.permit import refuse_hopeless
 from ...plan.step import Gate, Plan
-from ..certificates.rotate import kept
 from ..consent import Consent
 from ..rollout.canary import watched
 from ..rollout.check_links import refuse_cutting_off
 from ..rollout.desired_state import Wish
+from ..rollout.lost_certificates import kept
 from ..rollout.planner import data_stayed
 from ..rollout.restart_member import RESTART_DEADLINE, order, turn
 from ..rollout.safety_checks import MASKED, refuse_strange

@@ -30,13 +30,12 @@ from ...plan.may import Risk
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade, ListAnew
-from ..certificates.replace_ca import imagined
 from ..consent import Consent
 from ..rollout import membership
 from ..rollout.apply import all_archives
 from ..rollout.canary import watched
 from ..rollout.desired_state import Wish, stale
-from ..rollout.planner import rolling
+from ..rollout.planner import imagined, rolling
 from ..rollout.stability import awaited
 from ..rollout.switch_certificates import refuse_unlisted
 from ..rollout.verify import prove, refuse_silent, seen

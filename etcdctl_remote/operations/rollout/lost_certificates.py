@@ -41,6 +41,17 @@ def way(cluster: ClusterSpec) -> str:
     )
 
 
+def kept(session: Session) -> Generation:
+    """Return the certificates this laptop has; Refused if it has none."""
+    held = session.held()
+    if held is None:
+        raise Refused(
+            f"there are no certificates of {session.cluster.name} here",
+            f"{way(session.cluster)}; for a new cluster `deploy` makes them",
+        )
+    return held
+
+
 def keyless(session: Session) -> bool:
     """Whether certificates are here, and of a CA that should sign here no key."""
     with suppress(Problem):

@@ -366,6 +366,18 @@ def _changed(want: Wish, name: str, now: ClusterState, later: ClusterState) -> s
     return None
 
 
+def imagined(want: Wish, now: ClusterState) -> ClusterState:
+    """Imagine every host as wanted, its member restarted."""
+    hosts = {}
+    for name, host in now.hosts.items():
+        spec = want.spec(want.cluster.node(name), host, formed=True)
+        written = as_written(host, spec)
+        hosts[name] = replace(
+            written, unit=replace(written.unit, digest=spec.digest, flags=tuple(spec.flags))
+        )
+    return replace(now, hosts=hosts)
+
+
 def as_written(host: HostState, spec: HostSpec) -> HostState:
     """Imagine the host after its files were written: what the next stage starts from."""
     unit = replace(host.unit, enabled="enabled", needs_reload=False)
