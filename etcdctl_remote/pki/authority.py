@@ -106,6 +106,14 @@ class Authority:
             builder = builder.add_extension(extension, critical)
         return _pem(builder.sign(self._signer, _digest(self._signer))) + self.intermediates
 
+    def placeholder(self, now: datetime) -> Authority:
+        """Make a throw-away CA with the same end, to sign for a plan: that costs no request and no passphrase.
+
+        What it signs is never saved.
+        """
+        self.refuse_outside_lifetime(now)
+        return self.until("stand-in", "ecdsa-p256", now, self.not_after)
+
     def sign_list(self, builder: x509.CertificateRevocationListBuilder) -> x509.CertificateRevocationList:
         """Sign a list of revoked certificates."""
         return builder.sign(self._signer, _digest(self._signer))

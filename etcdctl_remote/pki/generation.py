@@ -21,7 +21,6 @@ from .csr import Request
 from .inspect import Leaf, read_leaf, why_renew
 from .profiles import Kind, Profile, node_profiles, split_names
 from .reasons import Cause, Change, Reason, Renewal
-from .standin import StandIns
 
 Slot = tuple[str, Kind]
 """A node's name, and which of its leaves."""
@@ -226,7 +225,8 @@ def renewed(
     if not moving:
         refuse_other_nodes(held, cluster)
     credentials, leaves, changes = dict(held.credentials), dict(held.leaves), list(held.issued)
-    pending, stand_ins = dict(held.pending), StandIns(now)
+    pending = dict(held.pending)
+    placeholders: dict[Authority, Authority] = {}
     for slot, profile in _slots(cluster, due):
         signer = held.authorities.signer(slot[1])
         if slot in pending and pending[slot].authority == signer:
@@ -236,9 +236,8 @@ def renewed(
         if reasons or due.force:
             if signer.waits:
                 pending[slot] = Request(slot[0], slot[1].value, profile, signer)
-                credentials[slot] = stand_ins.issue(signer, profile)
-            else:
-                credentials[slot] = signer.issue(profile, now)
+                placeholders[signer] = placeholders.get(signer) or signer.placeholder(now)
+            credentials[slot] = placeholders.get(signer, signer).issue(profile, now)
             leaves[slot] = read_leaf(credentials[slot].certificate_pem)
             cut = _cut_short(leaves[slot], signer, profile, now)
             changes.append(Renewal(*slot, tuple(reasons or [_ASKED]), cut))
@@ -254,7 +253,7 @@ def renewed(
         pending=pending,
         present={slot: held.credentials[slot] for slot in pending if slot in held.credentials}
         | dict(held.present),
-        stand_in_trust=held.stand_in_trust + stand_ins.trust,
+        stand_in_trust=held.stand_in_trust + b"".join(ca.certificate for ca in placeholders.values()),
     )
 
 

@@ -28,7 +28,6 @@ from ...pki.generation import Generation
 from ...pki.issued import Issued
 from ...pki.profiles import Kind
 from ...pki.reading import former_leaf
-from ...pki.standin import StandIns
 from ...pki.store import Store
 from ...plan.step import Plan
 from ...plan.steps.node import RestartEtcd
@@ -155,8 +154,7 @@ def listed(
         return held.revocations
     _refuse_unsigned(held, new)
     if planned:
-        stand_ins = StandIns(now)
-        signers = {port: stand_ins.of(ca) if ca.waits else ca for port, ca in signers.items()}
+        signers = {port: ca.placeholder(now) if ca.waits else ca for port, ca in signers.items()}
     return crl.revoke(held.revocations, new, signers, now)
 
 
