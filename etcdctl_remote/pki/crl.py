@@ -19,7 +19,7 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from ..errors import UsageError
 from . import chain
-from .authority import RESTORE, Authority
+from .authority import RESTORE, Authority, Credential
 from .inspect import is_ca
 
 Port = Literal["client", "peer"]
@@ -43,6 +43,22 @@ class Revoked:
     """When it ends and need not be listed any more; None if that is not known."""
     ports: tuple[Port, ...]
     """Where it would be accepted."""
+
+
+@dataclass(frozen=True)
+class Target:
+    """A certificate that shall be refused."""
+
+    revoked: Revoked
+    credential: Credential | None
+    """None: its key is not here."""
+    accounted: bool = True
+    """Whether it is in the register: then no node uses it."""
+    known: bool = True
+    """Whether anything here knows a certificate of this serial."""
+
+    def __str__(self) -> str:
+        return f"{self.revoked.name or 'the certificate'} (serial {self.revoked.serial})"
 
 
 @dataclass(frozen=True)

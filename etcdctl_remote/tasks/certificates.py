@@ -158,7 +158,7 @@ def certs_revoke(context: Context, asked: Asked, name: str = "", serial: str = "
     The first list for a port restarts every member, one at a time; later ones restart none.
     A serial that nobody here knows needs --confirm CLUSTER, given or typed; --yes alone is not enough.
     """
-    from ..operations.certificates.revoke import Wanted, refuse_bad_input
+    from ..operations.certificates.revocation import Wanted, refuse_bad_input
     from ..operations.certificates.revoke import revoke as operation
 
     wanted = Wanted(name, serial, crl)

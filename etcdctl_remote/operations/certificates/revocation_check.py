@@ -4,19 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING
 
 from ...errors import Failed
 from ...observed.certificates.refusal import Protocol, Taken, taken
 from ...pki.authority import Authority, Credential, key_pem, new_key
-from ...pki.crl import Port
+from ...pki.crl import Port, Target
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, Profile
 from ...remote.host import Host
 from ..session import Session
-
-if TYPE_CHECKING:
-    from .revoke import Target
 
 SPOKEN: Mapping[Port, tuple[Protocol, ...]] = {"client": ("h2", "http/1.1"), "peer": ("http/1.1",)}
 """What each port speaks."""

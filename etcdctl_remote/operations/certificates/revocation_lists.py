@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from cryptography import x509
 
@@ -14,11 +13,8 @@ from ...desired.inventory.encoding import whole
 from ...errors import Refused, UsageError
 from ...pki import crl
 from ...pki.authority import Authority
-from ...pki.crl import Port, Revocations, Revoked
+from ...pki.crl import Port, Revocations, Revoked, Target
 from ...pki.generation import Generation
-
-if TYPE_CHECKING:
-    from .revoke import Target
 
 
 def given(

@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.certificates.refusal import Taken
 from etcdctl_remote.operations.certificates import revocation_check
-from etcdctl_remote.operations.certificates.revoke import Wanted
+from etcdctl_remote.operations.certificates.revocation import Wanted
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.inspect import read_leaf

@@ -16,7 +16,8 @@ from etcdctl_remote.acquire import Archive
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.operations.certificates.revoke import FIRST, LATER, OPEN, Wanted, found, listed, planner
+from etcdctl_remote.operations.certificates.revocation import Wanted, found, listed
+from etcdctl_remote.operations.certificates.revoke import FIRST, LATER, OPEN, planner
 from etcdctl_remote.operations.rollout import planner as converge
 from etcdctl_remote.operations.rollout import switch_certificates
 from etcdctl_remote.operations.rollout.desired_state import Wish

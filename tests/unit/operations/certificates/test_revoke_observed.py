@@ -15,7 +15,8 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.certificates.refusal import Taken
 from etcdctl_remote.operations.certificates import revocation_check
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.operations.certificates.revoke import FIRST, KNOWN_THERE, OPEN, UNKNOWN, Wanted, revoke
+from etcdctl_remote.operations.certificates.revocation import Wanted
+from etcdctl_remote.operations.certificates.revoke import FIRST, KNOWN_THERE, OPEN, UNKNOWN, revoke
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.pki import crl

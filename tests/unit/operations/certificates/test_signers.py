@@ -19,7 +19,7 @@ from etcdctl_remote.observed.certificates.verdicts import Sight, Verdict
 from etcdctl_remote.operations.certificates.export import export
 from etcdctl_remote.operations.certificates.init import Imports, certs_init
 from etcdctl_remote.operations.certificates.issue import Handed, issue
-from etcdctl_remote.operations.certificates.revoke import Wanted, found, listed, refuse_bad_input
+from etcdctl_remote.operations.certificates.revocation import Wanted, found, listed, refuse_bad_input
 from etcdctl_remote.pki import chain, crl
 from etcdctl_remote.pki.applications import Asked
 from etcdctl_remote.pki.authority import Credential
