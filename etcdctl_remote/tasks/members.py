@@ -123,7 +123,7 @@ def readdress(context: Context, asked: Asked, name: str = "", address: str = "")
     """
     from ..backups.spool import spool
     from ..operations.members import arguments as mistakes
-    from ..operations.rollout.halfway import for_good
+    from ..operations.recovery.restore import for_good
     from ..operations.session import spool_dir
 
     mistakes.readdress(inventory_path(asked.inventory), name, address)

@@ -33,8 +33,8 @@ def restore(
     from ..errors import UsageError
     from ..operations.backups.fetch import Fetching, located
     from ..operations.recovery import restore as operations
+    from ..operations.recovery.restore import for_good
     from ..operations.recovery.undo import undo as back
-    from ..operations.rollout.halfway import for_good
     from ..operations.rollout.safety_checks import refuse_beyond_quota
     from ..operations.session import spool_dir
     from ..pki.keyring import Keyring
@@ -95,7 +95,7 @@ def recover(context: Context, asked: Asked, node: str = "") -> None:
     from ..backups.spool import spool
     from ..operations.members import arguments
     from ..operations.recovery.recover import recover as operation
-    from ..operations.rollout.halfway import for_good
+    from ..operations.recovery.restore import for_good
     from ..operations.session import spool_dir
     from .flags import inventory_path
 

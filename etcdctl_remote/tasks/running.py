@@ -114,6 +114,7 @@ def change(
     `quiet` says nothing where there is nothing to do: for cron.
     """
     from ..console.progress import progress
+    from ..operations.rollout.restore_state import refuse_task
     from ..plan.events import broadcast
     from ..session import session
 
@@ -126,6 +127,7 @@ def change(
         mode: Mode = "read" if asked.dry_run else "change"
         arguments = {**asked.noted, **(noted or {})}
         with session(path, task, mode, partial=partial, ways=ways, arguments=arguments) as opened:
+            refuse_task(opened, task)
             consent = replace(
                 consent_on(out, yes=asked.yes, dry_run=asked.dry_run, journal=opened.journal),
                 cluster=opened.cluster.name,

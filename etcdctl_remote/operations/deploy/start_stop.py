@@ -27,8 +27,8 @@ from ...plan import gates
 from ...plan.step import Plan, Stage
 from ..consent import Consent
 from ..ownership import identity_path, kept_path, ours, refuse_other_store
-from ..rollout.halfway import ended_by, outlived, refuse_apart
 from ..rollout.restart_member import all_stopping, in_turn
+from ..rollout.restore_state import ended_by, refuse_half_swapped
 from ..rollout.safety_checks import MASKED, refuse_unseen
 from ..rollout.stability import settled
 from ..session import Session
@@ -42,8 +42,7 @@ DEADLINE = 300.0
 def start(session: Session, consent: Consent) -> Plan:
     """Start every member that has its data and does not run."""
     now, held = _seen(session, settle=True)
-    now = outlived(session, now)
-    refuse_apart(session.cluster, now)
+    refuse_half_swapped(session.cluster, now)
     todo = ended_by(session, now, plan_start(session.cluster, now, held))
     if todo and consent.given(todo):
         session.execute(todo)

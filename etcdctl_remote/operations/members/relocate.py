@@ -35,8 +35,7 @@ from ..recovery.recover import MOVE, recover
 from ..rollout import membership, planner
 from ..rollout.apply import carried_out
 from ..rollout.desired_state import Wish
-from ..rollout.halfway import outlived
-from ..rollout.restore_state import last
+from ..rollout.restore_state import unfinished
 from ..rollout.safety_checks import refuse_wiped
 from ..rollout.verify import seen
 from ..session import Session, resolved
@@ -51,9 +50,9 @@ def relocate(session: Session, consent: Consent, folder: Path, name: str = "") -
     """Move all members, or one, that are elsewhere than the inventory has them."""
     cluster = resolved(session.cluster)
     want = Wish(cluster, session.prepare(), {})
-    now = outlived(session, seen(want, session))
-    begun = last(cluster, now)
-    cut_off = begun is not None and begun.task == MOVE and not begun.done
+    now = seen(want, session)
+    begun = unfinished(cluster, now)
+    cut_off = begun is not None and begun.task == MOVE
     session = _among(session, _members(cluster, now))
     if cut_off or (scattered(cluster, now) and not name):
         return recover(session, consent, folder, task=MOVE)

@@ -5,14 +5,14 @@ Where a restore was cut off, both another one and an undo go on from there.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem, Refused
-from ...observed.state import ClusterState, Data, quorum
+from ...observed.state import ClusterState, Data, PathState, quorum
 from ...plan import gates
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import ASIDE, Remove
@@ -20,11 +20,41 @@ from ...plan.steps.restore import Places, PutBack
 from ..ownership import kept_path
 from ..rollout.desired_state import Wish
 from ..rollout.restart_member import all_stopping
-from ..rollout.restore_state import Kept, Observe, Past, forgetting, last, moved, noting, stamp_of
+from ..rollout.restore_state import Kept, Observe, Past, forgetting, last, mixed, moved, noting, stamp_of
 from ..rollout.stability import settled
 from ..rollout.verify import paths
 from ..session import Session
 from .revisions import behind
+from .surviving_logs import RESTORED, Survivor, survivors
+
+SERVED = timedelta(hours=1)
+"""After which a cluster that came up although its restore was cut off is in use: what it holds is what one goes back to."""
+
+
+def outlived(session: Session, now: ClusterState) -> ClusterState:
+    """See it as done where the cluster was in use for long since, though nobody noted that. Needs `kept_path` observed."""
+    return used_since(session.cluster, now, datetime.now(UTC), lambda: survivors(session, now))
+
+
+def used_since(
+    cluster: ClusterSpec, now: ClusterState, at: datetime, logs: Callable[[], Mapping[str, Survivor]]
+) -> ClusterState:
+    """Tell it by who serves at this time; where nobody does, by what the logs say."""
+    past = last(cluster, now)
+    if past is None or past.done or at < past.began + SERVED or mixed(cluster, now):
+        return now
+    if now.has_quorum:
+        used = len(now.cluster_ids) == 1
+    else:
+        used = any(one.tail.term > RESTORED and one.written > past.began + SERVED for one in logs().values())
+    return _done(cluster, now, past) if used else now
+
+
+def _done(cluster: ClusterSpec, now: ClusterState, past: Past) -> ClusterState:
+    said = PathState("file", text=f"{past.stamp} {past.task} done")
+    noted = {name: {**now.hosts[name].paths, kept_path(cluster): said} for name in past.hosts}
+    hosts = {name: replace(now.hosts[name], paths=paths) for name, paths in noted.items()}
+    return replace(now, hosts={**now.hosts, **hosts})
 
 
 def seen(session: Session, want: Wish) -> ClusterState:

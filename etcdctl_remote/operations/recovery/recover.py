@@ -34,13 +34,12 @@ from ..consent import Consent
 from ..deploy.start_stop import start
 from ..rollout.apply import archives
 from ..rollout.desired_state import Wish
-from ..rollout.halfway import outlived
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.release_checks import version_of
-from ..rollout.restore_state import last
+from ..rollout.restore_state import unfinished
 from ..rollout.safety_checks import refuse_beyond_quota, refuse_unrestorable
 from ..session import Session, resolved
-from .before import clearing_up, original, seen
+from .before import clearing_up, original, outlived, seen
 from .other_members import noted, refuse_outsiders
 from .restore import Fresh, going_back, prove, tell_behind, way
 from .revisions import raising, restoring, unbelieved
@@ -55,11 +54,11 @@ def recover(
 ) -> Plan:
     """Show what is left, take the best of it out of a copy, and restore the whole inventory from that."""
     want = Wish(resolved(session.cluster), session.prepare(), {})
-    in_place = outlived(session, seen(session, want))
-    begun = last(want.cluster, in_place)
-    if in_place.has_quorum and begun and not begun.done:
+    in_place = seen(session, want)
+    if in_place.has_quorum and (begun := unfinished(want.cluster, in_place)):
         session.ways.tell(f"{begun} was cut off, and {want.cluster.name} serves: this run ends it")
         return start(session, replace(consent, yes=consent.yes or consent.confirm == want.cluster.name))
+    in_place = outlived(session, in_place)
     now = unless_used(session, in_place, original(want.cluster, in_place, session.observe))
     if task != MOVE or now.has_quorum or now.uncertain:
         refuse_alive(want, now, node)

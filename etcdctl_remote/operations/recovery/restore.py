@@ -30,7 +30,8 @@ from ...desired.host.hostspec import Membership, host_spec
 from ...desired.host.identity import Marker, cluster_id, member_id
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec, Version
-from ...errors import Failed, Problem, Refused, UsageError
+from ...errors import Failed, Problem, Refused, Unreachable, UsageError
+from ...observed.data_loss import INSTEAD
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation, refuse_other_nodes
 from ...pki.keyring import Keyring
@@ -49,14 +50,13 @@ from ..rollout.apply import archives
 from ..rollout.check_settings import rehearsing
 from ..rollout.data_checks import LARGEST
 from ..rollout.desired_state import Wish
-from ..rollout.halfway import apart, outlived
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.planner import installing
 from ..rollout.restart_member import all_stopping, in_turn
-from ..rollout.restore_state import Past, ending, last, noting, stamp_of
+from ..rollout.restore_state import Past, ending, last, mixed, noting, stamp_of
 from ..rollout.safety_checks import refuse_unrestorable
 from ..session import Session, resolved
-from .before import clearing_up, seen
+from .before import clearing_up, outlived, seen
 from .other_members import noted, refuse_outsiders
 from .revisions import behind, raised, raising, unbelieved
 from .trial_restore import UNTRIED, tried
@@ -217,7 +217,7 @@ def way(
     """Plan what makes a cluster of a snapshot: beside what is there, then in its place."""
     cluster, stamp = want.cluster, stamp_of(at)
     past = last(cluster, now)
-    if past and past.task != fresh.task and now.has_quorum and not apart(cluster, now):
+    if past and past.task != fresh.task and now.has_quorum and not mixed(cluster, now):
         past = None  # what a recovery has made serves: that is what an undo puts back
     kept = past.stamp if past and not past.done else stamp
     mine = Past(kept, tuple(node.name for node in cluster.nodes), done=False, task=fresh.task)
@@ -483,3 +483,18 @@ def going_back(cluster: ClusterSpec) -> Iterator[None]:
         raise
     except KeyboardInterrupt as pressed:
         raise KeyboardInterrupt(way) from pressed
+
+
+@contextmanager
+def for_good(task: str) -> Iterator[None]:
+    """Have a host that cannot be reached say what to do where it never comes back."""
+    try:
+        yield
+    except Unreachable as problem:
+        way = f"if a host is lost for good, {INSTEAD}, and `{task}` again"
+        if task not in ("recover", "readdress"):
+            way = f"{way}; `start` brings up what the others have in place"
+        if problem.hint:
+            way = f"{problem.hint}; {way}" if task == "readdress" else f"{way}; if not: {problem.hint}"
+        problem.hint = way
+        raise

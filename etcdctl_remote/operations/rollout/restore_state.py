@@ -1,6 +1,7 @@
 """The note on every host of a restore or a recovery: under which stamp is kept what it found, and whether it has ended.
 
-It is written before anybody stops. As long as no host says `done`, what is in place may be half of something.
+It is written before any member stops. Until a host says `done`, the hosts may hold data of two clusters, so every
+task that changes hosts is refused, except the one that wrote the note and those in `ALLOWED`.
 """
 
 from __future__ import annotations
@@ -15,14 +16,19 @@ from ...desired.host.identity import Marker
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, Unreachable
-from ...observed.state import ClusterState, Data, HostState, PathState
-from ...plan.step import Stage
+from ...observed.state import ClusterState, Data, PathState
+from ...plan.step import Plan, Stage
 from ...plan.steps.node import ASIDE, Remove, WriteFiles
 from ...plan.steps.restore import IDENTITY
+from ...remote.host import Command
 from ..ownership import kept_path
+from ..session import Session
 
 TASKS = {"restore": "restore", "recover": "recovery", "readdress": "move"}
 """What makes a cluster anew, and what that is called."""
+ALLOWED = ("restore", "recover", "start", "stop", "destroy")
+"""Tasks that run while a note is not done: each finishes it, takes it back, or only stops members."""
+_READ = '[ ! -f "$1" ] || head -c 200 -- "$1"'
 _UNDONE = "undone="
 _PUT = re.compile(f"{_UNDONE}[0-9a-f]{{1,16}}")
 """The word of a note that says which cluster an undo puts in place."""
@@ -83,7 +89,18 @@ def marked_back(past: Past, now: ClusterState) -> bool:
 
 def noted(cluster: ClusterSpec, now: ClusterState) -> Past | None:
     """Read the notes of the last one, whether its undo has ended or not."""
-    notes = {name: found for name, host in now.hosts.items() if (found := _noted(cluster, host))}
+    files = {name: host.paths.get(kept_path(cluster)) for name, host in now.hosts.items()}
+    return _newest({name: file.text or "" for name, file in files.items() if file})
+
+
+def unfinished(cluster: ClusterSpec, now: ClusterState) -> Past | None:
+    """Return the newest note unless it is done. Needs `kept_path` observed."""
+    past = noted(cluster, now)
+    return None if past is None or past.done else past
+
+
+def _newest(texts: Mapping[str, str]) -> Past | None:
+    notes = {name: words for name, text in texts.items() if (words := _words(text))}
     stamp = max((stamp for stamp, *_ in notes.values()), default="")
     mine = {name: words for name, (found, *words) in notes.items() if found == stamp}
     task = next((word for words in mine.values() for word in words if word in TASKS), "restore")
@@ -97,10 +114,9 @@ def noted(cluster: ClusterSpec, now: ClusterState) -> Past | None:
     )
 
 
-def _noted(cluster: ClusterSpec, host: HostState) -> list[str]:
+def _words(text: str) -> list[str]:
     """Split a note into its words; the first is the stamp, which becomes part of a path: as we write it, or none."""
-    found = host.paths.get(kept_path(cluster))
-    words = ((found.text if found else "") or "").split()
+    words = text.split()
     try:
         at = datetime.strptime(words[0], _STAMP)  # noqa: DTZ007 (only whether it is one)
     except (IndexError, ValueError):
@@ -177,3 +193,77 @@ def _whose(node: str, path: str, identity: PathState | None) -> int:
         return int(Marker.decode(identity.text.encode()).cluster_id, 16)
     except ValueError:
         return 0
+
+
+# -- while the note is not done --------------------------------------------------------------
+
+
+def refuse_task(session: Session, task: str) -> None:
+    """Refuse a task that changes hosts while a note is not done. A host that does not answer is left to the task."""
+    if task in ALLOWED:
+        return
+    read = Command(_READ, (kept_path(session.cluster),), about="read the note of a restore", writes=False)
+    answers = session.fleet.spread(session.fleet.hosts, lambda host: host.run(read).text)
+    past = _newest({name: text for name, text in answers.items() if isinstance(text, str)})
+    if past and task != past.task:
+        refuse_unfinished(session.cluster, past)
+
+
+def refuse_unfinished(cluster: ClusterSpec, past: Past | None) -> None:
+    """Refuse if there is a note and it is not done."""
+    if past and not past.done:
+        raise Refused(f"{past} has not finished; nothing was changed", advice(cluster, past))
+
+
+def advice(cluster: ClusterSpec, past: Past) -> str:
+    """Name the commands that end an unfinished run; the first one loses no write."""
+    if past.task != "restore" and not past.undone:
+        return f"{_again(cluster, past)}; if the cluster serves, so does `start`"
+    return f"`start` ends it and keeps the data in place (`start -n` says which that is); {_again(cluster, past)}"
+
+
+def _again(cluster: ClusterSpec, past: Past) -> str:
+    undo = f"`restore --undo --confirm {cluster.name}`"
+    if past.undone:
+        return f"{undo} finishes it"
+    if past.task == "restore":
+        return f"the same `restore` again finishes it; {undo} puts back what was there before"
+    return f"`{past.task} --confirm {cluster.name}` finishes it"
+
+
+def mixed(cluster: ClusterSpec, now: ClusterState) -> dict[str, int]:
+    """Return each host's cluster id if the hosts are marked for several clusters of this name; else nothing."""
+    marks = {name: host.marker for name, host in now.hosts.items() if host.marker}
+    marked = {name: mark.cluster_id for name, mark in marks.items() if mark.cluster == cluster.name}
+    return marked if len(set(marked.values())) > 1 else {}
+
+
+def refuse_half_swapped(cluster: ClusterSpec, now: ClusterState) -> None:
+    """Refuse to start hosts with old and new data while none serves: the larger group would win unasked."""
+    past, marked = unfinished(cluster, now), mixed(cluster, now)
+    if past and marked and not now.has_quorum:
+        raise Refused(
+            f"{past} has not reached every host; nothing was changed",
+            f"{_again(cluster, past)}. If most hosts served clients since, run `sudo systemctl start etcd` on those "
+            "and `start` again, which keeps their data",
+            {name: f"has a member of cluster {id:x}" for name, id in marked.items()},
+        )
+
+
+def ended_by(session: Session, now: ClusterState, start: Plan) -> Plan:
+    """Extend the plan of `start` so that it ends an unfinished run, and says which data it keeps."""
+    cluster, past = session.cluster, unfinished(session.cluster, now)
+    if past is None:
+        return start
+    began = replace(past, undone=0)
+    swapped = moved(cluster, past, session.observe)
+    in_use = {host.marker.cluster_id for host in now.hosts.values() if host.serving and host.marker}
+    if swapped and not (marked_back(past, now) or past.undone in in_use):
+        end, told = ending(cluster, began), f"the data on {', '.join(swapped)} is from {began}"
+    else:
+        end, told = forgetting(cluster, past, f"Forget {began}"), f"the data is from before {began}"
+    others = [name for name, id in mixed(cluster, now).items() if id not in in_use]
+    joining = [f"{name} is not in the cluster that serves: `status` says how it joins" for name in others]
+    # With a quorum the note goes first: a member that fails to start must not keep `replace-node` refused.
+    stages = (end, *start.stages) if now.has_quorum else (*start.stages, end)
+    return replace(start, stages=stages, notes=(*start.notes, told, *joining))

@@ -22,11 +22,11 @@ from ...quantities import size
 from ..ownership import anothers, foreign, identity_path, installed_by_others, kept_path, ours, token_of
 from . import lost_certificates
 from .desired_state import Wish, formed
-from .halfway import refuse_apart
 from .membership import member_of, name_back
 from .membership_checks import strangers, undeployable
 from .misplaced_data import misplaced
 from .release_checks import other_release, unlike_others, unreleased
+from .restore_state import noted, refuse_unfinished
 
 MASKED = "etcd.service is masked there: see why, then `sudo systemctl unmask etcd`, and `deploy`"
 
@@ -39,7 +39,7 @@ def refuse_unsafe(want: Wish, now: ClusterState, *, any_release: bool = False) -
     refuse_unseen(now)
     lost_certificates.refuse_lost(want, now)
     refuse_vanished(want, now)
-    refuse_apart(want.cluster, now)
+    refuse_unfinished(want.cluster, noted(want.cluster, now))
     checks: tuple[Callable[[Wish, ClusterState], Mapping[str, str]], ...] = (
         _foreign_process,
         _foreign_data,

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...errors import NotOurs, Problem, Unreachable, none_reached
+from ...errors import NotOurs, Problem, none_reached
 from ...observed.certificates.fitness import bundle
 from ...observed.certificates.on_node import read
 from ...observed.data_loss import bare
@@ -22,7 +22,7 @@ from ...preflight import checks
 from ...remote.host import Host
 from ..deploy import moved_aside
 from ..ownership import kept_path
-from ..rollout import begun, halfway, lost_certificates
+from ..rollout import begun, lost_certificates, restore_state
 from ..rollout.membership import misnamed
 from ..rollout.stability import GLANCE, settled
 from ..session import Session
@@ -38,13 +38,12 @@ def status(session: Session) -> Status:
     paths = {node.name: (kept_path(cluster),) for node in cluster.nodes}
     dials = _dials(session)
     now = settled(lambda: session.observe(paths, dials), len(cluster.nodes), GLANCE)
-    now = halfway.outlived(session, now)
     days = session.fleet.each(lambda host: _days(session, host), doing="read certificates")
     found = report(cluster, now, days, _served(session, now))
     if found.tolerates is not None:
         found = replace(found, tolerates=bearing.bears(now))
     beside = _beside(session, now) if now.has_quorum else ()
-    advice = () if halfway.cut_off(cluster, now) and halfway.apart(cluster, now) else found.advice
+    advice = () if restore_state.unfinished(cluster, now) else found.advice
     if theirs := [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]:
         # with nothing of ours there yet, what brings a cluster up would come in the place of theirs
         advice = advice if now.formed else tuple(" ".join(line.split()) for line in theirs)
@@ -85,9 +84,8 @@ def _apart(session: Session, now: ClusterState) -> Iterator[str]:
 
 def _first(session: Session, now: ClusterState) -> Iterator[str]:
     """Say what comes before all other advice: half a restore, other names, blank hosts of a cluster with backups."""
-    with suppress(Unreachable):  # lost since we looked: the next run tells
-        if past := halfway.cut_off(session.cluster, now):
-            yield halfway.told(session, now, past)
+    if note := restore_state.unfinished(session.cluster, now):
+        yield f"{note} has not finished: {restore_state.advice(session.cluster, note)}"
     yield from (f"{name} {what}" for name, what in misnamed(session.cluster, now).items())
     if now.formed and lost_certificates.gone(session):
         way = lost_certificates.way(session.cluster)

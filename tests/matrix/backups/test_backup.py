@@ -298,11 +298,12 @@ def test_half_a_restore_and_a_reboot(lab3: Lab) -> None:
     execute(third, "pkill -g $(cat /run/held); systemctl start --no-block etcd")
     each(lab3.nodes[:2], lambda node: execute(node, "systemctl start etcd"))
     status = drive.document(lab3, "status")
-    assert (
-        "has not reached every host: `replace-node --name n3` joins those that serve" in status["advice"][0]
-    )
-    for task in ("deploy", "start"):
-        drive.fails(lab3, 4, "has not reached every host", "nothing was changed", task=task)
+    assert "has not finished: `start` ends it" in status["advice"][0]
+    for task in ("deploy", "restart", "defrag"):
+        drive.fails(lab3, 4, "has not finished", "nothing was changed", task=task)
+    drive.tells(drive.run(lab3, "start", "-y"), "n3 is not in the cluster that serves")
+    assert execute(first, "cat /etc/etcd/before-restore").endswith(" done\n")
+    assert any("replace-node --name n3" in line for line in drive.document(lab3, "status")["advice"])
     drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert {drive.get(node, "after") for node in lab3.nodes} == {"the backup"}
     proof.alike(lab3.nodes)
@@ -314,7 +315,7 @@ def _ended_by_a_start(lab: Lab, restore: tuple[str, ...]) -> None:
     done = drive.run(lab, "all", "write /etc/etcd/identity", "after", *restore, program=CUT)
     assert done.code == KILLED, done
     advice = drive.document(lab, "status")["advice"]
-    assert "was cut off: `start` brings up what it has put in place" in advice[0]
+    assert "has not finished: `start` ends it and keeps the data in place" in advice[0]
     assert not any("rm -r" in line for line in advice)
     drive.must(lab, "start", "-y")
     assert {drive.get(node, "after") for node in lab.nodes} == {""}

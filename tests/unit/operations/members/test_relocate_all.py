@@ -104,7 +104,7 @@ def test_a_unit_that_names_too_few(tmp_path: Path, monkeypatch: pytest.MonkeyPat
 def test_one_that_was_cut_off_before_its_last_note(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, hours: int
 ) -> None:
-    """All serve: the next run notes that it is done, or after a while nobody asks any more; nobody is stopped."""
+    """All serve: the next run notes that it is done, however late; no member is stopped."""
     found = scattered(tmp_path, monkeypatch)
     readdress(found, tmp_path)
     began, path = datetime.now(UTC) - timedelta(hours=hours), kept_path(found.cluster)

@@ -15,7 +15,7 @@ from etcdctl_remote.observed.state import ClusterState, Data, PathState
 from etcdctl_remote.operations.backups.fetch import Source
 from etcdctl_remote.operations.ownership import kept_path
 from etcdctl_remote.operations.recovery import restore as module
-from etcdctl_remote.operations.recovery.before import clearing_up, plan_undo
+from etcdctl_remote.operations.recovery.before import clearing_up, plan_undo, used_since
 from etcdctl_remote.operations.recovery.restore import (
     Fresh,
     plan,
@@ -27,8 +27,7 @@ from etcdctl_remote.operations.recovery.restore import (
 from etcdctl_remote.operations.recovery.revisions import JUMP, raising
 from etcdctl_remote.operations.recovery.undo import aside
 from etcdctl_remote.operations.rollout.desired_state import Wish
-from etcdctl_remote.operations.rollout.halfway import refuse_apart, used_since, ways
-from etcdctl_remote.operations.rollout.restore_state import Kept, last
+from etcdctl_remote.operations.rollout.restore_state import Kept, advice, last, refuse_half_swapped
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unrestorable
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.plan.step import Plan
@@ -211,15 +210,15 @@ def test_an_undo_that_serves_already(tmp_path: Path) -> None:
 
 
 def test_half_an_undo_is_told(tmp_path: Path) -> None:
-    """As what it is, and the one way on is to run it again."""
+    """As what it is, and the way on is to run it again."""
     want, told = wish(tmp_path), 0
     for world in cut(lambda world: undoing(want, world, LATER), lambda: restored(want)):
         now = seen(want, world)
         past = last(want.cluster, now)
         if past and past.undone and not now.has_quorum:
             assert str(past).startswith("the undo of the restore that began on")
-            assert "`restore --undo --confirm demo` again, and it goes on" in ways(want.cluster, past, now)
-            assert "`restore` again" not in ways(want.cluster, past, now)
+            assert "`restore --undo --confirm demo` finishes it" in advice(want.cluster, past)
+            assert "`restore` again" not in advice(want.cluster, past)
             told += 1
     assert told
 
@@ -243,14 +242,14 @@ def test_half_a_restore_is_not_started(tmp_path: Path) -> None:
     for world in cut(lambda world: restoring(want, world), lambda: archive(want)):
         now = seen(want, world)
         if now.has_quorum or all(held == world.holds()[0] for held in world.holds()):
-            refuse_apart(want.cluster, now)
+            refuse_half_swapped(want.cluster, now)
             continue
         with pytest.raises(Refused, match="has not reached every host") as caught:
-            refuse_apart(want.cluster, now)
+            refuse_half_swapped(want.cluster, now)
         assert "restore --undo --confirm demo" in caught.value.hint
         refused += 1
     assert refused
-    refuse_apart(want.cluster, seen(want, restored(want)))
+    refuse_half_swapped(want.cluster, seen(want, restored(want)))
 
 
 def without(world: Archive, *names: str) -> Archive:

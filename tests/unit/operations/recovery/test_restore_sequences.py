@@ -15,15 +15,18 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.observed.wal import State, Tail
 from etcdctl_remote.operations.deploy.start_stop import plan_start
+from etcdctl_remote.operations.recovery.before import used_since
 from etcdctl_remote.operations.recovery.restore import Fresh, plan
 from etcdctl_remote.operations.recovery.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.rollout.desired_state import Wish
-from etcdctl_remote.operations.rollout.halfway import refuse_apart, used_since
-from etcdctl_remote.operations.rollout.restore_state import ending, forgetting, last, moved
+from etcdctl_remote.operations.rollout.restore_state import ended_by, refuse_half_swapped
+from etcdctl_remote.operations.session import Ways
 from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.operations.recovery.test_restore import AT, BACKUP, archive
 from tests.unit.operations.restoring import Archive
 from tests.unit.operations.rollout.test_planner import wish
+from tests.unit.operations.rotating import Worldly
 from tests.unit.operations.undoing import seen, undoing
 from tests.unit.operations.world import Crash, run
 
@@ -99,16 +102,15 @@ class Story:
         self.promised = None
 
     def start(self, cut: int | None) -> None:
-        cluster, now = self.want.cluster, self.now()
-        refuse_apart(cluster, now)
-        todo = plan_start(cluster, now, self.want.generation)
-        if (past := last(cluster, now)) and not past.done:
-            there = moved(cluster, past, self.world.observe)
-            end = ending(cluster, past) if there else forgetting(cluster, past, "Forget it")
-            todo = replace(todo, stages=(*todo.stages, end))
+        cluster, now = self.want.cluster, seen(self.want, self.world)
+        refuse_half_swapped(cluster, now)
+        session = Worldly(cluster, Fleet({}), None, Ways(), world=self.world)
+        todo = ended_by(session, now, plan_start(cluster, now, self.want.generation))
+        before = {name for name, machine in self.world.machines.items() if machine.running}
         self.ends(todo, cut)
-        running = [machine for machine in self.world.machines.values() if machine.running]
-        assert len({machine.token for machine in running}) <= 1
+        machines = self.world.machines.values()
+        running = [each for each in machines if each.running and (each.ready or each.name not in before)]
+        assert len({machine.token for machine in running}) <= 1, "it starts no member of a second cluster"
 
     def boot(self, cut: int | None) -> None:
         self.world.stop_all()

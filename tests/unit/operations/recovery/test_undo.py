@@ -14,9 +14,8 @@ from etcdctl_remote.operations.ownership import kept_path
 from etcdctl_remote.operations.recovery import undo as module
 from etcdctl_remote.operations.recovery.restore import Fresh
 from etcdctl_remote.operations.recovery.surviving_logs import Survivor
-from etcdctl_remote.operations.rollout import halfway
 from etcdctl_remote.operations.rollout.desired_state import Wish
-from etcdctl_remote.operations.rollout.restore_state import last
+from etcdctl_remote.operations.rollout.restore_state import ended_by, last
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.plan.step import Plan, Step
 from etcdctl_remote.plan.steps.recover import TakeOut, Unreadable
@@ -165,10 +164,8 @@ def test_killed_before_anything_was_swapped(tmp_path: Path, monkeypatch: pytest.
 
     past = last(found.cluster, now())
     assert past
-    assert "`start` brings up what that restore had put in place" in halfway.told(session, now(), past)
-    start = halfway.ended_by(session, now(), Plan("start demo", ()))
-    assert start.notes[0].startswith("on n1, n2, n3 lies what the restore that began on")
-    assert "`restore --undo --confirm demo` again, and it goes on" in start.notes[0]
+    start = ended_by(session, now(), Plan("start demo", ()))
+    assert start.notes[0].startswith("the data on n1, n2, n3 is from the restore that began on")
     run(start, world)
     assert last(found.cluster, now()) == replace(past, undone=0, done=True)
 

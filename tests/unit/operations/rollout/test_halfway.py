@@ -1,4 +1,4 @@
-"""A restore that was cut off: who has what in place is told, and nobody is sent the wrong way."""
+"""A restore that has not finished: which tasks run, and how `start` ends it."""
 
 from __future__ import annotations
 
@@ -8,17 +8,26 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.errors import Refused
+from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.state import ClusterState, PathState
 from etcdctl_remote.observed.wal import State, Tail
+from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.ownership import kept_path
+from etcdctl_remote.operations.recovery.before import used_since
 from etcdctl_remote.operations.recovery.surviving_logs import Survivor
-from etcdctl_remote.operations.rollout import halfway
-from etcdctl_remote.operations.rollout.restore_state import Past, last
+from etcdctl_remote.operations.rollout.apply import deploy
+from etcdctl_remote.operations.rollout.restore_state import (
+    Past,
+    ended_by,
+    last,
+    refuse_half_swapped,
+    refuse_task,
+)
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.status.status import status
-from etcdctl_remote.plan.step import Plan
-from tests.unit.operations.here import Canned, session
+from etcdctl_remote.plan.step import Plan, Stage
+from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.here import Canned, said, session
 from tests.unit.operations.rotating import Town, town
 
 PAST = Past("20261121T050000", ("n1", "n2", "n3"), done=False)
@@ -60,7 +69,7 @@ def test_who_was_used_for_weeks_was_not_cut_off(found: Town) -> None:
         log = Survivor(
             "n1", Tail(term, 9, State(term, 0, 1), 100, 0, 7), "0.wal", PAST.began + timedelta(hours=hours), 1
         )
-        after = halfway.used_since(found.cluster, now, PAST.began + timedelta(days=14), lambda: {"n1": log})
+        after = used_since(found.cluster, now, PAST.began + timedelta(days=14), lambda: {"n1": log})
         past = last(found.cluster, after)
         return past is not None and past.done
 
@@ -69,8 +78,54 @@ def test_who_was_used_for_weeks_was_not_cut_off(found: Town) -> None:
     assert not done(24, term=1), "nobody was ever elected"
 
 
+def noting(*texts: str | Exception) -> Session:
+    """A session whose hosts answer with these notes."""
+    answers = [said(text) if isinstance(text, str) else text for text in texts]
+    return session(*(Canned(f"n{at}", {"read the note": each}) for at, each in enumerate(answers, 1)))
+
+
+@pytest.mark.parametrize("task", ["deploy", "replace-node", "upgrade", "defrag", "rotate-certs", "readdress"])
+def test_other_tasks_are_refused(task: str) -> None:
+    """One host's note is enough, also beside an older one that is done and a host that does not answer."""
+    opened = noting(f"{PAST.stamp} restore\n", "20250101T000000 restore done\n", Unreachable("n3: timed out"))
+    with pytest.raises(Refused, match=r"the restore that began on 2026-11-21 .* has not finished") as caught:
+        refuse_task(opened, task)
+    assert caught.value.hint.startswith("`start` ends it and keeps the data in place")
+    assert "`restore --undo --confirm demo`" in caught.value.hint
+
+
+def test_tasks_that_end_it_run() -> None:
+    """So does the task that wrote the note; once one host says done, every task runs."""
+    note = f"{PAST.stamp} readdress\n"
+    for task in ("restore", "recover", "start", "stop", "destroy", "readdress"):
+        refuse_task(noting(note, note, note), task)
+    with pytest.raises(Refused) as caught:
+        refuse_task(noting(note, note, note), "deploy")
+    assert caught.value.hint.startswith("`readdress --confirm demo` finishes it")
+    refuse_task(noting(note, f"{PAST.stamp} readdress done\n", ""), "deploy")
+    refuse_task(noting("", "", ""), "deploy")
+
+
+def swapped(found: Town, *names: str) -> None:
+    for name in names:
+        found.world.machines[name].paths[f"/var/lib/etcd/moved-aside.{PAST.stamp}/whole"] = PathState("file")
+
+
+def test_start_ends_it_and_stops_no_member(found: Town) -> None:
+    """A cluster may have served for weeks with such a note: `plan` refuses, and after `start` has nothing to do."""
+    swapped(found, "n1", "n2", "n3")
+    starts = found.starts()
+    with pytest.raises(Refused, match="has not finished"):
+        deploy(found.session(), consent([], dry_run=True))
+    start(found.session(), consent([]))
+    assert last(found.cluster, seen(found)) == replace(PAST, done=True)
+    assert not deploy(found.session(), consent([], dry_run=True))
+    assert found.starts() == starts
+
+
 def test_half_of_it_beside_a_quorum(found: Town, monkeypatch: pytest.MonkeyPatch) -> None:
-    """After a reboot the more of them serve. `deploy` and `start` say whom they left behind, and how he comes back."""
+    """After a reboot the majority serves. `status` names `start` alone, which ends it first and names the other host."""
+    swapped(found, "n1", "n2")
     now = seen(found)
     other = now.hosts["n3"]
     assert other.marker
@@ -78,25 +133,24 @@ def test_half_of_it_beside_a_quorum(found: Town, monkeypatch: pytest.MonkeyPatch
     assert other.endpoint
     other = replace(other, endpoint=replace(other.endpoint, cluster_id=0xBAD))
     now = replace(now, hosts={**now.hosts, "n3": other})
-    with pytest.raises(Refused, match="has not reached every host") as caught:
-        halfway.refuse_apart(found.cluster, now)
-    assert caught.value.hosts["n3"] == "has a member of cluster bad"
-    assert caught.value.hint.startswith("`replace-node --name n3` joins those that serve; `restore` again")
+    refuse_half_swapped(found.cluster, now)
+    todo = ended_by(found.session(), now, Plan("start demo", (Stage("Start all members", ()),)))
+    assert [stage.title for stage in todo.stages] == ["Note that it is done", "Start all members"]
+    assert todo.notes[1:] == ("n3 is not in the cluster that serves: `status` says how it joins",)
     monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
     monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
     advice = status(session(*map(Canned, now.hosts), spec=found.cluster)).advice
-    assert "`replace-node --name n3`" in advice[0]
+    assert "has not finished: `start` ends it" in advice[0]
+    assert not any("replace-node" in line for line in advice)
 
 
 def test_a_start_says_what_it_brings_up(found: Town) -> None:
     """The backup, or what was there before: that is never left to be guessed."""
-    start = Plan("start demo", ())
-    nothing = halfway.ended_by(found.session(), seen(found), start)
-    assert "had changed nothing: what was there before it is brought up" in nothing.notes[0]
+    todo = Plan("start demo", ())
+    nothing = ended_by(found.session(), seen(found), todo)
+    assert nothing.notes[0].startswith("the data is from before the restore that began on 2026-11-21")
     assert "remove" in str(nothing.stages[0].steps[0])
-    for machine in found.world.machines.values():
-        machine.paths[f"/var/lib/etcd/moved-aside.{PAST.stamp}/whole"] = PathState("file")
-    brought = halfway.ended_by(found.session(), seen(found), start)
-    assert brought.notes[0].startswith("on n1, n2, n3 lies what the restore that began on 2026-11-21")
-    assert "`restore --undo --confirm demo`" in brought.notes[0]
+    swapped(found, "n1", "n2", "n3")
+    brought = ended_by(found.session(), seen(found), todo)
+    assert brought.notes[0].startswith("the data on n1, n2, n3 is from the restore that began on 2026-11-21")
     assert "that it is done" in str(brought.stages[0].steps[0])
