@@ -123,7 +123,7 @@ def readdress(context: Context, asked: Asked, name: str = "", address: str = "")
     """
     from ..backups.spool import spool
     from ..operations.members import arguments as mistakes
-    from ..operations.recovery.restore import for_good
+    from ..operations.recovery.rebuild import hint_on_lost_host
     from ..operations.session import spool_dir
 
     mistakes.readdress(inventory_path(asked.inventory), name, address)
@@ -139,7 +139,7 @@ def readdress(context: Context, asked: Asked, name: str = "", address: str = "")
 
     noted = {"name": name, "address": address}
     done = "who moved serves there, and all others have their links to it. Next: give applications those endpoints"
-    with for_good("readdress"):
+    with hint_on_lost_host("readdress"):
         change("readdress", run, asked, done, noted=noted)
 
 

@@ -24,20 +24,19 @@ def restore(
     --undo puts back what was there before. Another cluster's backup takes --foreign.
     """
     from dataclasses import replace
-    from datetime import UTC, datetime
 
     from ..backups.spool import spool
     from ..console.arriving import arriving
     from ..desired.inventory import reader
-    from ..desired.inventory.model import CaKeySpec
     from ..errors import UsageError
     from ..operations.backups.fetch import Fetching, located
-    from ..operations.recovery import restore as operations
-    from ..operations.recovery.restore import for_good
+    from ..operations.recovery.backup_checks import refuse_newer
+    from ..operations.recovery.rebuild import hint_on_lost_host
+    from ..operations.recovery.restore import restore as operation
+    from ..operations.recovery.restore_certificates import restore_certificates
     from ..operations.recovery.undo import undo as back
     from ..operations.rollout.safety_checks import refuse_beyond_quota
     from ..operations.session import spool_dir
-    from ..pki.keyring import Keyring
     from ..pki.store import Store
     from .flags import inventory_path
 
@@ -51,7 +50,7 @@ def restore(
         raise UsageError("which backup?", "--from latest, --from FILE, --from sftp://…; or --undo alone")
     if undo:
         done = "what was there before the restore serves again. Next: `health`, `backup`"
-        with spool(spool_dir()) as folder, for_good("restore --undo"):
+        with spool(spool_dir()) as folder, hint_on_lost_host("restore --undo"):
 
             def undone(opened: Session, consent: Consent) -> Plan:
                 return back(opened, consent, folder)
@@ -69,20 +68,19 @@ def restore(
         with arriving(out, "fetch the backup") as sent:
             fetching = Fetching(cluster, stores, folder, sent, foreign=foreign)
             source = fetching.take(name, with_pki=Store.beside(cluster).load() is None)
-        operations.refuse_newer(cluster, source)
+        refuse_newer(cluster, source)
         refuse_beyond_quota(cluster, source.name, source.path.stat().st_size)
-        keys = Keyring(CaKeySpec(identity=cluster.backup.identity))
         consent = consent_on(out, yes=asked.yes, dry_run=asked.dry_run)
         # No host was looked at yet: no answer comes too late.
         insisting = replace(consent, show=told, confirm=asked.confirm, clock=lambda: 0.0)
-        if done := operations.bring_certificates(cluster, source, keys, datetime.now(UTC), insisting):
+        if done := restore_certificates(cluster, source, insisting):
             out.note(done)
 
         def run(opened: Session, consent: Consent) -> Plan:
-            return operations.restore(opened, consent, source, foreign=foreign)
+            return operation(opened, consent, source)
 
         done = "every member serves what the backup holds. Next: `health`, `backup`"
-        with for_good("restore"):
+        with hint_on_lost_host("restore"):
             change("restore", run, asked, done, noted={"from": source.name, "foreign": foreign})
 
 
@@ -94,14 +92,14 @@ def recover(context: Context, asked: Asked, node: str = "") -> None:
     """
     from ..backups.spool import spool
     from ..operations.members import arguments
+    from ..operations.recovery.rebuild import hint_on_lost_host
     from ..operations.recovery.recover import recover as operation
-    from ..operations.recovery.restore import for_good
     from ..operations.session import spool_dir
     from .flags import inventory_path
 
     path = inventory_path(asked.inventory)
     arguments.known(path, node)
-    with spool(spool_dir()) as folder, for_good("recover"):
+    with spool(spool_dir()) as folder, hint_on_lost_host("recover"):
 
         def run(opened: Session, consent: Consent) -> Plan:
             return operation(opened, consent, folder, node)

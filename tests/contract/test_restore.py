@@ -13,7 +13,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.operations.recovery.revisions import raised, raises
+from etcdctl_remote.operations.recovery.revisions import can_raise, first_revision
 from etcdctl_remote.plan.steps.restore import RAISE, Places, PrepareData, PutBack, SwapData
 from tests.conftest import Release
 from tests.contract.test_first_start import etcd, serves
@@ -60,7 +60,7 @@ def test_a_log_on_a_disk_of_its_own(version: str, programs: Release, tmp_path: P
     assert run("get a --print-value-only") == "after"
 
 
-raising = pytest.mark.parametrize("version", [each for each in FOR_TESTS if raises(Version.parse(each))])
+raising = pytest.mark.parametrize("version", [each for each in FOR_TESTS if can_raise(Version.parse(each))])
 
 
 @raising
@@ -112,4 +112,4 @@ def test_where_a_restored_cluster_begins(version: str, keys: int, programs: Rele
             flags = ("--bump-revision=1000", "--mark-compacted", f"--data-dir={tmp_path}/after")
             restoring = (str(release / "etcdutl"), "snapshot", "restore", f"{tmp_path}/saved.db", *flags)
             subprocess.run(restoring, check=True, capture_output=True)
-    assert found == [1 + keys, raised(1 + keys, 1000)]
+    assert found == [1 + keys, first_revision(1 + keys, ("--bump-revision=1000",))]

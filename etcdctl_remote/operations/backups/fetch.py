@@ -12,7 +12,7 @@ from itertools import islice
 from pathlib import Path
 
 from ...backups.folder import Folder
-from ...backups.manifest import Manifest, pki_of
+from ...backups.manifest import Content, Manifest, pki_of
 from ...backups.open import Ask, file_of, opened, store_of
 from ...backups.raw import complete, is_database
 from ...backups.seal import SUFFIX as SEALED
@@ -54,6 +54,18 @@ class Source:
     """Why nothing proves who made it, nor the certificates beside it; empty if something does."""
     raw: bool = False
     """Whether it is a member's database file, and no snapshot."""
+    foreign: bool = False
+    """Whether the operator accepts that it may be another cluster's."""
+
+    @property
+    def content(self) -> Content | None:
+        """What its manifest says it holds."""
+        return self.manifest.content if self.manifest else None
+
+    @property
+    def unproven(self) -> str:
+        """The warning that its origin is not proven; empty if it is."""
+        return self.doubt and f"nothing proves who made {self.name} ({self.doubt})"
 
 
 def located(cluster: ClusterSpec, text: str, ask: Ask | None = None) -> tuple[Sequence[Store], str]:
@@ -108,7 +120,7 @@ class Fetching:
                     certificates(self._all(), self.cluster.name) if with_pki and not found.pki else None
                 )
                 passed = (*copies.passed, *_not_taken(copy.name, bad))
-                return replace(found, elsewhere=elsewhere, passed=passed)
+                return replace(found, elsewhere=elsewhere, passed=passed, foreign=self.foreign)
         raise _none_sound(copies.found[0].name, {**bad, **copies.silent})
 
     def _brought(self, copy: Copy, *, with_pki: bool) -> Source:

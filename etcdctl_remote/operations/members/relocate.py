@@ -31,7 +31,7 @@ from ...plan.steps.node import RestartEtcd
 from ...preflight.packages import warned
 from ...remote.host import Command, Host
 from ..consent import Consent
-from ..recovery.recover import MOVE, recover
+from ..recovery.recover import MOVE, readdress_all
 from ..rollout import membership, planner
 from ..rollout.apply import carried_out
 from ..rollout.desired_state import Wish
@@ -55,7 +55,7 @@ def relocate(session: Session, consent: Consent, folder: Path, name: str = "") -
     cut_off = begun is not None and begun.task == MOVE
     session = _among(session, _members(cluster, now))
     if cut_off or (scattered(cluster, now) and not name):
-        return recover(session, consent, folder, task=MOVE)
+        return readdress_all(session, consent, folder)
     membership.refuse_no_quorum(cluster, now)
     refuse_wiped(want, now)
     return one_by_one(session, consent, now, name)

@@ -15,24 +15,24 @@ from ..rollout.membership import called, owners, peer_url
 from ..session import Session
 
 
-def outsiders(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
-    """Name who was a member by the units of members, and is at no node's address: names by peer URL."""
+def _unlisted(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+    """Return the members that the units list and the inventory does not: names by peer URL."""
     nodes = {peer_url(cluster, node) for node in cluster.nodes}
     here = {name: host.told for name, host in now.hosts.items() if host.told and host.data is Data.MEMBER}
     pairs = sorted(pair.partition("=") for told in here.values() for pair in told.listed)
     return {url: name for name, _, url in pairs if name not in here and url not in nodes}
 
 
-def noted(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
-    """Say who has to stay off: nobody answers there now."""
-    if left := [f"{name} ({url})" for url, name in outsiders(cluster, now).items()]:
+def notes(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
+    """Name the old members that must stay off."""
+    if left := [f"{name} ({url})" for url, name in _unlisted(cluster, now).items()]:
         yield (
             f"{', '.join(left)} was a member, and the inventory does not name it: see to it that it never starts again, "
             "or two clusters serve"
         )
 
 
-def refuse_outsiders(session: Session, cluster: ClusterSpec, now: ClusterState) -> None:
+def refuse_running(session: Session, cluster: ClusterSpec, now: ClusterState) -> None:
     """Refuse where a member of no node serves, or runs: it would go on with the old history beside the new cluster."""
     nodes = owners(cluster, now)
     left = {called(now, m): " ".join(m.peer_urls) for m in now.members if m.id not in nodes}
@@ -45,7 +45,7 @@ def refuse_outsiders(session: Session, cluster: ClusterSpec, now: ClusterState) 
 
 
 def _running(session: Session, cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
-    """Ask outsiders from each member's host for their members: who counts that one among them is of this cluster."""
+    """Ask each unlisted member from each host for its member list: if that names the host, it is of this cluster."""
     held = session.held()
 
     def ask(pair: tuple[str, str]) -> str:
@@ -55,7 +55,7 @@ def _running(session: Session, cluster: ClusterSpec, now: ClusterState) -> dict[
         host = session.fleet.hosts[name]
         return shown(host, place.hostname or "", place.port or cluster.ports.peer, mine, "/members")[1]
 
-    known = outsiders(cluster, now)
+    known = _unlisted(cluster, now)
     hosts = [name for name, host in now.hosts.items() if host.data is Data.MEMBER]
     answers = session.fleet.spread({" ".join(pair): pair for pair in product(hosts, known)}, ask)
     return {

@@ -1,4 +1,4 @@
-"""What members still hold: where each log ends, read from the disks, whether anybody runs or not."""
+"""What members still hold: where each log ends, read from the disks, whether etcd runs or not."""
 
 from __future__ import annotations
 
@@ -6,20 +6,24 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
+from pathlib import Path
 
+from ...desired.host.hostspec import release_dir
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, Refused
 from ...observed.state import ClusterState, Data, HostState
 from ...observed.wal import NAMED, SEND, Reading, Tail
+from ...plan.steps.recover import TakeOut
 from ...remote.exchange import Ending
 from ...remote.host import Command, Host
 from ...untrusted import digits, line
+from ..rollout.release_checks import version_of
 from ..session import Session
 
 HEAD = 1 << 10
 """Bytes that have the two lines before a file, at most."""
 RESTORED = 1
-"""The term of a log that comes from a snapshot; whoever is elected begins another."""
+"""The term of a log that comes from a snapshot; the first election begins the next."""
 
 
 @dataclass(frozen=True)
@@ -40,6 +44,11 @@ class Survivor:
         """Compare logs as raft does: the later term, then the greater index."""
         return self.tail.term or self.tail.state.term, self.tail.index
 
+    @property
+    def had_leader(self) -> bool:
+        """Whether its cluster elected a leader since it was restored: only then can it hold a new write."""
+        return self.tail.term > RESTORED
+
     def __str__(self) -> str:
         """Say how far it goes."""
         return (
@@ -48,7 +57,7 @@ class Survivor:
         )
 
 
-def survivors(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
+def read_logs(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
     """Read on every host where its log ends."""
     holding = [name for name, host in now.hosts.items() if host.data is Data.MEMBER and host.told]
     answers = session.fleet.spread(
@@ -58,6 +67,36 @@ def survivors(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
         if isinstance(answer, Problem):
             session.ways.tell(f"{name}: where its log ends could not be read: {answer.message}")
     return {name: answer for name, answer in answers.items() if isinstance(answer, Survivor)}
+
+
+def furthest(logs: Mapping[str, Survivor]) -> Survivor:
+    """Return the log that raft would elect."""
+    return max(logs.values(), key=lambda log: (*log.rank, log.node))
+
+
+def choose(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor], node: str) -> Survivor:
+    """Return the log of `node`; without one the furthest, if all logs were read and are of one cluster."""
+    if node in logs:
+        return logs[node]
+    if node:
+        raise Refused(
+            f"{node} has no data that could be read; nothing was changed", "`status`, and look there"
+        )
+    refuse_unread(now, logs)
+    _refuse_mixed(cluster, logs)
+    if not logs:
+        raise Refused("no log could be read; nothing was changed", "`restore --from latest`")
+    return furthest(logs)
+
+
+def take_out(cluster: ClusterSpec, now: ClusterState, best: Survivor, into: Path) -> TakeOut:
+    """Make the step that brings all that a member holds into a file here."""
+    host = now.hosts[best.node]
+    version = version_of(f"{cluster.paths.bin}/etcd", host) or cluster.version
+    if host.told is None:
+        raise Refused(f"{best.node} does not tell how its etcd was started; nothing was changed", "`status`")
+    places, pki = (host.told.data, host.told.wal), f"{host.told.config}/pki/current"
+    return TakeOut(best.node, *places, release_dir(version), pki, best.last, best.tail, into)
 
 
 def refuse_unread(now: ClusterState, found: Mapping[str, Survivor]) -> None:
@@ -72,21 +111,21 @@ def refuse_unread(now: ClusterState, found: Mapping[str, Survivor]) -> None:
         )
 
 
-def akin(found: Mapping[str, Survivor], one: Survivor) -> dict[str, Survivor]:
+def same_cluster(found: Mapping[str, Survivor], one: Survivor) -> dict[str, Survivor]:
     """Return those of the same cluster: only their logs can be compared."""
     return {name: each for name, each in found.items() if each.tail.cluster == one.tail.cluster}
 
 
-def refuse_mixed(cluster: ClusterSpec, found: Mapping[str, Survivor]) -> None:
+def _refuse_mixed(cluster: ClusterSpec, found: Mapping[str, Survivor]) -> None:
     """Refuse to choose among several clusters: what was made anew begins at a low term, and holds what came since.
 
     A host that was away meanwhile comes back with a log of the cluster before, and that may go further.
     """
-    clusters = {one.tail.cluster: akin(found, one) for one in found.values()}
+    clusters = {one.tail.cluster: same_cluster(found, one) for one in found.values()}
     if len(clusters) < 2:
         return
     most = sorted(clusters.values(), key=len, reverse=True)
-    best = [max(each.values(), key=lambda one: (*one.rank, one.node)).node for each in most]
+    best = [furthest(each).node for each in most]
     ways = [f"`recover --node {node} --confirm {cluster.name}` takes what {node} has" for node in best]
     raise Refused(
         f"the hosts have data of {len(clusters)} clusters named {cluster.name}, and only one was in use last; nothing was "

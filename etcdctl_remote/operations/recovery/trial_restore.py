@@ -2,40 +2,31 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 
 from ...backups.drill import NoRoom, Restored
 from ...errors import Refused
-from ...observed.state import ClusterState
 from ..backups.drill import Range, told
 from ..backups.fetch import Source
 from ..progress import Doing
-from ..rollout.desired_state import Wish
-from ..session import Session
-
-UNTRIED = (
-    "{} was not restored once: there is no etcd on this computer, or no room for it; where members run, that is done on a "
-    "node before anything is changed"
-)
 
 
-def tried(
-    session: Session, now: ClusterState, want: Wish, source: Source, *, dry_run: bool
-) -> Restored | None:
-    """Restore it once; Refused if its manifest lies.
+def trial_restore(site: Range, source: Source, *, dry_run: bool) -> Restored | None:
+    """Restore it once; Refused if it differs from its manifest.
 
-    None where no etcd is at hand, or no room, and no member runs that could be hurt; nor does a dry run do it on a node.
+    None if there is no etcd or no room for the trial, and no running member would be stopped for an untried backup.
     """
-    version, known = want.cluster.version, source.manifest
+    session, version, known = site.session, site.version, source.manifest
     size = source.path.stat().st_size
     with Doing(session, 1).stage("restore it once, before anything is changed", size=size) as sent:
         try:
-            found = Range(session, now, version, want.generation).restore(source.path, sent)
+            found = site.restore(source.path, sent)
         except (NoRoom, Refused):
-            if not dry_run and any(host.unit.running for host in now.hosts.values()):
+            if not dry_run and any(host.unit.running for host in site.now.hosts.values()):
                 raise
             return None
-    wanted = known.content if known else None
+    wanted = source.content
     if wanted and known and known.version != str(version):  # another release may hash otherwise
         wanted = replace(wanted, hash=found.content.hash)
     if wanted and wanted != found.content:
@@ -45,3 +36,17 @@ def tried(
             "`backup.list` names others",
         )
     return found
+
+
+def trial_notes(source: Source, trial: Restored | None) -> Iterator[str]:
+    """Say what the trial found, or that there was none."""
+    if trial is None:
+        yield (
+            f"{source.name} was not restored once: there is no etcd on this computer, or no room for it; where members "
+            "run, that is done on a node before anything is changed"
+        )
+        return
+    yield f"{source.name} was restored once: {told(trial.content)}"
+    yield from (f"an alarm comes along: {alarm}; `alarms.resolve`" for alarm in trial.alarms)
+    if trial.auth:
+        yield "etcd's auth comes along, switched on: with the users and passwords of that time"

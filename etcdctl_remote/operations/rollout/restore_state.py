@@ -39,8 +39,8 @@ Observe = Callable[[Mapping[str, Sequence[str]]], ClusterState]
 
 
 @dataclass(frozen=True)
-class Past:
-    """What the hosts say of the last one."""
+class RestoreNote:
+    """The newest note, as all hosts together have it."""
 
     stamp: str
     hosts: tuple[str, ...]
@@ -50,7 +50,7 @@ class Past:
     task: str = "restore"
     """What it was, of `TASKS`."""
     undone: int = 0
-    """The id of the cluster that its undo puts in place; 0 if nobody has begun to undo it."""
+    """The id of the cluster that its undo puts in place; 0 if no undo has begun."""
 
     def __str__(self) -> str:
         """Say when it began."""
@@ -63,43 +63,34 @@ class Past:
         return datetime.strptime(self.stamp, _STAMP).replace(tzinfo=UTC)
 
 
-def last(cluster: ClusterSpec, now: ClusterState) -> Past | None:
-    """Read the notes of the last one; None where there was none, or its undo has reached every host.
-
-    Needs `kept_path` observed.
-    """
-    past = noted(cluster, now)
-    return None if past and is_back(past, now) else past
-
-
-def is_back(past: Past, now: ClusterState) -> bool:
+def is_back(note: RestoreNote, now: ClusterState) -> bool:
     """Whether what there was before is in place again, on all hosts that have anything.
 
     A host is marked just before its data comes: one that has none was cut off there, unless they serve since.
     """
     whole = all(host.data is Data.MEMBER for host in now.hosts.values() if host.marker)
-    return marked_back(past, now) and (whole or now.has_quorum)
+    return marked_back(note, now) and (whole or now.has_quorum)
 
 
-def marked_back(past: Past, now: ClusterState) -> bool:
+def marked_back(note: RestoreNote, now: ClusterState) -> bool:
     """Whether all hosts say that they are of the cluster that an undo puts in place."""
     marked = {host.marker.cluster_id for host in now.hosts.values() if host.marker}
-    return past.undone != 0 and marked == {past.undone}
+    return note.undone != 0 and marked == {note.undone}
 
 
-def noted(cluster: ClusterSpec, now: ClusterState) -> Past | None:
-    """Read the notes of the last one, whether its undo has ended or not."""
+def read_note(cluster: ClusterSpec, now: ClusterState) -> RestoreNote | None:
+    """Return the newest note; None if no host has one. Needs `kept_path` observed."""
     files = {name: host.paths.get(kept_path(cluster)) for name, host in now.hosts.items()}
     return _newest({name: file.text or "" for name, file in files.items() if file})
 
 
-def unfinished(cluster: ClusterSpec, now: ClusterState) -> Past | None:
+def unfinished(cluster: ClusterSpec, now: ClusterState) -> RestoreNote | None:
     """Return the newest note unless it is done. Needs `kept_path` observed."""
-    past = noted(cluster, now)
-    return None if past is None or past.done else past
+    note = read_note(cluster, now)
+    return None if note is None or note.done else note
 
 
-def _newest(texts: Mapping[str, str]) -> Past | None:
+def _newest(texts: Mapping[str, str]) -> RestoreNote | None:
     notes = {name: words for name, text in texts.items() if (words := _words(text))}
     stamp = max((stamp for stamp, *_ in notes.values()), default="")
     mine = {name: words for name, (found, *words) in notes.items() if found == stamp}
@@ -108,7 +99,7 @@ def _newest(texts: Mapping[str, str]) -> Past | None:
         (int(word[len(_UNDONE) :], 16) for word in chain(*mine.values()) if _PUT.fullmatch(word)), default=0
     )
     return (
-        Past(stamp, tuple(mine), any("done" in each for each in mine.values()), task, undone)
+        RestoreNote(stamp, tuple(mine), any("done" in each for each in mine.values()), task, undone)
         if mine
         else None
     )
@@ -124,28 +115,28 @@ def _words(text: str) -> list[str]:
     return words if words[0] == f"{at:{_STAMP}}" else []
 
 
-def note(cluster: ClusterSpec, node: str, past: Past) -> WriteFiles:
+def _write_note(cluster: ClusterSpec, node: str, note: RestoreNote) -> WriteFiles:
     """Note on a host where what there was before is kept, and whether it has ended well."""
     path = kept_path(cluster)
-    title = f"note in {path} {'that it is done' if past.done else 'where what was there before is kept'}"
-    text = f"{past.stamp} {past.task}{' done' * past.done}{f' {_UNDONE}{past.undone:x}' if past.undone else ''}\n"
+    title = f"note in {path} {'that it is done' if note.done else 'where what was there before is kept'}"
+    text = f"{note.stamp} {note.task}{' done' * note.done}{f' {_UNDONE}{note.undone:x}' if note.undone else ''}\n"
     return WriteFiles(node, title, (FileSpec(path, text.encode()),))
 
 
-def noting(cluster: ClusterSpec, past: Past, title: str) -> Stage:
+def noting(cluster: ClusterSpec, note: RestoreNote, title: str) -> Stage:
     """Note the same on all its hosts."""
-    return Stage(title, tuple(note(cluster, name, past) for name in past.hosts))
+    return Stage(title, tuple(_write_note(cluster, name, note) for name in note.hosts))
 
 
-def ending(cluster: ClusterSpec, past: Past) -> Stage:
+def ending(cluster: ClusterSpec, note: RestoreNote) -> Stage:
     """Note that it is done: its members serve."""
-    return noting(cluster, replace(past, done=True), "Note that it is done")
+    return noting(cluster, replace(note, done=True), "Note that it is done")
 
 
-def forgetting(cluster: ClusterSpec, past: Past, title: str) -> Stage:
+def forgetting(cluster: ClusterSpec, note: RestoreNote, title: str) -> Stage:
     """Remove the notes: there is nothing to go back to."""
     path = kept_path(cluster)
-    return Stage(title, tuple(Remove(name, f"remove {path}", (path,)) for name in past.hosts))
+    return Stage(title, tuple(Remove(name, f"remove {path}", (path,)) for name in note.hosts))
 
 
 def stamp_of(at: datetime) -> str:
@@ -157,31 +148,31 @@ def stamp_of(at: datetime) -> str:
 
 
 @dataclass(frozen=True)
-class Kept:
-    """What a host keeps from before."""
+class MovedAside:
+    """What a restore moved aside on one host."""
 
     member: bool
     """Whether it had data."""
     cluster_id: int
-    """Of whose member that was; 0 if it was nobody's."""
+    """Of the member that the host had; 0 if it had none."""
 
 
-def moved(cluster: ClusterSpec, past: Past, observe: Observe) -> dict[str, Kept]:
+def moved_aside(cluster: ClusterSpec, note: RestoreNote, observe: Observe) -> dict[str, MovedAside]:
     """Look what the hosts keep from before; one where nothing was moved yet is not in it."""
-    place = f"{cluster.paths.data}/{ASIDE}.{past.stamp}"
+    place = f"{cluster.paths.data}/{ASIDE}.{note.stamp}"
     member, whole, identity = (f"{place}/{name}" for name in ("member", "whole", IDENTITY))
-    found = observe(dict.fromkeys(past.hosts, (member, whole, identity)))
-    if lost := {name: why for name, why in found.unreachable.items() if name in past.hosts}:
+    found = observe(dict.fromkeys(note.hosts, (member, whole, identity)))
+    if lost := {name: why for name, why in found.unreachable.items() if name in note.hosts}:
         raise Unreachable("not every host could be observed; nothing was changed", "run the task again", lost)
-    there = {name: found.hosts[name].paths for name in past.hosts}
+    there = {name: found.hosts[name].paths for name in note.hosts}
     return {
-        name: Kept(member in paths_, _whose(name, identity, paths_.get(identity)))
+        name: MovedAside(member in paths_, _cluster_id(name, identity, paths_.get(identity)))
         for name, paths_ in there.items()
         if member in paths_ or whole in paths_
     }
 
 
-def _whose(node: str, path: str, identity: PathState | None) -> int:
+def _cluster_id(node: str, path: str, identity: PathState | None) -> int:
     if identity is None:
         return 0
     if identity.text is None:
@@ -204,31 +195,31 @@ def refuse_task(session: Session, task: str) -> None:
         return
     read = Command(_READ, (kept_path(session.cluster),), about="read the note of a restore", writes=False)
     answers = session.fleet.spread(session.fleet.hosts, lambda host: host.run(read).text)
-    past = _newest({name: text for name, text in answers.items() if isinstance(text, str)})
-    if past and task != past.task:
-        refuse_unfinished(session.cluster, past)
+    note = _newest({name: text for name, text in answers.items() if isinstance(text, str)})
+    if note and task != note.task:
+        refuse_unfinished(session.cluster, note)
 
 
-def refuse_unfinished(cluster: ClusterSpec, past: Past | None) -> None:
+def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
     """Refuse if there is a note and it is not done."""
-    if past and not past.done:
-        raise Refused(f"{past} has not finished; nothing was changed", advice(cluster, past))
+    if note and not note.done:
+        raise Refused(f"{note} has not finished; nothing was changed", advice(cluster, note))
 
 
-def advice(cluster: ClusterSpec, past: Past) -> str:
+def advice(cluster: ClusterSpec, note: RestoreNote) -> str:
     """Name the commands that end an unfinished run; the first one loses no write."""
-    if past.task != "restore" and not past.undone:
-        return f"{_again(cluster, past)}; if the cluster serves, so does `start`"
-    return f"`start` ends it and keeps the data in place (`start -n` says which that is); {_again(cluster, past)}"
+    if note.task != "restore" and not note.undone:
+        return f"{_again(cluster, note)}; if the cluster serves, so does `start`"
+    return f"`start` ends it and keeps the data in place (`start -n` says which that is); {_again(cluster, note)}"
 
 
-def _again(cluster: ClusterSpec, past: Past) -> str:
+def _again(cluster: ClusterSpec, note: RestoreNote) -> str:
     undo = f"`restore --undo --confirm {cluster.name}`"
-    if past.undone:
+    if note.undone:
         return f"{undo} finishes it"
-    if past.task == "restore":
+    if note.task == "restore":
         return f"the same `restore` again finishes it; {undo} puts back what was there before"
-    return f"`{past.task} --confirm {cluster.name}` finishes it"
+    return f"`{note.task} --confirm {cluster.name}` finishes it"
 
 
 def mixed(cluster: ClusterSpec, now: ClusterState) -> dict[str, int]:
@@ -240,11 +231,11 @@ def mixed(cluster: ClusterSpec, now: ClusterState) -> dict[str, int]:
 
 def refuse_half_swapped(cluster: ClusterSpec, now: ClusterState) -> None:
     """Refuse to start hosts with old and new data while none serves: the larger group would win unasked."""
-    past, marked = unfinished(cluster, now), mixed(cluster, now)
-    if past and marked and not now.has_quorum:
+    note, marked = unfinished(cluster, now), mixed(cluster, now)
+    if note and marked and not now.has_quorum:
         raise Refused(
-            f"{past} has not reached every host; nothing was changed",
-            f"{_again(cluster, past)}. If most hosts served clients since, run `sudo systemctl start etcd` on those "
+            f"{note} has not reached every host; nothing was changed",
+            f"{_again(cluster, note)}. If most hosts served clients since, run `sudo systemctl start etcd` on those "
             "and `start` again, which keeps their data",
             {name: f"has a member of cluster {id:x}" for name, id in marked.items()},
         )
@@ -252,16 +243,16 @@ def refuse_half_swapped(cluster: ClusterSpec, now: ClusterState) -> None:
 
 def ended_by(session: Session, now: ClusterState, start: Plan) -> Plan:
     """Extend the plan of `start` so that it ends an unfinished run, and says which data it keeps."""
-    cluster, past = session.cluster, unfinished(session.cluster, now)
-    if past is None:
+    cluster, note = session.cluster, unfinished(session.cluster, now)
+    if note is None:
         return start
-    began = replace(past, undone=0)
-    swapped = moved(cluster, past, session.observe)
+    began = replace(note, undone=0)
+    swapped = moved_aside(cluster, note, session.observe)
     in_use = {host.marker.cluster_id for host in now.hosts.values() if host.serving and host.marker}
-    if swapped and not (marked_back(past, now) or past.undone in in_use):
+    if swapped and not (marked_back(note, now) or note.undone in in_use):
         end, told = ending(cluster, began), f"the data on {', '.join(swapped)} is from {began}"
     else:
-        end, told = forgetting(cluster, past, f"Forget {began}"), f"the data is from before {began}"
+        end, told = forgetting(cluster, note, f"Forget {began}"), f"the data is from before {began}"
     others = [name for name, id in mixed(cluster, now).items() if id not in in_use]
     joining = [f"{name} is not in the cluster that serves: `status` says how it joins" for name in others]
     # With a quorum the note goes first: a member that fails to start must not keep `replace-node` refused.

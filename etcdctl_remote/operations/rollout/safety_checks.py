@@ -26,7 +26,7 @@ from .membership import member_of, name_back
 from .membership_checks import strangers, undeployable
 from .misplaced_data import misplaced
 from .release_checks import other_release, unlike_others, unreleased
-from .restore_state import noted, refuse_unfinished
+from .restore_state import read_note, refuse_unfinished
 
 MASKED = "etcd.service is masked there: see why, then `sudo systemctl unmask etcd`, and `deploy`"
 
@@ -39,7 +39,7 @@ def refuse_unsafe(want: Wish, now: ClusterState, *, any_release: bool = False) -
     refuse_unseen(now)
     lost_certificates.refuse_lost(want, now)
     refuse_vanished(want, now)
-    refuse_unfinished(want.cluster, noted(want.cluster, now))
+    refuse_unfinished(want.cluster, read_note(want.cluster, now))
     checks: tuple[Callable[[Wish, ClusterState], Mapping[str, str]], ...] = (
         _foreign_process,
         _foreign_data,

@@ -418,7 +418,7 @@ def test_a_node_lost_in_mid_restore(lab3: Lab) -> None:
     faults.power_off(third)
     done = drive.finish(process)
     assert done.code in STOPPED, done
-    drive.tells(done, "run the same again", f"`restore --undo --confirm {lab3.name}`")
+    drive.tells(done, "it goes on", f"`restore --undo --confirm {lab3.name}`")
     third.handle().start()
     execute_once_up(third, "systemctl is-active ssh")  # it is not up as a whole before there is a quorum
     drive.must(lab3, *words)

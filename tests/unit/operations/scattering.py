@@ -12,7 +12,7 @@ from etcdctl_remote.acquire import Archive as Release
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.observed.wal import State, Tail
 from etcdctl_remote.operations.members import relocate
-from etcdctl_remote.operations.recovery import recover
+from etcdctl_remote.operations.recovery import other_members, recover, resume
 from etcdctl_remote.operations.recovery.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.rollout import stability as settle
 from etcdctl_remote.operations.session import Session
@@ -59,12 +59,13 @@ def scattered(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> T
     world = found.world = Scattered(**vars(found.world))
     monkeypatch.setattr(settle, "SETTLE", 0.0)
     monkeypatch.setattr(settle, "INTERVAL", 0.0)
-    monkeypatch.setattr(recover, "prove", lambda *given: None)
+    monkeypatch.setattr(recover, "verify_members", lambda *given: None)
     monkeypatch.setattr(recover, "refuse_full", lambda *given: None)
     given = {"amd64": Release(Path("etcd.tar.gz"), "0" * 64, 1)}
     monkeypatch.setattr(recover, "archives", lambda *asked: given)
-    monkeypatch.setattr(recover, "survivors", lambda session, now: world.logs(now))
-    monkeypatch.setattr(recover, "refuse_outsiders", lambda *given: None)
+    for module in (recover, resume):
+        monkeypatch.setattr(module, "read_logs", lambda session, now: world.logs(now))
+    monkeypatch.setattr(other_members, "refuse_running", lambda *given: None)
     go(found)
     return found
 

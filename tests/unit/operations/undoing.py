@@ -1,4 +1,4 @@
-"""An undo in a world: planned as the operation plans it, and carried out."""
+"""A restore and its undo in a world: planned as the operations plan them."""
 
 from __future__ import annotations
 
@@ -8,20 +8,24 @@ from pathlib import Path
 
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.observed.wal import State, Tail
+from etcdctl_remote.operations.backups.fetch import Source
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.ownership import kept_path
-from etcdctl_remote.operations.recovery.before import plan_undo
-from etcdctl_remote.operations.recovery.recover import chosen, taking
-from etcdctl_remote.operations.recovery.restore import Fresh
-from etcdctl_remote.operations.recovery.surviving_logs import Survivor
-from etcdctl_remote.operations.recovery.undo import aside, ending, plan
+from etcdctl_remote.operations.recovery import restore, undo_renames
+from etcdctl_remote.operations.recovery.rebuild import Rebuild
+from etcdctl_remote.operations.recovery.resume import to_continue
+from etcdctl_remote.operations.recovery.revisions import raising_command
+from etcdctl_remote.operations.recovery.surviving_logs import Survivor, furthest
+from etcdctl_remote.operations.recovery.undo import old_members, plan
 from etcdctl_remote.operations.rollout.desired_state import Wish
-from etcdctl_remote.operations.rollout.restore_state import is_back, moved, noted
+from etcdctl_remote.operations.rollout.restore_state import ended_by, is_back, moved_aside, read_note
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unrestorable
 from etcdctl_remote.operations.rollout.verify import paths
+from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.plan.steps.node import Remove
+from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.operations.restoring import Archive
+from tests.unit.operations.rotating import Worldly
 from tests.unit.operations.world import run
 
 AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
@@ -53,29 +57,36 @@ def seen(want: Wish, world: Archive) -> ClusterState:
     return now
 
 
+def job(want: Wish, now: ClusterState, snapshot: Path, at: datetime = AT, task: str = "restore") -> Rebuild:
+    """Set up a rebuild as the operations do, where no log can be read."""
+    command = raising_command(want.cluster, now, None, at)
+    return Rebuild(task, want, now, snapshot, command, at, to_continue(want.cluster, now, {}, at))
+
+
+def plan_restore(want: Wish, now: ClusterState, backup: Source, at: datetime = AT) -> Plan:
+    return restore.plan(job(want, now, backup.path, at), backup, None)
+
+
+def opened(want: Wish, world: Archive) -> Session:
+    return Worldly(want.cluster, Fleet({}), None, Ways(), world=world)
+
+
 def undoing(want: Wish, world: Archive, at: datetime) -> Plan:
     """Plan as `undo` does."""
     cluster, now = want.cluster, seen(want, world)
-    past = noted(cluster, now)
-    if past and is_back(past, now):
-        return ending(want, now, past)
-    before = aside(cluster, now, past, moved(cluster, past, world.observe)) if past else None
-    if past is None or before is None:
-        return plan_undo(cluster, now, world.observe, at)
-    take = taking(cluster, before, chosen(logs(world, before), ""), Path(f"undone {at}.db"))
-    return plan(want, now, past, take, Fresh(cluster, f"undone {at}"), at)
-
-
-def forgets(todo: Plan) -> bool:
-    """Whether the last stage forgets what is undone, and something goes before."""
-    return all(isinstance(step, Remove) for step in todo.stages[-1].steps)
+    note = read_note(cluster, now)
+    if note and is_back(note, now):
+        return ended_by(opened(want, world), now, plan_start(cluster, now, want.generation))
+    before = old_members(cluster, now, note, moved_aside(cluster, note, world.observe)) if note else None
+    if note is None or before is None:
+        return undo_renames.plan(cluster, now, world.observe, at)
+    again = replace(job(want, now, Path(f"undone {at}.db"), at, note.task), earlier=note)
+    return plan(again, before, furthest(logs(world, before)))
 
 
 def undo(want: Wish, world: Archive, at: datetime) -> None:
-    """Carry it out; where it put back by renames, start who has data before it forgets."""
-    todo = undoing(want, world, at)
-    assert forgets(todo)
-    run(replace(todo, stages=todo.stages[:-1]), world)
+    """Carry it out, and start the members that renames put back."""
+    run(undoing(want, world, at), world)
+    assert read_note(want.cluster, seen(want, world)) is None
     if any(world.holds()):
         run(plan_start(want.cluster, seen(want, world), want.generation), world)
-    run(replace(todo, stages=todo.stages[-1:]), world)

@@ -9,14 +9,13 @@ import pyrage
 import pytest
 
 from etcdctl_remote.operations.recovery import recover, restore, undo
-from etcdctl_remote.operations.recovery.restore import Fresh
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.rollout.plan_notes import SEALED
 from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.recovery.test_restore import AT, BACKUP, plan
+from tests.unit.operations.recovery.test_restore import BACKUP
 from tests.unit.operations.restoring import Archive
 from tests.unit.operations.rotating import Town, spec, town
-from tests.unit.operations.undoing import logs
+from tests.unit.operations.undoing import logs, plan_restore
 from tests.unit.operations.world import run
 
 
@@ -46,13 +45,13 @@ def test_a_leaf_that_is_due_and_a_key_that_is_sealed(
     found = town(tmp_path, pki=sealing)
     world = found.world = Archive(**vars(found.world), snapshots={BACKUP.path: ["first"]})
     for module in (restore, recover, undo):
-        monkeypatch.setattr(module, "prove", lambda *given: None)
+        monkeypatch.setattr(module, "verify_members", lambda *given: None)
     for each in (recover, undo):
-        monkeypatch.setattr(each, "survivors", lambda session, now: logs(world, now))
-    monkeypatch.setattr(restore, "tried", lambda *given, **more: None)
+        monkeypatch.setattr(each, "read_logs", lambda session, now: logs(world, now))
+    monkeypatch.setattr(restore, "trial_restore", lambda *given, **more: None)
     monkeypatch.setattr(recover, "refuse_full", lambda *given: None)
     want = Wish(found.cluster, found.session().prepare(), {})
-    run(plan(want, world.observe(), BACKUP, Fresh(want.cluster, "new"), None, AT), world)
+    run(plan_restore(want, world.observe(), BACKUP), world)
 
     found.cluster = spec(tmp_path, pki=f"{sealing}, names: [db.example.org]")
     task(found, tmp_path)

@@ -13,7 +13,7 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.members import relocate
 from etcdctl_remote.operations.members.relocate import staying
-from etcdctl_remote.operations.recovery.recover import refuse_alive
+from etcdctl_remote.operations.recovery.recover import refuse_startable
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.rollout.planner import plan
@@ -158,7 +158,7 @@ def test_without_a_quorum_all_name_the_same_way(tmp_path: Path) -> None:
     for refusing in (
         lambda: plan(want, now),
         lambda: plan_start(want.cluster, now),
-        lambda: refuse_alive(want, now, ""),
+        lambda: refuse_startable(want.cluster, now, ""),
     ):
         with pytest.raises(Refused) as caught:
             refusing()

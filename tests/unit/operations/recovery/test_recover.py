@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import tracemalloc
+from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -13,14 +14,20 @@ from invoke.exceptions import Exit
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.observed.state import ClusterState, Data, HostState, PathState, Served, Told
 from etcdctl_remote.operations.ownership import kept_path
-from etcdctl_remote.operations.recovery import other_members, restore
+from etcdctl_remote.operations.recovery import other_members, resume, undo_renames
 from etcdctl_remote.operations.recovery import recover as module
-from etcdctl_remote.operations.recovery.before import original, plan_undo
-from etcdctl_remote.operations.recovery.recover import chosen, lost, or_else, plan, refuse_alive, unless_used
-from etcdctl_remote.operations.recovery.restore import Fresh, going_back
+from etcdctl_remote.operations.recovery.rebuild import hint_on_failure, undo_hint
+from etcdctl_remote.operations.recovery.recover import (
+    hint_next_best,
+    lost,
+    plan,
+    refuse_quorum,
+    refuse_startable,
+)
 from etcdctl_remote.operations.recovery.revisions import PACE
-from etcdctl_remote.operations.recovery.surviving_logs import survivors
+from etcdctl_remote.operations.recovery.surviving_logs import Survivor, choose, furthest, read_logs
 from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.restore_state import MovedAside, RestoreNote, moved_aside
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.plan.step import Plan
@@ -30,13 +37,13 @@ from etcdctl_remote.remote.host import Command, Host
 from etcdctl_remote.tasks.flags import reported
 from tests.unit.observed.logs import Log
 from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.here import Canned, Local, Take, session
+from tests.unit.operations.here import Canned, Local, Take, cluster, session
 from tests.unit.operations.here import said as ended
 from tests.unit.operations.recovery.test_restore import BACKUP
 from tests.unit.operations.restoring import Archive
 from tests.unit.operations.rollout.test_planner import deployed, wish
 from tests.unit.operations.rotating import Worldly, town
-from tests.unit.operations.undoing import left, logs, seen
+from tests.unit.operations.undoing import job, left, logs, plan_restore, seen
 from tests.unit.operations.world import Crash, run
 
 AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
@@ -51,12 +58,23 @@ def struck(want: Wish, gone: int = 2) -> Archive:
     return world
 
 
+def refuse_alive(want: Wish, now: ClusterState, node: str) -> None:
+    refuse_quorum(want.cluster, now)
+    refuse_startable(want.cluster, now, node)
+
+
+def planned(want: Wish, now: ClusterState, found: Mapping[str, Survivor], at: datetime = AT) -> Plan:
+    best = furthest(found)
+    recovery = job(want, now, Path("recovered.db"), at, "recover")
+    return plan(recovery, found, best, lost(want.cluster, now, found, best))
+
+
 def recovering(want: Wish, world: Archive, at: datetime = AT) -> Plan:
-    now = original(want.cluster, seen(want, world), world.observe)
+    now = seen(want, world)
+    if note := resume.to_continue(want.cluster, now, {}, at):
+        now = resume.with_old_data(now, note, moved_aside(want.cluster, note, world.observe))
     refuse_alive(want, now, "")
-    found = logs(world, now)
-    fresh = Fresh(want.cluster, f"token of {at:%H%M}")
-    return plan(want, now, found, chosen(found, ""), fresh, Path("recovered.db"), at)
+    return planned(want, now, logs(world, now), at)
 
 
 def test_a_cluster_out_of_one_member(tmp_path: Path) -> None:
@@ -106,9 +124,9 @@ def test_killed_after_any_step(tmp_path: Path) -> None:
         assert world.holds() == [["first"]] * 3, f"killed at step {cut}"
         at = AT + timedelta(minutes=2)
         with pytest.raises(Refused, match="only n1 had data of demo: an undo would only stop what serves"):
-            plan_undo(want.cluster, seen(want, world), world.observe, at)
+            undo_renames.plan(want.cluster, seen(want, world), world.observe, at)
         world.stop_all()
-        run(plan_undo(want.cluster, seen(want, world), world.observe, at), world)
+        run(undo_renames.plan(want.cluster, seen(want, world), world.observe, at), world)
         assert world.holds() == [["first"], None, None], f"killed at step {cut}"
 
 
@@ -205,7 +223,7 @@ def test_a_way_back_is_told_once_there_is_one(
         done.append(todo)
 
     monkeypatch.setattr(Worldly, "execute", execute)
-    monkeypatch.setattr(module, "survivors", lambda session, now: {"n1": left("n1", 9)})
+    monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": left("n1", 9)})
     monkeypatch.setattr(module, "archives", lambda *given: {})
     with pytest.raises(Exit), reported("text", changes=True):
         module.recover(cluster.session(), consent([], confirm="demo"), tmp_path)
@@ -219,7 +237,7 @@ def test_a_survivor_that_fills_the_quota(tmp_path: Path, monkeypatch: pytest.Mon
         cluster.world.stop(name)
         cluster.world.machines[name].log = None
     large = replace(left("n1", 9), size=2 << 30)
-    monkeypatch.setattr(module, "survivors", lambda session, now: {"n1": large})
+    monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": large})
     with pytest.raises(
         Refused, match=r"n1 has a database of 2 GiB, .* of 2 GiB would take no write"
     ) as caught:
@@ -231,12 +249,13 @@ def test_a_survivor_that_fills_the_quota(tmp_path: Path, monkeypatch: pytest.Mon
 def test_the_furthest_is_taken() -> None:
     """As raft elects: the later term, then the greater index; or who was named."""
     found = {one.node: one for one in (left("n1", 900), left("n2", 20, term=3), left("n3", 19, term=3))}
-    assert chosen(found, "").node == "n2"
-    assert chosen(found, "n1").node == "n1"
+    now = ClusterState({})
+    assert choose(cluster(), now, found, "").node == "n2"
+    assert choose(cluster(), now, found, "n1").node == "n1"
     with pytest.raises(Refused, match="n4 has no data that could be read"):
-        chosen(found, "n4")
+        choose(cluster(), now, found, "n4")
     with pytest.raises(Refused, match="no log could be read") as caught:
-        chosen({}, "")
+        choose(cluster(), now, {}, "")
     assert "restore --from latest" in caught.value.hint
 
 
@@ -263,13 +282,17 @@ def test_a_survivor_whose_data_is_damaged(tmp_path: Path, why: str, kind: type[F
 def test_whose_data_to_take_instead(tmp_path: Path) -> None:
     """That of the survivor that goes furthest of the others, or a backup."""
     cluster, found = wish(tmp_path).cluster, {one.node: one for one in (left("n1", 9), left("n2", 7))}
-    with pytest.raises(Unreadable) as caught, or_else(cluster, found, found["n1"]), going_back(cluster):
+    with (
+        pytest.raises(Unreadable) as caught,
+        hint_next_best(cluster, found, found["n1"]),
+        hint_on_failure(undo_hint(cluster)),
+    ):
         raise Unreadable("n1: its data is damaged")
     assert caught.value.hint.startswith(
         "`recover --node n2 --confirm demo` takes what n2 has, up to entry 7;"
     )
     assert caught.value.hint.endswith("or `restore --from latest --confirm demo`")
-    with pytest.raises(Unreadable) as caught, or_else(cluster, {"n1": found["n1"]}, found["n1"]):
+    with pytest.raises(Unreadable) as caught, hint_next_best(cluster, {"n1": found["n1"]}, found["n1"]):
         raise Unreadable("n1: its data is damaged")
     assert caught.value.hint == "`restore --from latest --confirm demo`"
 
@@ -278,13 +301,13 @@ def test_what_may_be_lost_is_said(tmp_path: Path) -> None:
     """What the others knew beyond the last entry of the one that is taken; and members that nobody names any more."""
     want = wish(tmp_path)
     now = seen(want, struck(want))
-    assert lost(want, now, {"n1": left("n1", 9)}, left("n1", 9)) == (
+    assert lost(want.cluster, now, {"n1": left("n1", 9)}, left("n1", 9)) == (
         "what the other 2 members acknowledged after entry 9 of n1 (2026-11-21 05:00:00 UTC) is lost, if there was anything"
     )
     fewer = replace(want, cluster=replace(want.cluster, nodes=want.cluster.nodes[:1]))
     alone = replace(now, hosts={"n1": now.hosts["n1"]})
     found = {"n1": left("n1", 9)}
-    todo = plan(fewer, alone, found, found["n1"], Fresh(fewer.cluster, "t"), Path("recovered.db"), AT)
+    todo = planned(fewer, alone, found)
     assert any("n2 (https://10.0.0.2:2380), n3 (https://10.0.0.3:2380) was a member" in n for n in todo.notes)
 
 
@@ -293,15 +316,22 @@ def test_what_others_still_have_is_lost_for_certain(tmp_path: Path) -> None:
     want = wish(tmp_path)
     now = seen(want, struck(want))
     found = {one.node: one for one in (left("n1", 9), left("n2", 30), left("n3", 30))}
-    assert lost(want, now, found, found["n1"]) == (
+    assert lost(want.cluster, now, found, found["n1"]) == (
         "what n2 or n3 still has after entry 9 of n1 (2026-11-21 05:00:00 UTC) is lost (log entries: 21); "
         "`recover --node n3` keeps it"
     )
-    assert "if there was anything" in lost(want, now, found, found["n2"])
+    assert "if there was anything" in lost(want.cluster, now, found, found["n2"])
     found["n3"] = left("n3", 8, term=3)
-    assert "is lost (log entries of the later term 3)" in lost(want, now, found, found["n1"])
-    todo = plan(want, now, found, found["n1"], Fresh(want.cluster, "t"), Path("recovered.db"), AT)
-    assert lost(want, now, found, found["n1"]) in todo.notes
+    assert "is lost (log entries of the later term 3)" in lost(want.cluster, now, found, found["n1"])
+
+
+def test_the_plan_says_what_is_lost(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """For the node that was named, not for the furthest."""
+    cluster = town(tmp_path)
+    cluster.world.stop_all()
+    monkeypatch.setattr(module, "read_logs", lambda *given: {"n1": left("n1", 9), "n2": left("n2", 30)})
+    todo = module.recover(cluster.session(), consent([], dry_run=True), tmp_path, "n1")
+    assert any(note.startswith("what n2 still has after entry 9 of n1") for note in todo.notes)
 
 
 def test_others_in_place_of_the_lost(tmp_path: Path) -> None:
@@ -312,10 +342,9 @@ def test_others_in_place_of_the_lost(tmp_path: Path) -> None:
     new = tuple(replace(node, address=f"10.9.0.{at}") for at, node in enumerate(others))
     moved = replace(want, cluster=replace(want.cluster, nodes=(first, *new)))
     found = {"n1": left("n1", 9)}
-    fresh = Fresh(moved.cluster, "t")
     for todo in (
-        plan(moved, now, found, found["n1"], fresh, Path("recovered.db"), AT),
-        restore.plan(moved, now, BACKUP, fresh, None, AT),
+        planned(moved, now, found),
+        plan_restore(moved, now, BACKUP),
     ):
         assert any("n3 (https://10.0.0.3:2380) was a member" in note for note in todo.notes)
 
@@ -330,7 +359,7 @@ def test_who_serves_on_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     theirs = '[{"id":1,"peerURLs":["https://10.0.0.1:2380"],"name":"n1"}]'
     for answer in ("", theirs.replace("0.1:", "0.11:")):
         monkeypatch.setattr(other_members, "shown", lambda *asked, answer=answer: (Served(), answer))
-        other_members.refuse_outsiders(found.session(), alone, now)
+        other_members.refuse_running(found.session(), alone, now)
     asked: list[tuple[str, int]] = []
 
     def shown(host: Host, address: str, port: int, own: Credential, path: str) -> tuple[Served, str]:
@@ -339,7 +368,7 @@ def test_who_serves_on_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 
     monkeypatch.setattr(other_members, "shown", shown)
     with pytest.raises(Refused, match=r"^n3 would serve on beside the new demo"):
-        other_members.refuse_outsiders(found.session(), alone, now)
+        other_members.refuse_running(found.session(), alone, now)
     assert sorted(asked) == [("10.0.0.2", 2380), ("10.0.0.3", 2380)]
 
 
@@ -364,7 +393,7 @@ def test_logs_are_read_where_they_are(tmp_path: Path, apart: bool) -> None:
     )
     said: list[str] = []
     opened = replace(session(Local("n1"), Local("n2"), Local("n3")), ways=Ways(tell=said.append))
-    found = survivors(opened, now)
+    found = read_logs(opened, now)
     assert {name: (one.tail.index, one.last) for name, one in found.items()} == {"n1": (2, "1.wal")}
     assert len(said) == 1
     assert "n2" in said[0]
@@ -385,7 +414,7 @@ def test_a_host_whose_log_has_no_end(tmp_path: Path, answers: str) -> None:
     said: list[str] = []
     opened = replace(session(Endless("n1")), ways=Ways(tell=said.append))
     tracemalloc.start()
-    assert not survivors(opened, ClusterState({"n1": HostState("n1", told=told, data=Data.MEMBER)}))
+    assert not read_logs(opened, ClusterState({"n1": HostState("n1", told=told, data=Data.MEMBER)}))
     most = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
     assert len(said) == 1
@@ -399,7 +428,7 @@ def test_a_log_that_cannot_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     for name in ("n3", "n4", "n5"):
         cluster.world.stop(name)
         cluster.world.machines[name].log = None
-    monkeypatch.setattr(module, "survivors", lambda session, now: {"n1": left("n1", 9)})
+    monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": left("n1", 9)})
     monkeypatch.setattr(module, "archives", lambda *given: {})
     with pytest.raises(Refused, match=r"^n2: where the log ends could not be read, and it may go") as caught:
         module.recover(cluster.session(), consent([], dry_run=True), tmp_path)
@@ -408,16 +437,17 @@ def test_a_log_that_cannot_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     assert "n2: its log could not be read" in todo.notes
 
 
-def test_what_a_run_has_made_is_used_since(tmp_path: Path) -> None:
+def test_what_a_run_has_made_is_used_since(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It was cut off, and its members elected a leader all the same: by their log, which a snapshot begins at term 1."""
     told = Told(str(tmp_path), "", "", "", "")
     now = ClusterState({"n1": HostState("n1", told=told, data=Data.MEMBER), "n2": HostState("n2")})
-    then = replace(
-        now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], told=replace(told, data="/aside"))}
-    )
+    note = RestoreNote("20261121T050000", ("n1", "n2"), done=False, task="recover")
+    monkeypatch.setattr(resume, "interrupted_run", lambda *given: note)
+    monkeypatch.setattr(resume, "moved_aside", lambda *given: {"n1": MovedAside(member=True, cluster_id=1)})
     opened, log = session(Local("n1"), Local("n2")), tmp_path / "member/wal/0.wal"
     log.parent.mkdir(parents=True)
-    for term, right in ((1, then), (2, now)):
-        log.write_bytes(Log().entry(1, 1).entry(term, 2).file)
-        assert unless_used(opened, now, then) is right
-    assert unless_used(opened, now, now) is now
+    log.write_bytes(Log().entry(1, 1).entry(1, 2).file)
+    earlier, before = resume.data_to_recover(opened, now)
+    assert (earlier, before.hosts["n1"].told.data) == (note, f"{tmp_path}/moved-aside.{note.stamp}")
+    log.write_bytes(Log().entry(1, 1).entry(2, 2).file)
+    assert resume.data_to_recover(opened, now) == (note, now)

@@ -14,20 +14,23 @@ from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState, Data, PathState
 from etcdctl_remote.operations.backups.fetch import Source
 from etcdctl_remote.operations.ownership import kept_path
+from etcdctl_remote.operations.recovery import backup_checks, undo_renames
 from etcdctl_remote.operations.recovery import restore as module
-from etcdctl_remote.operations.recovery.before import clearing_up, plan_undo, used_since
-from etcdctl_remote.operations.recovery.restore import (
-    Fresh,
-    plan,
-    prove,
-    refuse_newer,
-    refuse_strangers,
-    restore,
-)
-from etcdctl_remote.operations.recovery.revisions import JUMP, raising
-from etcdctl_remote.operations.recovery.undo import aside
+from etcdctl_remote.operations.recovery.backup_checks import refuse_newer, refuse_other_cluster
+from etcdctl_remote.operations.recovery.rebuild import cleanup_on_failure
+from etcdctl_remote.operations.recovery.restore import restore
+from etcdctl_remote.operations.recovery.resume import to_continue
+from etcdctl_remote.operations.recovery.revisions import JUMP, raising_command
+from etcdctl_remote.operations.recovery.undo import old_members
+from etcdctl_remote.operations.recovery.verify_members import verify_members
 from etcdctl_remote.operations.rollout.desired_state import Wish
-from etcdctl_remote.operations.rollout.restore_state import Kept, advice, last, refuse_half_swapped
+from etcdctl_remote.operations.rollout.restore_state import (
+    MovedAside,
+    advice,
+    read_note,
+    refuse_half_swapped,
+    unfinished,
+)
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unrestorable
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.plan.step import Plan
@@ -39,7 +42,7 @@ from tests.unit.operations.here import said as ended
 from tests.unit.operations.restoring import Archive, begins
 from tests.unit.operations.rollout.test_planner import bare, deployed, wish
 from tests.unit.operations.rotating import town
-from tests.unit.operations.undoing import seen, undo, undoing
+from tests.unit.operations.undoing import plan_restore, seen, undo, undoing
 from tests.unit.operations.world import Crash, run
 
 AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
@@ -55,9 +58,7 @@ def archive(want: Wish, *, live: bool = True) -> Archive:
 
 
 def restoring(want: Wish, world: Archive, at: datetime = AT) -> Plan:
-    fresh = Fresh(want.cluster, f"token of {at:%H%M}")
-    now = used_since(want.cluster, seen(want, world), at, dict)
-    return plan(want, now, BACKUP, fresh, None, at)
+    return plan_restore(want, seen(want, world), BACKUP, at)
 
 
 either = pytest.mark.parametrize("live", [True, False], ids=["the same hosts", "blank ones"])
@@ -94,7 +95,7 @@ def test_killed_after_any_step(tmp_path: Path, live: bool) -> None:
         with pytest.raises(Crash):
             run(restoring(want, world), world)
         world.budget = None
-        past = last(want.cluster, seen(want, world))
+        past = read_note(want.cluster, seen(want, world))
         if not (past and past.done):  # another one would keep what this one has brought
             run(restoring(want, world, AT + timedelta(minutes=1)), world)
         assert world.holds() == [["first"]] * 3, f"killed at step {cut}"
@@ -186,12 +187,12 @@ def test_an_undo_where_revisions_cannot_be_raised(tmp_path: Path) -> None:
     want = wish(tmp_path)
     old = replace(want, cluster=replace(want.cluster, version=Version.parse("3.4.26")))
     now = seen(want, restored(want))
-    past = last(want.cluster, now)
+    past = read_note(want.cluster, now)
     assert past
-    kept = {name: Kept(member=True, cluster_id=1) for name in now.hosts}
-    assert aside(want.cluster, now, past, kept)
-    assert aside(old.cluster, now, past, kept) is None
-    notes = plan_undo(old.cluster, now, restored(want).observe, LATER).notes
+    kept = {name: MovedAside(member=True, cluster_id=1) for name in now.hosts}
+    assert old_members(want.cluster, now, past, kept)
+    assert old_members(old.cluster, now, past, kept) is None
+    notes = undo_renames.plan(old.cluster, now, restored(want).observe, LATER).notes
     assert any("cannot raise revisions: restart everything that watches" in note for note in notes)
 
 
@@ -202,7 +203,9 @@ def test_an_undo_that_serves_already(tmp_path: Path) -> None:
     todo = undoing(want, world, LATER)
     run(replace(todo, stages=todo.stages[:-1]), world)
     world.write("fourth")
-    assert last(want.cluster, seen(want, world)) is None, "another restore keeps what there is now"
+    assert to_continue(want.cluster, seen(want, world), {}, AT) is None, (
+        "another restore keeps what there is now"
+    )
     undo(want, world, LAST)
     assert world.holds() == [["first", "second", "fourth"]] * 3
     with pytest.raises(Refused, match="no host of demo keeps anything from before a restore"):
@@ -214,7 +217,7 @@ def test_half_an_undo_is_told(tmp_path: Path) -> None:
     want, told = wish(tmp_path), 0
     for world in cut(lambda world: undoing(want, world, LATER), lambda: restored(want)):
         now = seen(want, world)
-        past = last(want.cluster, now)
+        past = unfinished(want.cluster, now)
         if past and past.undone and not now.has_quorum:
             assert str(past).startswith("the undo of the restore that began on")
             assert "`restore --undo --confirm demo` finishes it" in advice(want.cluster, past)
@@ -278,7 +281,7 @@ def test_who_cannot_go_back(tmp_path: Path, noted: bool) -> None:
         with pytest.raises(
             Refused, match="nothing from before the last restore of demo is left on n3"
         ) as caught:
-            plan_undo(want.cluster, seen(want, each), each.observe, LATER)
+            undo_renames.plan(want.cluster, seen(want, each), each.observe, LATER)
         assert "take n3 out of the inventory" in caught.value.hint
     with pytest.raises(Refused, match="is left on n2, n3") as caught:
         undoing(want, without(used(), "n2", "n3"), LATER)
@@ -322,7 +325,7 @@ def test_hosts_of_others_are_left_alone(tmp_path: Path) -> None:
 
 def raised(want: Wish, now: ClusterState, revision: int | None, at: datetime) -> int:
     """Return the revision at which a restored cluster begins."""
-    words = raising(want.cluster, now, revision, at)
+    words = raising_command(want.cluster, now, revision, at)
     assert words[-1] == "--mark-compacted"
     return begins(words, revision or 0)
 
@@ -355,7 +358,7 @@ def test_one_claim_that_nobody_believes(tmp_path: Path) -> None:
     claimed = replace(now, hosts={**now.hosts, "n1": odd})
     assert raised(want, claimed, 1000, AT) == raised(want, now, 1000, AT)
     assert raised(want, claimed, None, AT) == raised(want, now, None, AT)
-    todo = plan(want, claimed, BACKUP, Fresh(want.cluster, "t"), None, AT)
+    todo = plan_restore(want, claimed, BACKUP)
     assert any(note.startswith("n1 claims revision 9223372036854775800, which no") for note in todo.notes)
 
 
@@ -374,10 +377,10 @@ def test_where_a_release_cannot_raise_them_it_is_said(
     """Then whatever watches has to be restarted."""
     want = wish(tmp_path)
     old = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
-    words = raising(old.cluster, ClusterState({}), 1, AT)
+    words = raising_command(old.cluster, ClusterState({}), 1, AT)
     assert words[0] == f"/opt/etcd/v{version}/{tool}"
     assert ("--mark-compacted" in words) == can
-    todo = plan(old, archive(want).observe(), BACKUP, Fresh(old.cluster, "t"), None, AT)
+    todo = plan_restore(old, archive(want).observe(), BACKUP)
     assert (
         any("cannot raise revisions: restart everything that watches" in note for note in todo.notes) != can
     )
@@ -392,7 +395,7 @@ def test_auth_that_came_along_denies_the_comparison(tmp_path: Path) -> None:
         for name, host in now.hosts.items()
     }
     said: list[str] = []
-    prove(replace(session(), ways=Ways(tell=said.append)), replace(now, hosts=denied), None, ())
+    verify_members(replace(session(), ways=Ways(tell=said.append)), replace(now, hosts=denied), None, ())
     assert said == ["etcd's auth denies us what the members hold: it was not compared"]
 
 
@@ -416,13 +419,13 @@ def test_a_file_that_lists_strangers_only(tmp_path: Path, monkeypatch: pytest.Mo
     assert caught.value.hosts == strangers
     assert "add `--foreign`" in caught.value.hint
     with pytest.raises(pytest.fail.Exception, match="it goes on"):
-        restore(town_.session(), consent([]), replace(BACKUP, members=strangers), foreign=True)
+        restore(town_.session(), consent([]), replace(BACKUP, members=strangers, foreign=True))
     for known in (
         {**strangers, "n2": "https://10.9.0.3:2380"},
         {**strangers, "c": "http://10.9.0.3:2380,http://10.0.0.2:12380"},
         {},
     ):
-        refuse_strangers(wish(tmp_path).cluster, replace(BACKUP, members=known))
+        refuse_other_cluster(wish(tmp_path).cluster, replace(BACKUP, members=known))
 
 
 def test_the_plan_says_whose_backup_it_is(tmp_path: Path) -> None:
@@ -431,7 +434,7 @@ def test_the_plan_says_whose_backup_it_is(tmp_path: Path) -> None:
     now = seen(want, archive(want))
 
     def notes(source: Source) -> str:
-        return "\n".join(plan(want, now, source, Fresh(want.cluster, "t"), None, AT).notes)
+        return "\n".join(plan_restore(want, now, source).notes)
 
     told = notes(replace(BACKUP, manifest=manifest(cluster="other")))
     assert "demo.db is a backup of another cluster, other: demo gets its data" in told
@@ -446,18 +449,18 @@ def test_the_plan_says_whose_backup_it_is(tmp_path: Path) -> None:
     )
 
 
-def test_one_host_that_has_no_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_one_host_that_has_no_room(monkeypatch: pytest.MonkeyPatch) -> None:
     """The others are ready, and nothing comes of it: what they prepared would fill the disks of members that serve."""
     done: list[Plan] = []
     monkeypatch.setattr(Session, "execute", lambda self, todo: done.append(todo))
-    with pytest.raises(Refused, match="no room"), clearing_up(session(), wish(tmp_path).cluster):
+    with pytest.raises(Refused, match="no room"), cleanup_on_failure(session()):
         raise Refused("n2: no room")
     ((stage,),) = (todo.stages for todo in done)
     assert stage.hosts == ("n1", "n2", "n3")
     assert {path for step in stage.steps if isinstance(step, Remove) for path in step.paths} == {
         "/var/lib/etcd/restored"
     }
-    with clearing_up(session(), wish(tmp_path).cluster):
+    with cleanup_on_failure(session()):
         pass
     assert len(done) == 1
 
@@ -468,12 +471,12 @@ def test_clients_that_compact_at_once(tmp_path: Path) -> None:
     gone = ended(stderr="Error: etcdserver: mvcc: required revision has been compacted", exit=1)
     hosts = [Canned(name, {"ask what it holds": gone}) for name in now.hosts]
     said: list[str] = []
-    prove(replace(session(*hosts), ways=Ways(tell=said.append)), now, None, ())
+    verify_members(replace(session(*hosts), ways=Ways(tell=said.append)), now, None, ())
     assert said == ["revision 1 is compacted by now: what the members hold was not compared"]
     for host in hosts:
         host.answers = {"ask what it holds": ended(stderr="context deadline exceeded", exit=1)}
     with pytest.raises(Failed, match="ask what it holds"):
-        prove(session(*hosts), now, None, ())
+        verify_members(session(*hosts), now, None, ())
 
 
 def test_a_restore_that_was_cut_off_and_a_node_that_came_since(tmp_path: Path) -> None:
@@ -494,12 +497,12 @@ def test_a_restore_that_was_cut_off_and_a_node_that_came_since(tmp_path: Path) -
 def test_whoever_made_it(tmp_path: Path) -> None:
     """Where nothing proves that, the plan says so, and what is agreed to; a member that nobody can be is nobody of ours."""
     want = wish(tmp_path)
-    now, fresh = archive(want).observe(), Fresh(want.cluster, "new")
+    now = archive(want).observe()
     said = "nothing proves who made demo.db (it is not signed)"
     for doubt, times in (("it is not signed", 1), ("", 0)):
         source = replace(BACKUP, manifest=manifest(), doubt=doubt)
-        notes = plan(want, now, source, fresh, None, AT).notes
+        notes = plan_restore(want, now, source).notes
         assert sum(said in note for note in notes) == times
-        assert module._cost(want.cluster, source).count(said) == times
+        assert backup_checks.cost(want.cluster, source).count(said) == times
     with pytest.raises(Refused, match="is a backup of another cluster"):
-        refuse_strangers(want.cluster, replace(BACKUP, members={"x": "https://[:::]:2380"}))
+        refuse_other_cluster(want.cluster, replace(BACKUP, members={"x": "https://[:::]:2380"}))

@@ -12,22 +12,18 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.observed.wal import State, Tail
 from etcdctl_remote.operations.deploy.start_stop import plan_start
-from etcdctl_remote.operations.recovery.before import used_since
-from etcdctl_remote.operations.recovery.restore import Fresh, plan
+from etcdctl_remote.operations.recovery.restore import plan
+from etcdctl_remote.operations.recovery.resume import to_continue
 from etcdctl_remote.operations.recovery.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.rollout.restore_state import ended_by, refuse_half_swapped
-from etcdctl_remote.operations.session import Ways
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.operations.recovery.test_restore import AT, BACKUP, archive
 from tests.unit.operations.restoring import Archive
 from tests.unit.operations.rollout.test_planner import wish
-from tests.unit.operations.rotating import Worldly
-from tests.unit.operations.undoing import seen, undoing
+from tests.unit.operations.undoing import job, opened, seen, undoing
 from tests.unit.operations.world import Crash, run
 
 
@@ -65,9 +61,6 @@ class Story:
     """What an undo puts back, by the plan of the last restore."""
     count: Iterator[int] = field(default_factory=lambda: iter(range(1000)))
 
-    def now(self) -> ClusterState:
-        return used_since(self.want.cluster, seen(self.want, self.world), self.world.at, self.world.logs)
-
     def ends(self, todo: Plan, cut: int | None) -> bool:
         """Carry a plan out; whether it was not killed on the way."""
         self.world.budget = cut
@@ -80,9 +73,9 @@ class Story:
         return True
 
     def restore(self, cut: int | None) -> None:
-        now = self.now()
-        fresh = Fresh(self.want.cluster, f"token {next(self.count)}")
-        todo = plan(self.want, now, BACKUP, fresh, None, self.world.at)
+        now, at = seen(self.want, self.world), self.world.at
+        earlier = to_continue(self.want.cluster, now, self.world.logs(), at)
+        todo = plan(replace(job(self.want, now, BACKUP.path, at), earlier=earlier), BACKUP, None)
         before = list(self.world.acknowledged) if now.has_quorum else None
         goes_on = any("was cut off" in note for note in todo.notes)
         ended = self.ends(todo, cut)
@@ -104,8 +97,7 @@ class Story:
     def start(self, cut: int | None) -> None:
         cluster, now = self.want.cluster, seen(self.want, self.world)
         refuse_half_swapped(cluster, now)
-        session = Worldly(cluster, Fleet({}), None, Ways(), world=self.world)
-        todo = ended_by(session, now, plan_start(cluster, now, self.want.generation))
+        todo = ended_by(opened(self.want, self.world), now, plan_start(cluster, now, self.want.generation))
         before = {name for name, machine in self.world.machines.items() if machine.running}
         self.ends(todo, cut)
         machines = self.world.machines.values()

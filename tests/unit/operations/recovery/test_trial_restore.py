@@ -14,7 +14,7 @@ from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.drill import Range
 from etcdctl_remote.operations.backups.fetch import Source
-from etcdctl_remote.operations.recovery.trial_restore import tried
+from etcdctl_remote.operations.recovery.trial_restore import trial_restore
 from tests.unit.backups.stored import manifest
 from tests.unit.operations.here import session
 from tests.unit.operations.rollout.test_planner import bare, deployed, wish
@@ -44,7 +44,8 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Try:
 
         monkeypatch.setattr(Range, "restore", restore)
         now: ClusterState = live if running else blank
-        return tried(session(), now, want, Source(tmp_path / "x.db", "x.db", known), dry_run=dry_run)
+        site = Range(session(), now, want.cluster.version)
+        return trial_restore(site, Source(tmp_path / "x.db", "x.db", known), dry_run=dry_run)
 
     return run
 

@@ -12,20 +12,19 @@ from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.ownership import kept_path
 from etcdctl_remote.operations.recovery import undo as module
-from etcdctl_remote.operations.recovery.restore import Fresh
 from etcdctl_remote.operations.recovery.surviving_logs import Survivor
 from etcdctl_remote.operations.rollout.desired_state import Wish
-from etcdctl_remote.operations.rollout.restore_state import ended_by, last
+from etcdctl_remote.operations.rollout.restore_state import ended_by, read_note
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.plan.step import Plan, Step
 from etcdctl_remote.plan.steps.recover import TakeOut, Unreadable
 from etcdctl_remote.plan.steps.restore import PrepareData, SwapData
 from etcdctl_remote.plan.steps.snapshot import Incomplete
 from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.recovery.test_restore import AT, BACKUP, plan
+from tests.unit.operations.recovery.test_restore import BACKUP
 from tests.unit.operations.restoring import Archive
 from tests.unit.operations.rotating import Town, town
-from tests.unit.operations.undoing import left, logs
+from tests.unit.operations.undoing import left, logs, plan_restore
 from tests.unit.operations.world import Crash, run
 
 
@@ -63,10 +62,10 @@ def restored(
     def read(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
         return logs(world, now)
 
-    monkeypatch.setattr(module, "survivors", read)
-    monkeypatch.setattr(module, "prove", lambda *given: None)
+    monkeypatch.setattr(module, "read_logs", read)
+    monkeypatch.setattr(module, "verify_members", lambda *given: None)
     want = Wish(found.cluster, found.session().prepare(), {})
-    run(plan(want, world.observe(), BACKUP, Fresh(want.cluster, "new"), None, AT), world)
+    run(plan_restore(want, world.observe(), BACKUP), world)
     world.write("since")
     return found, world
 
@@ -104,9 +103,9 @@ def test_a_bare_majority_with_a_log_that_cannot_be_read(
 ) -> None:
     """Two of five may both lack what was acknowledged: the third of those that were left has it."""
     found, world = restored(tmp_path, monkeypatch, size=5, empty=("n4", "n5"))
-    read = module.survivors
+    read = module.read_logs
     monkeypatch.setattr(
-        module, "survivors", lambda *given: {n: one for n, one in read(*given).items() if n != "n3"}
+        module, "read_logs", lambda *given: {n: one for n, one in read(*given).items() if n != "n3"}
     )
     with pytest.raises(Refused, match="could not be read on a majority") as caught:
         module.undo(found.session(), consent([], confirm="demo"), tmp_path)
@@ -143,7 +142,7 @@ def test_killed_in_a_swap_and_used_since(
     world.write("fourth")
     if not serves:
         world.stop_all()
-        monkeypatch.setattr(module, "survivors", lambda *given: {"n1": left("n1", 9)})
+        monkeypatch.setattr(module, "read_logs", lambda *given: {"n1": left("n1", 9)})
     module.undo(found.session(), consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first", "fourth"], ["first", "fourth"], None]
     assert world.has_quorum()
@@ -162,12 +161,12 @@ def test_killed_before_anything_was_swapped(tmp_path: Path, monkeypatch: pytest.
     def now() -> ClusterState:
         return world.observe(dict.fromkeys(world.machines, (path,)))
 
-    past = last(found.cluster, now())
+    past = read_note(found.cluster, now())
     assert past
     start = ended_by(session, now(), Plan("start demo", ()))
     assert start.notes[0].startswith("the data on n1, n2, n3 is from the restore that began on")
     run(start, world)
-    assert last(found.cluster, now()) == replace(past, undone=0, done=True)
+    assert read_note(found.cluster, now()) == replace(past, undone=0, done=True)
 
 
 @pytest.mark.parametrize(

@@ -211,7 +211,9 @@ def test_the_note_before_a_restore(text: str) -> None:
     now = state(listed())
     host = now.hosts["n2"]
     paths = {**host.paths, kept_path(CLUSTER): PathState("file", text=text)}
-    found = restore_state.last(CLUSTER, replace(now, hosts={**now.hosts, "n2": replace(host, paths=paths)}))
+    found = restore_state.read_note(
+        CLUSTER, replace(now, hosts={**now.hosts, "n2": replace(host, paths=paths)})
+    )
     if found:
         assert found.stamp == restore_state.stamp_of(found.began)
         assert found.hosts == ("n2",)

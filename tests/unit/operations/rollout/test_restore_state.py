@@ -11,15 +11,15 @@ import pytest
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.state import ClusterState, PathState
 from etcdctl_remote.observed.wal import State, Tail
+from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.ownership import kept_path
-from etcdctl_remote.operations.recovery.before import used_since
+from etcdctl_remote.operations.recovery.resume import to_continue
 from etcdctl_remote.operations.recovery.surviving_logs import Survivor
-from etcdctl_remote.operations.rollout.apply import deploy
 from etcdctl_remote.operations.rollout.restore_state import (
-    Past,
+    RestoreNote,
     ended_by,
-    last,
+    read_note,
     refuse_half_swapped,
     refuse_task,
 )
@@ -30,7 +30,7 @@ from tests.unit.operations.certificates.test_store import consent
 from tests.unit.operations.here import Canned, said, session
 from tests.unit.operations.rotating import Town, town
 
-PAST = Past("20261121T050000", ("n1", "n2", "n3"), done=False)
+PAST = RestoreNote("20261121T050000", ("n1", "n2", "n3"), done=False)
 
 
 @pytest.fixture
@@ -49,15 +49,15 @@ def seen(found: Town) -> ClusterState:
 def test_notes(found: Town) -> None:
     """An earlier release named no task; whoever says that it is done knows it; what is no note is none."""
     path, machines = kept_path(found.cluster), found.world.machines
-    assert last(found.cluster, seen(found)) == PAST
+    assert read_note(found.cluster, seen(found)) == PAST
     machines["n2"].paths[path] = PathState("file", text=f"{PAST.stamp} recover done\n")
-    past = last(found.cluster, seen(found))
+    past = read_note(found.cluster, seen(found))
     assert past == replace(PAST, done=True, task="recover")
     assert str(past).startswith("the recovery that began on 2026-11-21")
     for text in ("restore done\n", "20269999T999999 restore\n", ""):
         for machine in machines.values():
             machine.paths[path] = PathState("file", text=text)
-        assert last(found.cluster, seen(found)) is None
+        assert read_note(found.cluster, seen(found)) is None
 
 
 def test_who_was_used_for_weeks_was_not_cut_off(found: Town) -> None:
@@ -69,9 +69,7 @@ def test_who_was_used_for_weeks_was_not_cut_off(found: Town) -> None:
         log = Survivor(
             "n1", Tail(term, 9, State(term, 0, 1), 100, 0, 7), "0.wal", PAST.began + timedelta(hours=hours), 1
         )
-        after = used_since(found.cluster, now, PAST.began + timedelta(days=14), lambda: {"n1": log})
-        past = last(found.cluster, after)
-        return past is not None and past.done
+        return to_continue(found.cluster, now, {"n1": log}, PAST.began + timedelta(days=14)) is None
 
     assert done(24)
     assert not done(0.5), "its members had only just begun to serve"
@@ -118,7 +116,7 @@ def test_start_ends_it_and_stops_no_member(found: Town) -> None:
     with pytest.raises(Refused, match="has not finished"):
         deploy(found.session(), consent([], dry_run=True))
     start(found.session(), consent([]))
-    assert last(found.cluster, seen(found)) == replace(PAST, done=True)
+    assert read_note(found.cluster, seen(found)) == replace(PAST, done=True)
     assert not deploy(found.session(), consent([], dry_run=True))
     assert found.starts() == starts
 

@@ -1,0 +1,40 @@
+"""After a rebuild: check that all members hold the same data, and that it is the backup's."""
+
+from __future__ import annotations
+
+from ...backups.drill import Compacted, held
+from ...backups.manifest import Content
+from ...errors import Failed
+from ...observed.state import ClusterState
+from ..backups.drill import told
+from ..rollout.data_checks import LARGEST
+from ..session import Session
+from .revisions import first_revision
+
+
+def verify_members(
+    session: Session, now: ClusterState, backup: Content | None, command: tuple[str, ...]
+) -> None:
+    """Compare the members with each other, and with the `backup` that `command` restored if its content is known."""
+    endpoints = {name: host.endpoint for name, host in now.hosts.items() if host.endpoint}
+    argv = {name: host.told.argv for name, host in now.hosts.items() if host.told and host.endpoint}
+    if not argv:
+        session.ways.tell("etcd's auth denies us what the members hold: it was not compared")
+        return
+    reached = min(endpoint.revision for endpoint in endpoints.values())
+    revision = first_revision(backup.revision, command) if backup else reached
+    small = max(endpoint.db_size for endpoint in endpoints.values()) <= LARGEST
+    try:  # one after the other: a member takes no write while it hashes
+        found = {name: held(session.fleet.hosts[name], argv[name], revision, hashed=small) for name in argv}
+    except Compacted:
+        session.ways.tell(f"revision {revision} is compacted by now: what the members hold was not compared")
+        return
+    content, *others = set(found.values())
+    if others or (backup and content.keys != backup.keys):
+        raise Failed(
+            f"the members are up, and do not hold {f'the {told(backup)} of the backup' if backup else 'the same'}",
+            "`restore` again, or another backup (`backup.list`)",
+            {name: told(each) for name, each in found.items()},
+        )
+    why = "; revisions went on, so that whoever watches notices" if "--mark-compacted" in command else ""
+    session.ways.tell(f"every member holds {told(content)}{why}")
