@@ -54,7 +54,11 @@ def to_continue(
 
 
 def data_to_recover(session: Session, now: ClusterState) -> tuple[RestoreNote | None, ClusterState]:
-    """Return the run to continue, and the hosts with the data that it found, unless its new cluster had a leader."""
+    """Return the run to continue, and the hosts with the data that it found.
+
+    If its new cluster had a leader, the data in place may have newer writes. Then this run is a new one: under the old
+    stamp, a run after another cut would go back to the older data.
+    """
     note = interrupted_run(session, now)
     if note is None:
         return None, now
@@ -63,7 +67,7 @@ def data_to_recover(session: Session, now: ClusterState) -> tuple[RestoreNote | 
     swapped = {name: host for name, host in now.hosts.items() if host.told and host != before.hosts[name]}
     logs = read_logs(session, replace(now, hosts=swapped))
     refuse_unread(replace(now, hosts=swapped), logs)
-    return (note, now) if any(log.had_leader for log in logs.values()) else (note, before)
+    return (None, now) if any(log.had_leader for log in logs.values()) else (note, before)
 
 
 def with_old_data(now: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]) -> ClusterState:

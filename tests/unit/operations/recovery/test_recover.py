@@ -5,7 +5,8 @@ from __future__ import annotations
 import tracemalloc
 from collections.abc import Mapping
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime, timedelta, tzinfo
+from itertools import takewhile
 from pathlib import Path
 
 import pytest
@@ -43,6 +44,7 @@ from tests.unit.operations.recovery.test_restore import BACKUP
 from tests.unit.operations.restoring import Archive
 from tests.unit.operations.rollout.test_planner import deployed, wish
 from tests.unit.operations.rotating import Worldly, town
+from tests.unit.operations.scattering import opened, scattered
 from tests.unit.operations.undoing import job, left, logs, plan_restore, seen
 from tests.unit.operations.world import Crash, run
 
@@ -450,4 +452,33 @@ def test_what_a_run_has_made_is_used_since(tmp_path: Path, monkeypatch: pytest.M
     earlier, before = resume.data_to_recover(opened, now)
     assert (earlier, before.hosts["n1"].told.data) == (note, f"{tmp_path}/moved-aside.{note.stamp}")
     log.write_bytes(Log().entry(1, 1).entry(2, 2).file)
-    assert resume.data_to_recover(opened, now) == (note, now)
+    assert resume.data_to_recover(opened, now) == (None, now)
+
+
+def test_two_recoveries_are_cut_off(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The first came up, took a write and lost its quorum; the second is cut after the swap. The third keeps the write."""
+    found = scattered(tmp_path, monkeypatch)
+    world = found.world
+    minutes = iter(range(10))
+
+    class Clock(datetime):
+        @classmethod
+        def now(cls, tz: tzinfo | None = None) -> datetime:
+            return datetime.now(tz) + timedelta(minutes=next(minutes))
+
+    def cut_before(title: str) -> None:
+        for name in ("n2", "n3"):
+            world.stop(name)
+            world.machines[name].log = None
+        stages = module.recover(opened(found), consent([], dry_run=True), tmp_path).stages
+        world.budget = sum(len(each.steps) for each in takewhile(lambda each: each.title != title, stages))
+        with pytest.raises(Crash):
+            module.recover(opened(found), consent([], confirm="demo"), tmp_path)
+        world.budget = None
+
+    monkeypatch.setattr(module, "datetime", Clock)
+    cut_before("Note that it is done")
+    world.write("second")
+    cut_before("Start all members together")
+    module.recover(opened(found), consent([], confirm="demo"), tmp_path)
+    assert world.holds() == [["first", "second"]] * 3
