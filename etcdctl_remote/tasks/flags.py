@@ -73,7 +73,7 @@ OWN = {
     },
     "restart": {
         "node": "only this node; repeatable",
-        "again": "restart those, too, whom a run that was cut off minutes ago has restarted",
+        "again": "has no effect: every run restarts all members that are named",
     },
     "may": {
         "act": "stop, restart, remove, promote, defragment or move-leader",

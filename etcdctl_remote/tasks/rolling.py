@@ -25,7 +25,7 @@ def restart(
 ) -> None:
     """Restart members one by one, the leader last after handing over; --node NAME (repeatable) only these.
 
-    Whom a run that was cut off minutes ago has restarted already is left alone; --again restarts it, too.
+    After an interrupted run, the next one restarts every member again.
     """
     from ..desired.inventory.reader import load
     from ..operations.certificates.rotate import refuse_unknown
@@ -35,7 +35,7 @@ def restart(
     def run(opened: Session, consent: Consent) -> Plan:
         from ..operations.deploy.restart import restart as operation
 
-        return operation(opened, consent, node, again=again)
+        return operation(opened, consent, node)
 
     done = "every member that was to restart has, and serves"
     change("restart", run, asked, done, partial=True, noted={"node": node, "again": again})

@@ -220,6 +220,9 @@ def cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = N
         fault.heal(lab, lab.node(struck or task.other))
         healthy(lab, but=(task.subject, task.leaves))
         if done.code != 0:
+            if not task.resumes:
+                _judge(lab, task, fault, starts, struck)
+                starts = drive.started(lab)
             once_more(lab, task)
     healthy(lab)
     _judge(lab, task, fault, starts, struck)

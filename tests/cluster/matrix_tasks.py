@@ -46,6 +46,8 @@ class Task:
     """Part of the title of the step in which a fault strikes, on that step's host."""
     restarts: int = 0
     """How often it starts each member at most."""
+    resumes: bool = True
+    """Whether a second run does only what is left; otherwise it restarts every member again."""
     again: tuple[str, ...] = ()
     """Its words when it goes on; empty: the same."""
     undo: Callable[[Lab], None] = nothing
@@ -220,7 +222,7 @@ RESTARTS = "restart etcd"
 TASKS = (
     Task("deploy", ("deploy", "-y"), change_a_setting, RESTARTS, 1),
     Task("rotate-certs", (*ROTATE, "--force"), nothing, "certificates", again=ROTATE, disturbs=False),
-    Task("restart", ("restart", "-y"), nothing, RESTARTS, 1),
+    Task("restart", ("restart", "-y"), nothing, RESTARTS, 1, resumes=False),
     Task("upgrade", ("upgrade", "--to", NEXT, "-y"), nothing, RESTARTS, 1),
     Task("downgrade", ("downgrade", "--to", LINE, "-y"), nothing, RESTARTS, 1, version=NEXT),
     Task("defrag", ("defrag", "--free", "1", "--size", "1", "-y"), leave_free_pages, "defragment"),

@@ -1,30 +1,20 @@
-"""Restart: one member at a time, the leader last; cut off, the next run goes on and restarts nobody twice."""
+"""Restart: one member at a time, the leader last; after an interrupted run the next one begins again."""
 
 from __future__ import annotations
 
-import json
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from etcdctl_remote.errors import CommandFailed, Refused, TimedOut, UsageError
-from etcdctl_remote.observed.state import ClusterState, Data, UnitState, quorum
-from etcdctl_remote.operations.deploy import restart as operation
-from etcdctl_remote.operations.deploy.restart import RECENT, Now, cut_off, plan
-from etcdctl_remote.operations.rollout import stability
-from etcdctl_remote.plan.entries import entries
+from etcdctl_remote.errors import CommandFailed, Refused
+from etcdctl_remote.observed.state import ClusterState, Data, quorum
+from etcdctl_remote.operations.deploy.restart import plan
 from etcdctl_remote.plan.may import Risk
 from etcdctl_remote.plan.permit import risks
-from etcdctl_remote.plan.step import Plan
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.deploy.test_start_stop import seeing
 from tests.unit.operations.rollout.test_planner import deployed, restarts, wish
 from tests.unit.operations.world import Crash, run
-
-AGO = 60.0
-"""Seconds since the run began that was cut off."""
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
@@ -131,127 +121,23 @@ def test_the_gate_stops_it_when_another_goes_meanwhile(tmp_path: Path) -> None:
     assert {name: machine.starts for name, machine in world.machines.items()} == before
 
 
-def test_killed_after_each_step_the_rest_is_restarted(tmp_path: Path) -> None:
-    """Whose process is younger than the run that was cut off is left alone; nobody restarts twice."""
+def test_killed_after_each_step_the_next_run_begins_again(tmp_path: Path) -> None:
+    """It restarts every member once, whatever the killed run did, and never more than one is away."""
     want = wish(tmp_path)
-    steps = plan(want, deployed(want).observe(), ()).changes
-    for cut in range(steps):
+    for cut in range(plan(want, deployed(want).observe(), ()).changes):
         world = deployed(want)
-        before = {name: machine.starts for name, machine in world.machines.items()}
-        world.budget = cut
+        world.forget(budget=cut)
         with pytest.raises(Crash):
             run(plan(want, world.observe(), ()), world)
         world.budget = None
-        world.settle()
-        now = aged(world.observe(), {n: m.starts > before[n] for n, m in world.machines.items()})
-        todo = plan(want, now, (), AGO)
-        run(todo, world)
+        before = {name: machine.starts for name, machine in world.machines.items()}
+        run(plan(want, world.observe(), ()), world)
         assert {n: m.starts - before[n] for n, m in world.machines.items()} == dict.fromkeys(before, 1), cut
+        assert world.lowest_alive == 2
 
 
-def aged(now: ClusterState, young: dict[str, bool]) -> ClusterState:
-    """Let processes be older than the run that was cut off, or younger."""
-    for name, fresh in young.items():
-        host = now.hosts[name]
-        unit = replace(host.unit, age=10.0 if fresh else 4000.0)
-        now = changed(now, name, unit=unit)
-    return now
-
-
-def test_how_old_a_process_is_may_be_untold(tmp_path: Path) -> None:
-    """Then it restarts: once more does no harm, and too little would."""
+def test_a_member_that_does_not_serve_restarts_first(tmp_path: Path) -> None:
+    """The killed run may have restarted it a moment ago: no member that serves goes while it is away."""
     want = wish(tmp_path)
-    assert len(restarts(plan(want, deployed(want).observe(), (), AGO))) == 3
-
-
-def line(run: str, event: str, **fields: object) -> str:
-    return json.dumps({"run": run, "at": "2026-11-21T12:00:00+00:00", "event": event, **fields})
-
-
-def begin(run: str, clock: float = 1000, task: str = "restart", boot: str = "b1", **arguments: object) -> str:
-    return line(run, "start", task=task, clock=clock, boot=boot, arguments={"node": [], **arguments})
-
-
-STEP = line("a", "step")
-
-
-@pytest.mark.parametrize(
-    ("lines", "found"),
-    [
-        ([], None),
-        ([begin("a"), STEP], AGO),
-        ([begin("a"), STEP, "torn {"], AGO),
-        ([begin("a")], None),
-        ([begin("a"), STEP, line("a", "end", exit=0)], None),
-        ([begin("a"), STEP, line("a", "end", exit=4)], AGO),
-        ([begin("a"), STEP, begin("b", 1030), line("b", "step"), line("b", "end", exit=130)], AGO),
-        ([begin("a"), STEP, begin("b", 1030), line("b", "step"), line("b", "end", exit=0)], None),
-        ([begin("a", node=["n1"]), STEP], None),
-        ([begin("a", dry_run=True), STEP], None),
-        ([begin("a", task="deploy"), STEP], None),
-        ([begin("a", 1000 - RECENT), STEP], None),
-        ([begin("mine"), line("mine", "step")], None),
-        ([begin("a", boot="b0"), STEP], None),
-        ([begin("a", 2000), STEP], None),
-        ([begin("a", boot=""), STEP], None),
-    ],
-)
-def test_which_run_is_gone_on_with(lines: list[str], found: float | None) -> None:
-    """The first of those that did something and have not ended well since, minutes ago, on the same nodes.
-
-    By a clock that nobody sets, within one boot of the laptop: else nobody knows how long ago that was.
-    """
-    assert cut_off(entries(lines), "mine", (), Now(1060, "b1")) == found
-
-
-def test_the_plan_says_whom_it_leaves_alone(tmp_path: Path) -> None:
-    """And how to restart them all the same."""
-    want = wish(tmp_path)
-    todo: Plan = plan(want, aged(deployed(want).observe(), {"n2": True}), (), AGO)
-    assert restarts(todo) == ["n3", "n1"]
-    assert any("n2: restarted already" in note and "--again" in note for note in todo.notes)
-
-
-def test_who_restarted_and_does_not_serve_is_waited_for(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """It is not restarted again, nor is it called done: that comes once it serves, or an error."""
-    monkeypatch.setattr(stability, "INTERVAL", 0.0)
-    want = wish(tmp_path)
-    well = aged(deployed(want).observe(), {"n2": True})
-    silent = changed(well, "n2", endpoint=None, members=None)
-
-    def come_back(*states: ClusterState) -> ClusterState:
-        found = iter(states)
-        monkeypatch.setattr(operation, "seen", lambda *_, **__: next(found))
-        return operation.come_back(seeing(want), want, silent, (), AGO)
-
-    assert come_back(silent, silent, well) is well
-    with pytest.raises(Refused, match="not every member can be restarted") as caught:
-        come_back(silent, changed(silent, "n2", unit=UnitState()))
-    assert caught.value.hosts == {"n2": "etcd does not run there: `start`"}
-    monkeypatch.setattr(operation, "RESTART_DEADLINE", 0.0)
-    with pytest.raises(TimedOut, match="the run before this one restarted n2, but within 0 s: n2"):
-        come_back(*[silent] * 9)
-
-
-def test_who_was_waited_for_is_not_restarted_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """By then its process is older than that run was when this one began: the wait counts, too."""
-    want = wish(tmp_path)
-    first = aged(deployed(want).observe(), {"n1": False, "n2": True, "n3": False})
-    unit = first.hosts["n2"].unit
-    late = changed(first, "n2", unit=replace(unit, age=AGO + 80))
-    looks = iter([changed(first, "n2", endpoint=None, members=None), late])
-    times = iter([1000.0, 1090.0])
-    for name, instead in {
-        "seen": lambda *_, **__: next(looks),
-        "clock": lambda: next(times),
-        "_cut_off": lambda *_: AGO,
-        "resolved": lambda cluster: cluster,
-        "kept": lambda _: want.generation,
-    }.items():
-        monkeypatch.setattr(operation, name, instead)
-    shown: list[Plan] = []
-    with pytest.raises(UsageError):
-        operation.restart(seeing(want), replace(consent(shown), yes=False), ())
-    assert restarts(shown[0]) == ["n3", "n1"]
+    now = changed(deployed(want).observe(), "n3", endpoint=None, members=None)
+    assert restarts(plan(want, now, ())) == ["n3", "n2", "n1"]
