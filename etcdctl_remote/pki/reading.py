@@ -87,6 +87,11 @@ def former_leaf(root: Path, serial: str) -> tuple[Slot, Credential, Leaf] | None
     return None
 
 
+def was_node(root: Path, name: str) -> bool:
+    """Whether a generation that is still on disk has leaves of a node of this name."""
+    return any(path.parent.name == name for path in root.glob(f"generations/*/*/{Kind.PEER.stem}.crt"))
+
+
 def _content(generation: Generation) -> tuple[object, ...]:
     return generation.token, generation.ca_bundle, generation.peer_ca_bundle, generation.credentials
 

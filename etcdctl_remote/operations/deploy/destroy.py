@@ -26,6 +26,7 @@ from ...remote.as_owner import OWN
 from ..backups.schedule import leaving
 from ..consent import Consent
 from ..ownership import identity_path, kept_path, ours, refuse_other_store
+from ..rollout import pending_change
 from ..rollout.misplaced_data import moved
 from ..rollout.restart_member import all_stopping
 from ..rollout.safety_checks import refuse_unseen
@@ -168,6 +169,7 @@ def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
         f"{config}/pki/current",
         f"{config}/etcdctl.env",
         kept_path(cluster),
+        pending_change.PATH,
         UNIT_PATH,
         f"{config}/member",
         identity_path(cluster),

@@ -24,7 +24,7 @@ from ...plan.step import Plan, Stage
 from ...preflight.packages import warned
 from ..backups.schedule import unscheduled
 from ..consent import Consent
-from ..rollout import membership
+from ..rollout import membership, pending_change
 from ..rollout.apply import archives
 from ..rollout.check_settings import refuse_unstartable
 from ..rollout.desired_state import Wish, as_paths
@@ -134,6 +134,7 @@ def refuse_left(want: Wish, session: Session, names: Sequence[str]) -> None:
     if left := plan(want, now, names):
         steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
         raise Failed("not every node has become a member", "run it again; it goes on from here", steps)
+    pending_change.clear(session, now, names)
 
 
 def refuse_unready(

@@ -22,6 +22,7 @@ from ...errors import Failed, Refused, UsageError, refuse_mistakes
 from ...observed import rows
 from ...observed.state import ClusterState, HostState, Member
 from ...pki.generation import Generation
+from ...pki.reading import was_node
 from ...plan import gates
 from ...plan.may import Act, Intent
 from ...plan.permit import permit, planned
@@ -31,22 +32,21 @@ from ...plan.steps.node import StopEtcd
 from ..consent import Consent
 from ..deploy.destroy import installed, logged, taking
 from ..ownership import ours, refuse_other_store
-from ..rollout import lost_certificates, membership
+from ..rollout import lost_certificates, membership, pending_change
 from ..rollout.membership import Target
+from ..rollout.pending_change import PendingChange, Task
 from ..rollout.restart_member import led_by_another
 from ..rollout.stability import settled
 from ..session import Session
 from . import arguments
-from .removed import removed
 
 
 def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     """Remove a member; the inventory is edited once the cluster says that it is true."""
     cluster, held = session.cluster, owned(session)
     now = looked_at(session, held)
-    if membership.nobody(cluster, now, name) and (run := removed(session, name)):
-        done = Fact(f"{name} was removed already, by run {run}: `audit --run {run}`")
-        return Plan(f"remove {name} from {cluster.name}", notes=(done,))
+    if membership.nobody(cluster, now, name) and was_node(session.store().root, name):
+        return _removed_already(cluster, held, name)
     target = membership.find(cluster, now, name)
     todo = membership.told_risks(plan(cluster, now, target, held.token, datetime.now(UTC)))
     notes = (*todo.notes, *leaving(cluster, target), *certificates(held, target))
@@ -57,9 +57,24 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     if todo:
         membership.execute(session, todo)
         refuse_left(session, held, name)
+    now = looked_at(session, held)
+    pending_change.clear(session, now, [name])
     if target.node:
-        forget(session, looked_at(session, held), target.node)
+        forget(session, now, target.node)
     return todo
+
+
+def _removed_already(cluster: ClusterSpec, held: Generation, name: str) -> Plan:
+    """Say that a former node is gone; UsageError if no removal has finished, which drops its certificates last."""
+    source = cluster.source.name
+    if any(node == name for node, _ in held.leaves):
+        raise UsageError(
+            f"{name} is no member and not in {source}, but its removal has not finished: its etcd may still run; "
+            "nothing was changed",
+            f"put {name} back into {source} and run it again, or `sudo systemctl disable --now etcd` there",
+        )
+    done = Fact(f"{name} was removed already: it is no member, and not in {source}")
+    return Plan(f"remove {name} from {cluster.name}", notes=(done,))
 
 
 def owned(session: Session) -> Generation:
@@ -137,6 +152,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, target: Target, token: str, at
     refuse_last(cluster, now, target)
     left = tuple(m for m in now.members if target.member is None or m.id != target.member.id)
     stages = (
+        *_recording(now, target),
         *off_the_list(now, target),
         *off_the_host(cluster, now, target, token, at),
         relisting(cluster, now, left, but=target.node.name if target.node else ""),
@@ -146,6 +162,13 @@ def plan(cluster: ClusterSpec, now: ClusterState, target: Target, token: str, at
         tuple(stage for stage in stages if stage.steps),
         (*_thin(left), *aftermath(now, target), *logged(cluster, [target.name])),
     )
+
+
+def _recording(now: ClusterState, target: Target) -> Iterator[Stage]:
+    """Note the removal on a voter that stays: the node's own host may be dead, or its disk full."""
+    if target.node and target.member:
+        voter, _ = membership.asked(now, but=[target.node.name])
+        yield pending_change.recording(PendingChange(voter, Task.REMOVE, target.node.name, target.member.id))
 
 
 def refuse_last(cluster: ClusterSpec, now: ClusterState, target: Target) -> None:

@@ -19,11 +19,12 @@ from datetime import UTC, datetime
 from ...desired.host.hostspec import UNIT_PATH
 from ...desired.inventory import editing
 from ...desired.inventory.model import NodeSpec
-from ...errors import Failed, Refused, UsageError
+from ...errors import Failed, Refused
 from ...observed.advice import bereft
 from ...observed.data_location import strayed
 from ...observed.data_loss import data_paths, way_back
 from ...observed.state import ClusterState, Data, HostState, Member, UnitState
+from ...pki.reading import was_node
 from ...plan import gates
 from ...plan.board import Standing, board
 from ...plan.may import Act, Intent
@@ -35,16 +36,16 @@ from ..backups.schedule import unscheduled
 from ..consent import Consent
 from ..deploy.destroy import OURS
 from ..ownership import identity_path, kept_path, ours
-from ..rollout import membership
+from ..rollout import membership, pending_change
 from ..rollout.desired_state import Wish
 from ..rollout.membership import Target
+from ..rollout.pending_change import PendingChange, Task
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.verify import seen
 from ..session import Session
 from .add import due_for, imagined, reached, ready, refuse_unreached, refuse_unready, saved
 from .join import Joiner, join, listed_with, unaddable
 from .remove import aftermath, certificates, forget, leaving, off, off_the_host, off_the_list, owned, stopping
-from .replaced import Past, came, past_of
 
 
 @dataclass(frozen=True)
@@ -75,10 +76,10 @@ def replace_node(session: Session, consent: Consent, name: str, by: str = "") ->
     want = Wish(reached(session), session.prepare(due_for([new])), {})
     now = seen(want, session, links=True)
     membership.refuse_no_quorum(want.cluster, now)
-    before, node = past_of(session, name, by), want.cluster.node(new)
+    node = want.cluster.node(new)
     _refuse_kept(now, name, new)
-    old = _old(session, now, name, by, before)
-    swap = Swap(want, old, node, datetime.now(UTC), came(now, old, node, before))
+    old = _old(session, now, name, new)
+    swap = Swap(want, old, node, datetime.now(UTC), came(now, old, node))
     swap = replace(swap, want=ready(session, consent, want, cleared(swap, now), [new]))
     todo = _told(membership.told_risks(with_unsigned(plan(swap, now), want)), session, swap)
     todo = warned(todo, want.cluster, session.fleet, [new])
@@ -91,9 +92,31 @@ def replace_node(session: Session, consent: Consent, name: str, by: str = "") ->
         swap = replace(swap, want=saved(session, swap.want))
         membership.execute(session, plan(swap, now))
         _refuse_left(session, swap)
+    now = seen(swap.want, session)
     if swap.old.node and not swap.same:
-        forget(session, seen(swap.want, session), swap.old.node)
+        forget(session, now, swap.old.node)
+    pending_change.clear(session, now, [name, new])
     return todo
+
+
+def _pending(now: ClusterState, name: str, new: str) -> PendingChange | None:
+    """Find the note that an interrupted run of this same replacement has left on the new node."""
+    notes = pending_change.read(now)
+    return next(
+        (each for each in notes if (each.task, each.name, each.host) == (Task.REPLACE, name, new)), None
+    )
+
+
+def came(now: ClusterState, old: Target, new: NodeSpec) -> bool:
+    """Whether an interrupted run of this replacement has added the new node's member."""
+    note, member, host = _pending(now, (old.node or old).name, new.name), old.member, now.hosts.get(new.name)
+    if note is None or member is None or host is None:
+        return False
+    if old.node != new:
+        return member.id == note.member_id
+    well = host.serving and host.data is Data.MEMBER and host.member_id == member.id and not member.learner
+    corrupt = any(each.corrupt for each in board(now).members if each.name == old.name)
+    return member.id != note.member_id and well and not corrupt
 
 
 def _refuse_kept(now: ClusterState, name: str, new: str) -> None:
@@ -124,6 +147,10 @@ def plan(swap: Swap, now: ClusterState) -> Plan:
     else:
         stages = [*_off(swap, now, joiner), *_old_host(swap, now), *join(joiner, now)]
     stages.append(_relisting(swap, now, listed_with(rest, joiner), joiner))
+    name = (swap.old.node or swap.old).name
+    if any(stage.steps for stage in stages) and (going or not _pending(now, name, swap.new.name)):
+        change = PendingChange(swap.new.name, Task.REPLACE, name, going.id if going else 0)
+        stages.insert(0, pending_change.recording(change))
     by = "" if swap.same else f" by {swap.new.name}"
     title = f"replace {swap.old.name}{by} in {cluster.name}"
     notes = (*cluster.warnings, *_notes(swap, now)) if going else cluster.warnings
@@ -347,15 +374,12 @@ def _cost(swap: Swap, now: ClusterState) -> str:
     return ""
 
 
-def _old(session: Session, now: ClusterState, name: str, by: str, before: Past) -> Target:
-    """Find whom to replace; nobody any more where a run before this one did it all."""
-    try:
-        return membership.find(session.cluster, now, name)
-    except UsageError:
-        new = membership.member_of(session.cluster, now, session.cluster.node(by)) if by else None
-        if before.known and new and not new.learner:
-            return Target(name, None, None)
-        raise
+def _old(session: Session, now: ClusterState, name: str, new: str) -> Target:
+    """Find the member to replace; an earlier run may have taken it out of list and inventory."""
+    gone = membership.nobody(session.cluster, now, name)
+    if gone and (_pending(now, name, new) or was_node(session.store().root, name)):
+        return Target(name, None, None)
+    return membership.find(session.cluster, now, name)
 
 
 def _told(todo: Plan, session: Session, swap: Swap) -> Plan:

@@ -18,7 +18,6 @@ from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ..consent import Consent
 from ..deploy.moved_aside import backed_up
 from ..session import Session, cache_dir
-from .begun import advising
 from .canary import watched
 from .check_certificates import refuse_misfit
 from .check_settings import refuse_unstartable
@@ -47,8 +46,7 @@ def carried_out(
     if generation.pending and sign is None:
         sign = session.signed
     now = seen(want, session, before)
-    with advising(session):
-        refuse_unsafe(want, now)
+    refuse_unsafe(want, now)
     refuse_unlisted(want, now)
     want = replace(want, archives=archives(session, want.cluster.version, now, consent.dry_run))
     todo = with_unsigned(plan(want, now), want)

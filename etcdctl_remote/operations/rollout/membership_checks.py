@@ -4,8 +4,15 @@ from __future__ import annotations
 
 from ...observed.data_loss import joining
 from ...observed.state import ClusterState, Data, HostState, Member
+from . import pending_change
 from .desired_state import Wish
 from .membership import elsewhere, ported, way_back
+
+
+def interrupted(want: Wish, now: ClusterState) -> dict[str, str]:
+    """Name the unfinished removal or replacement that explains why a node differs from the member list."""
+    pending = pending_change.advice(want.cluster, now)
+    return {name: line for name, line in pending.items() if name in undeployable(want, now)}
 
 
 def undeployable(want: Wish, now: ClusterState) -> dict[str, str]:

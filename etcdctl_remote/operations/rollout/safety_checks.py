@@ -23,7 +23,7 @@ from ..ownership import anothers, foreign, identity_path, installed_by_others, k
 from . import lost_certificates
 from .desired_state import Wish, formed
 from .membership import member_of, name_back
-from .membership_checks import strangers, undeployable
+from .membership_checks import interrupted, strangers, undeployable
 from .misplaced_data import misplaced
 from .release_checks import other_release, unlike_others, unreleased
 from .restore_state import read_note, refuse_unfinished
@@ -41,6 +41,7 @@ def refuse_unsafe(want: Wish, now: ClusterState, *, any_release: bool = False) -
     refuse_vanished(want, now)
     refuse_unfinished(want.cluster, read_note(want.cluster, now))
     checks: tuple[Callable[[Wish, ClusterState], Mapping[str, str]], ...] = (
+        interrupted,
         _foreign_process,
         _foreign_data,
         _other_cluster,

@@ -16,6 +16,7 @@ from ...plan.permit import UNNAMED, within
 from ...plan.step import Plan
 from ..ownership import kept_path
 from ..session import Session
+from . import pending_change
 from .desired_state import Wish
 from .planner import plan
 from .stability import settled
@@ -39,7 +40,7 @@ def seen(want: Wish, session: Session, before: Wish | None = None, *, links: boo
 
 
 def paths(want: Wish) -> dict[str, tuple[str, ...]]:
-    """Name the paths whose state decides anything, by node; also the note that a restore leaves."""
+    """Name the paths whose state decides anything, by node; also the notes that interrupted tasks leave."""
     specs = [want.spec(node, HostState(node.name), formed=True) for node in want.cluster.nodes]
     return {
         spec.node: (
@@ -48,6 +49,7 @@ def paths(want: Wish) -> dict[str, tuple[str, ...]]:
             *bundle_paths(want),
             *schedule.installed(want.cluster),
             kept_path(want.cluster),
+            pending_change.PATH,
         )
         for spec in specs
     }

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Literal
 
@@ -11,8 +11,7 @@ from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import none_reached
 from ...observed.data_loss import gone, joining
 from ...observed.state import ClusterState, Data, Member
-from ..rollout import membership
-from ..rollout.begun import Begun, advised, of
+from ..rollout import membership, pending_change
 from ..session import Session
 
 Role = Literal["leader", "voter", "learner", "unstarted", "ghost", "not a member"]
@@ -48,16 +47,15 @@ def members(session: Session) -> Members:
     """Ask all nodes, and compare."""
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
-    now = session.observe()
-    rows = tuple(_finishing(_rows(session.cluster, now), of(session))) if now.members else ()
+    now = session.observe(dict.fromkeys(session.fleet.hosts, (pending_change.PATH,)))
+    rows = tuple(_pending_first(session.cluster, now)) if now.members else ()
     return Members(session.cluster.name, rows, bool(now.members), tuple(sorted(now.unreachable)))
 
 
-def _finishing(rows: Iterable[Row], found: Sequence[Begun]) -> Iterator[Row]:
-    """Advise to finish a run that was cut off, where something is not as it should be."""
-    for row in rows:
-        name = row.node or row.name or f"{row.id:x}"
-        yield replace(row, fix=advised(name, row.fix, found)) if row.fix else row
+def _pending_first(cluster: ClusterSpec, now: ClusterState) -> Iterator[Row]:
+    """Advise to finish an interrupted removal or replacement: the usual advice could undo it."""
+    pending = pending_change.advice(cluster, now)
+    return (replace(row, fix=pending.get(row.node or "", row.fix)) for row in _rows(cluster, now))
 
 
 def _rows(cluster: ClusterSpec, now: ClusterState) -> Iterator[Row]:

@@ -22,7 +22,7 @@ from ...preflight import checks
 from ...remote.host import Host
 from ..deploy import moved_aside
 from ..ownership import kept_path
-from ..rollout import begun, lost_certificates, restore_state
+from ..rollout import lost_certificates, pending_change, restore_state
 from ..rollout.membership import misnamed
 from ..rollout.stability import GLANCE, settled
 from ..session import Session
@@ -35,7 +35,7 @@ def status(session: Session) -> Status:
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
     cluster = session.cluster
-    paths = {node.name: (kept_path(cluster),) for node in cluster.nodes}
+    paths = {node.name: (kept_path(cluster), pending_change.PATH) for node in cluster.nodes}
     dials = _dials(session)
     now = settled(lambda: session.observe(paths, dials), len(cluster.nodes), GLANCE)
     days = session.fleet.each(lambda host: _days(session, host), doing="read certificates")
@@ -47,7 +47,7 @@ def status(session: Session) -> Status:
     if theirs := [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]:
         # with nothing of ours there yet, what brings a cluster up would come in the place of theirs
         advice = advice if now.formed else tuple(" ".join(line.split()) for line in theirs)
-    advice = (*begun.first(found.members, begun.of(session)), *advice) if advice else ()
+    advice = (*pending_change.advice(cluster, now).values(), *advice)
     return replace(
         found, advice=(*_first(session, now), *_apart(session, now), *advice, *beside, *_waiting(session))
     )

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import pytest
 
+from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.plan.journal import beside
 from tests.cluster import drive, kept, obedient
-from tests.cluster.killing import KILLED
+from tests.cluster.killing import CUT, KILLED
 from tests.cluster.rotation_killed import killed
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 
-OFF_THE_LIST, MOVED_ASIDE = 1, 3
+OFF_THE_LIST, MOVED_ASIDE = 2, 4
 """The steps of a removal after which the member is gone, and after which its data is, too, and its host remembers it."""
 
 
@@ -41,8 +43,41 @@ def test_a_removal(lab3: Lab) -> None:
 
     assert killed(lab3, MOVED_ASIDE, "after", *removal).code == KILLED
     advice = drive.document(lab3, "status")["advice"]
-    assert advice[0].startswith("`remove-node --name n3` was begun")
+    assert advice[0].startswith("`remove-node --name n3` has not finished")
     assert any("`replace-node --name n3` adds it" in line for line in advice[1:])
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
     assert obedient.obey(lab3) == []
     assert {drive.get(node, "precious") for node in lab3.nodes} == {"kept"}
+    assert notes(lab3) == []
+
+
+def test_a_replacement(lab3: Lab) -> None:
+    """The host says that it was begun, so a laptop without the journal finishes it, and keeps the new member."""
+    kept.serve(lab3)
+    drive.put(lab3.nodes[0], "precious", "kept")
+    replacement = ("replace-node", "--name", "n3", "-y", "--confirm", lab3.name)
+    old = member_id(lab3, "n3")
+    assert drive.run(lab3, "all", "start etcd", "after", *replacement, program=CUT).code == KILLED
+    beside(lab3.inventory).unlink()
+    assert drive.document(lab3, "status")["advice"][0].startswith("`replace-node --name n3` has not finished")
+    new = member_id(lab3, "n3")
+    assert new != old
+
+    assert drive.run(lab3, "all", "promote n3 to a voter", "after", *replacement, program=CUT).code == KILLED
+    beside(lab3.inventory).unlink()
+    assert notes(lab3) == ["n3"]
+    drive.tells(drive.must(lab3, *replacement), "nothing to do")
+    assert member_id(lab3, "n3") == new
+    assert notes(lab3) == []
+    assert obedient.obey(lab3) == []
+    assert {drive.get(node, "precious") for node in lab3.nodes} == {"kept"}
+
+
+def member_id(lab: Lab, name: str) -> str:
+    return next(row["id"] for row in drive.document(lab, "members")["members"] if row["node"] == name)
+
+
+def notes(lab: Lab) -> list[str]:
+    """Name the nodes that have the note of an unfinished change."""
+    script = "ls /var/lib/etcdctl-remote/member-change 2>/dev/null || :"
+    return [node.name for node in lab.nodes if execute(node, script)]

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from etcdctl_remote.plan.step import Plan, Progress, Step
+from etcdctl_remote.remote.host import Command
 
 if TYPE_CHECKING:
     from tests.unit.operations.world import World
@@ -40,6 +41,17 @@ class Name:
     """A host of which only the name matters."""
 
     name: str
+
+
+@dataclass(frozen=True)
+class Deleting(Name):
+    """A host on which a task deletes files outside of a plan."""
+
+    world: World
+
+    def run(self, command: Command) -> None:
+        for path in command.args:
+            self.world.machines[self.name].paths.pop(path, None)
 
 
 class WorldFleet:

@@ -8,8 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.operations.members import removed, replaced
-from etcdctl_remote.operations.rollout import begun
 from etcdctl_remote.operations.session import Ways
 from etcdctl_remote.operations.upkeep import defrag_time, revision_times
 from etcdctl_remote.plan import entries as module
@@ -57,13 +55,10 @@ def test_what_is_written_is_sound() -> None:
 
 
 def test_whoever_reads_back_gets_through_any_damage(tmp_path: Path) -> None:
-    """`members`, `defrag`, `remove-node`, `replace-node`, `compact` and backups go by the journal."""
+    """`defrag`, `compact` and backups go by the journal."""
     lines = damaged()
     for number in range(0, len(lines), 7):
         some = [*map(json.dumps, SOUND[:3]), *lines[number : number + 7]]
-        begun.begun(entries(some))
-        removed.removal_of(entries(some), "n1")
-        replaced.past(entries(some), "mine", "n1", "")
         defrag_time.seen(entries(some))
         tuple(revision_times._noted(entries(some), 0xC1))
         saved(some)

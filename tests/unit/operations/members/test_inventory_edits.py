@@ -21,7 +21,7 @@ from etcdctl_remote.operations.session import Ways
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.operations.carrying import Name
+from tests.unit.operations.carrying import Deleting
 from tests.unit.operations.certificates.test_store import consent
 from tests.unit.operations.rollout.test_planner import wish
 from tests.unit.operations.roster import Entry, Peopled, founded
@@ -71,7 +71,7 @@ class Answers:
 
 
 def opened(want: Wish, world: Peopled, *lost: str) -> Held:
-    hosts: dict[str, Any] = {name: Name(name) for name in world.machines if name not in lost}
+    hosts: dict[str, Any] = {name: Deleting(name, world) for name in world.machines if name not in lost}
     return Held(want.cluster, Fleet(hosts), None, Ways(), world=world, generation=want.generation)
 
 

@@ -3,23 +3,20 @@
 from __future__ import annotations
 
 import itertools
-import json
-from collections.abc import Iterable
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.add import plan as growth
-from etcdctl_remote.operations.members.replace import Swap, cleared, plan
-from etcdctl_remote.operations.members.replaced import came, past
-from etcdctl_remote.operations.rollout import membership, planner
+from etcdctl_remote.operations.members.replace import Swap, came, cleared, plan
+from etcdctl_remote.operations.rollout import membership, pending_change, planner
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
-from etcdctl_remote.plan.entries import entries
 from etcdctl_remote.plan.permit import risks
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, RemoveMember
@@ -32,21 +29,18 @@ from tests.unit.operations.world import Crash, World, run
 AT = datetime(2026, 11, 22, tzinfo=UTC)
 
 
-def planned(want: Wish, now: ClusterState, name: str, by: str, lines: Iterable[str] = ()) -> Plan:
+def planned(want: Wish, now: ClusterState, name: str, by: str) -> Plan:
     old = membership.find(want.cluster, now, name)
     new = want.cluster.node(by or name)
-    swap = Swap(want, old, new, AT, came(now, old, new, past(entries(lines), "mine", name, by)))
+    swap = Swap(want, old, new, AT, came(now, old, new))
     refuse_unfit_hosts(want, cleared(swap, now), [by or name])
     return plan(swap, now)
 
 
-def noted(world: World, name: str, by: str, **end: int) -> list[str]:
-    """The journal of a run that did what happened in this world; without an `exit` it was cut off."""
-    asked = {"name": name, "with": by, "dry_run": False}
-    found: list[dict[str, object]] = [{"event": "start", "task": "replace-node", "arguments": asked}]
-    found += [{"event": "step", "host": host, "step": step} for host, step in world.done]
-    found += [{"event": "end", **end}] if end else []
-    return [json.dumps({"run": "before", **entry}) for entry in found]
+def verified(world: World) -> None:
+    """The run has ended well, and deleted its note."""
+    for machine in world.machines.values():
+        machine.paths.pop(pending_change.PATH, None)
 
 
 def lose(world: Peopled, name: str, *, all_of_it: bool = False) -> None:
@@ -135,29 +129,28 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, name: str,
             run(planned(want, world.observe(), name, by), world)
         world.budget = None
         world.write("between")
-        run(planned(want, world.observe(), name, by, noted(world, name, by)), world)
+        run(planned(want, world.observe(), name, by), world)
         settled(want, world, name if by else "")
         assert len(world.machines[name].aside) == (0 if lost else 1)
+        assert not planned(want, world.observe(), name, by), "killed once more, before it was verified"
 
 
-def test_only_a_run_that_was_cut_off_is_gone_on_with(tmp_path: Path) -> None:
-    """Not one that ended well, nor where the new member is not well, or is the old one still."""
+def test_the_new_member_is_kept_while_the_note_is_there(tmp_path: Path) -> None:
+    """Unless it has lost its data; once the run has ended well, the next one replaces it."""
     want, world = begun(tmp_path, "", "")
     before = planned(want, world.observe(), "n2", "")
-    assert planned(want, world.observe(), "n2", "", noted(world, "n2", "")).changes == before.changes
-    world.done.clear()
     run(before, world)
-    again = planned(want, world.observe(), "n2", "", noted(world, "n2", ""))
+    again = planned(want, world.observe(), "n2", "")
     assert not again
     assert "run this again once it has ended well" in " ".join(again.notes)
-    assert planned(want, world.observe(), "n2", "", noted(world, "n2", "", exit=0)).changes == before.changes
-    assert planned(want, world.observe(), "n2", "", noted(world, "n2", "", exit=1)).changes == 0
-    assert planned(want, world.observe(), "n2", "", noted(world, "n1", "")).changes == before.changes
-    dry = {"event": "start", "task": "replace-node", "arguments": {"name": "n2", "with": "", "dry_run": True}}
-    looked = [json.dumps({"run": "dry", **entry}) for entry in (dry, {"event": "end", "exit": 0})]
-    assert not planned(want, world.observe(), "n2", "", [*noted(world, "n2", ""), *looked])
+    assert planned(want, world.observe(), "n3", "").changes == before.changes, "the note is about n2"
     lose(world, "n2")
-    assert planned(want, world.observe(), "n2", "", noted(world, "n2", ""))
+    second = world.who["n2"]
+    run(planned(want, world.observe(), "n2", ""), world)
+    assert second not in world.roster
+    assert not planned(want, world.observe(), "n2", "")
+    verified(world)
+    assert planned(want, world.observe(), "n2", "").changes == before.changes
 
 
 @pytest.mark.parametrize("size", [2, 4])
@@ -172,7 +165,7 @@ def test_killed_anywhere_by_another_host_in_clusters_of_any_size(tmp_path: Path,
             run(planned(want, world.observe(), "n1", new), world)
         except Crash:
             world.budget = None
-            run(planned(want, world.observe(), "n1", new, noted(world, "n1", new)), world)
+            run(planned(want, world.observe(), "n1", new), world)
             settled(want, world, "n1")
         else:
             break
@@ -185,13 +178,31 @@ def test_who_votes_already_takes_nobodys_place(tmp_path: Path) -> None:
     with pytest.raises(Refused, match="n4 is a voter already: n5 would go") as caught:
         planned(want, world.observe(), "n5", "n4")
     assert "`remove-node --name n5`" in (caught.value.hint or "")
-    added = {"event": "start", "task": "add-node", "arguments": {"name": ["n4"], "dry_run": False}}
-    since = [json.dumps({"run": "added", **entry}) for entry in (added, {"event": "end", "exit": 0})]
-    cut_off = noted(world, "n5", "n4")
-    for lines in (noted(world, "n5", "n4", exit=0), noted(world, "n5", "n3"), [*cut_off, *since]):
-        with pytest.raises(Refused):
-            planned(want, world.observe(), "n5", "n4", lines)
-    assert planned(want, world.observe(), "n5", "n4", cut_off)
+
+
+@pytest.mark.parametrize(
+    ("host", "text", "resumed"),
+    [
+        ("n4", "replace-node n5 {n5:x}", True),
+        ("n4", "replace-node n5 77", False),
+        ("n4", "replace-node n3 {n5:x}", False),
+        ("n4", "remove-node n5 {n5:x}", False),
+        ("n3", "replace-node n5 {n5:x}", False),
+    ],
+)
+def test_only_the_note_of_this_replacement_lets_a_voter_take_the_place(
+    tmp_path: Path, host: str, text: str, resumed: bool
+) -> None:
+    """It lies on the new node, and names the old node and the very member that is listed."""
+    want = wish(tmp_path, 5)
+    world = founded(want)
+    world.write_files(host, [FileSpec(pending_change.PATH, f"{text}\n".format(**world.who).encode())])
+    if resumed:
+        run(planned(want, world.observe(), "n5", "n4"), world)
+        settled(want, world, "n5")
+    else:
+        with pytest.raises(Refused, match="n4 is a voter already"):
+            planned(want, world.observe(), "n5", "n4")
 
 
 @pytest.mark.parametrize("by", ["", "n2"])

@@ -323,7 +323,7 @@ def test_a_leader_goes_after_a_hand_over(tmp_path: Path) -> None:
     todo = without(want, world.observe(), "n1")
     run(todo, world)
     assert (world.removed_leading, len(world.roster)) == ([], 2)
-    assert lost_in_the_election(tmp_path).stages[0].title == todo.stages[1].title
+    assert lost_in_the_election(tmp_path).stages[0].title == todo.stages[2].title
 
 
 @dataclass

@@ -1,0 +1,98 @@
+"""The note on a host that a removal or replacement of a member has begun and not finished.
+
+The member list shows what was done, but not what was asked for: a node that is not listed may be half
+removed or half replaced, and a voter may be the old member or its successor. The note tells them apart, for
+any laptop. It is the first step of the plan, and is deleted once the result is verified.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+from enum import StrEnum
+
+from ... import untrusted
+from ...desired.host.spec import DirSpec, FileSpec
+from ...desired.inventory.model import ClusterSpec
+from ...observed.state import ClusterState
+from ...plan.step import Stage
+from ...plan.steps.node import Remove, WriteFiles
+from ...remote.as_owner import OWN
+from ..session import Session
+
+PATH = f"{OWN}/member-change"
+
+
+class Task(StrEnum):
+    """The tasks that write the note."""
+
+    REMOVE = "remove-node"
+    REPLACE = "replace-node"
+
+
+_NOTE = re.compile(rf"({'|'.join(Task)}) ({untrusted.MEMBER.pattern}) ({untrusted.HEX.pattern})\n")
+
+
+@dataclass(frozen=True)
+class PendingChange:
+    """What one note says."""
+
+    host: str
+    """Where it lies: on the new node of a replacement; for a removal, on a voter that stays."""
+    task: Task
+    name: str
+    """The task's `--name`."""
+    member_id: int
+    """The member that goes; 0 if none was listed."""
+
+    @property
+    def names(self) -> frozenset[str]:
+        """The nodes that it is about."""
+        return frozenset({self.name, self.host} if self.task is Task.REPLACE else {self.name})
+
+    @property
+    def command(self) -> str:
+        """The command that finishes it."""
+        successor = f" --with {self.host}" if len(self.names) > 1 else ""
+        return f"{self.task} --name {self.name}{successor}"
+
+
+def recording(change: PendingChange) -> Stage:
+    """Plan to write the note."""
+    note = FileSpec(PATH, f"{change.task} {change.name} {change.member_id:x}\n".encode(), 0o600)
+    step = WriteFiles(change.host, f"write {PATH}, until the task is done", (note,), (DirSpec(OWN, 0o700),))
+    return Stage(f"Note on {change.host} that {change.command} has begun", (step,))
+
+
+def read(now: ClusterState) -> Iterator[PendingChange]:
+    """Read the notes of all hosts; a file that is no note is ignored. `PATH` has to be observed."""
+    for node, host in sorted(now.hosts.items()):
+        file = host.paths.get(PATH)
+        if note := _NOTE.fullmatch(file.text or "") if file else None:
+            yield PendingChange(node, Task(note[1]), note[2], int(note[3], 16))
+
+
+def advice(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+    """Name, by node, the command to run again: other advice about that node could undo it.
+
+    Never for a voter: a note that is stale or forged must not make a member that serves look unfinished.
+    """
+    voters = {voter.name for voter in now.voters if voter.started}
+    others = {node.name for node in cluster.nodes} - voters if voters else set()
+    return {
+        name: f"`{change.command}` has not finished: run it again before anything else is done to {name}"
+        for change in read(now)
+        for name in sorted(change.names & others)
+    }
+
+
+def clear(session: Session, now: ClusterState, names: Collection[str]) -> None:
+    """Delete the notes about these nodes, once a task has verified what became of them.
+
+    This is no step of the plan: a run that dies before it has verified its result must find the note again.
+    """
+    for change in read(now):
+        if not change.names.isdisjoint(names):
+            step = Remove(change.host, f"remove {PATH}", (PATH,), parents=(OWN,))
+            step.run(session.fleet.hosts[change.host], lambda done, total: None)

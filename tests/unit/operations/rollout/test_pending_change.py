@@ -1,0 +1,171 @@
+"""An interrupted removal or replacement is noted on a host: the advice finishes it, from any laptop."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.host.spec import FileSpec
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.operations.deploy import destroy
+from etcdctl_remote.operations.deploy.deploy import deploy
+from etcdctl_remote.operations.members.remove import remove_node
+from etcdctl_remote.operations.members.replace import replace_node
+from etcdctl_remote.operations.rollout import lost_certificates, pending_change
+from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.status.members import members
+from etcdctl_remote.operations.status.status import status
+from etcdctl_remote.pki.store import Store
+from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.remote.fleet import Fleet
+from tests.unit.operations.carrying import Deleting
+from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.here import Canned, session
+from tests.unit.operations.members.test_inventory_edits import PLAIN
+from tests.unit.operations.members.test_remove import AT
+from tests.unit.operations.members.test_replace import lose, planned
+from tests.unit.operations.rollout.test_planner import wish
+from tests.unit.operations.roster import Peopled, founded
+from tests.unit.operations.rotating import Worldly
+from tests.unit.operations.world import Crash, run
+
+REMOVAL = "`remove-node --name n3` has not finished: run it again before anything else is done to n3"
+
+OFF_THE_LIST = 3
+"""Steps of the removal of a follower until it is off the list: the note, the hand-over, the removal."""
+
+
+@pytest.fixture
+def want(tmp_path: Path) -> Wish:
+    """Three nodes, with their inventory and their certificates on disk."""
+    found = wish(tmp_path)
+    found.cluster.source.write_text(PLAIN)
+    (tmp_path / "certs").rename(tmp_path / "kept")
+    (tmp_path / "certs").mkdir()
+    (tmp_path / "kept").rename(Store.beside(found.cluster).root)
+    return found
+
+
+def opened(want: Wish, world: Peopled) -> Worldly:
+    """Open a session on the inventory as it is now, without a journal."""
+    cluster = reader.load(want.cluster.source)
+    fleet = Fleet({node.name: Deleting(node.name, world) for node in cluster.nodes})
+    return Worldly(cluster, fleet, None, Ways(), world=world)
+
+
+def remove(want: Wish, world: Peopled, name: str) -> Plan:
+    return remove_node(opened(want, world), consent([], confirm="demo"), name)
+
+
+def half_removed(want: Wish) -> Peopled:
+    world = founded(want)
+    world.budget = OFF_THE_LIST
+    with pytest.raises(Crash):
+        remove(want, world, "n3")
+    world.budget = None
+    assert world.entry("n3") is None
+    return world
+
+
+def commands(world: Peopled) -> list[str]:
+    return [change.command for change in pending_change.read(world.observe())]
+
+
+def test_members_and_deploy_advise_to_finish_a_removal(want: Wish) -> None:
+    """Its node is off the list and in the inventory: the usual advice would add it again."""
+    world = half_removed(want)
+    assert [row.fix for row in members(opened(want, world)).rows] == ["", "", REMOVAL]
+    with pytest.raises(Refused) as caught:
+        deploy(opened(want, world), consent([], dry_run=True))
+    assert list(caught.value.hosts) == ["n3"]
+    assert caught.value.hosts["n3"].startswith(REMOVAL)
+
+
+def test_status_says_the_same_first(want: Wish, monkeypatch: pytest.MonkeyPatch) -> None:
+    """An operator who follows its first line finishes what was asked for."""
+    world = half_removed(want)
+    monkeypatch.setattr(Session, "observe", lambda self, *asked: world.observe(*asked))
+    monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
+    monkeypatch.setattr(lost_certificates, "gone", lambda session: False)
+    assert status(session(*map(Canned, world.machines), spec=want.cluster)).advice[0] == REMOVAL
+
+
+def test_the_note_goes_when_the_removal_is_done(want: Wish) -> None:
+    """Not in a dry run. A script may then ask once more; a name that never was a node is still a mistake."""
+    world = half_removed(want)
+    remove_node(opened(want, world), consent([], dry_run=True), "n3")
+    assert commands(world) == ["remove-node --name n3"]
+    assert remove(want, world, "n3")
+    assert commands(world) == []
+    del world.machines["n3"]
+    again = remove(want, world, "n3")
+    assert not again
+    assert "n3 was removed already" in again.notes[0]
+    assert not replace_node(opened(want, world), consent([]), "n3", "n2")
+    with pytest.raises(UsageError, match="no node and no member n9"):
+        remove(want, world, "n9")
+    with pytest.raises(UsageError, match="no node and no member n9"):
+        replace_node(opened(want, world), consent([]), "n9", "n2")
+
+
+def test_a_node_that_is_only_off_the_list_is_not_called_removed(want: Wish) -> None:
+    """It was taken out of the inventory by hand: its etcd may still run."""
+    world = half_removed(want)
+    want.cluster.source.write_text(PLAIN.replace("  n3: 10.0.0.3 # third\n", ""))
+    with pytest.raises(UsageError, match="its removal has not finished") as caught:
+        remove(want, world, "n3")
+    assert "put n3 back into" in caught.value.hint
+
+
+def test_a_replacement_that_did_all_its_steps_only_deletes_its_note(want: Wish) -> None:
+    """The same words, with the cluster's name, do not replace the new member."""
+    world = founded(want)
+    run(planned(want, world.observe(), "n2", ""), world)
+    new = world.who["n2"]
+    assert commands(world) == ["replace-node --name n2"]
+    assert not replace_node(opened(want, world), consent([], confirm="demo"), "n2", "")
+    assert (world.who["n2"], commands(world)) == (new, [])
+
+
+def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
+    """Otherwise the new node would be added, and the old one stay."""
+    wider = wish(tmp_path, 4)
+    world = founded(wish(tmp_path), [wider])
+    lose(world, "n3")
+    todo = planned(wider, world.observe(), "n3", "n4")
+    run(replace(todo, stages=todo.stages[:2]), world)
+    advice = pending_change.advice(wider.cluster, world.observe())
+    assert list(advice) == ["n3", "n4"]
+    assert all(line.startswith("`replace-node --name n3 --with n4`") for line in advice.values())
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "remove-node n2 77\n",
+        "replace-node n2 77\n",
+        "remove-node n9 77\n",
+        "destroy n3 77\n",
+        "remove-node n3`;x 77\n",
+        "remove-node n3 77\nmore\n",
+        "remove-node n3",
+        "",
+    ],
+)
+def test_a_note_that_is_stale_or_damaged_gives_no_advice(want: Wish, text: str) -> None:
+    """It is about a voter, or about no node, or it is no note."""
+    world = half_removed(want)
+    world.write_files("n1", [FileSpec(pending_change.PATH, text.encode())])
+    assert pending_change.advice(want.cluster, world.observe()) == {}
+
+
+def test_destroy_takes_the_note_along(want: Wish) -> None:
+    """The next cluster on these hosts does not inherit it."""
+    world = half_removed(want)
+    now = world.observe(destroy.installed(want.cluster))
+    run(destroy.plan(want.cluster, now, AT, token=want.generation.token, delete_data=False), world)
+    assert commands(world) == []
