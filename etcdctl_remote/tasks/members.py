@@ -108,7 +108,7 @@ def replace_node(context: Context, asked: Asked, name: str = "", with_: str = ""
     def run(opened: Session, consent: Consent) -> Plan:
         from ..operations.members.replace import replace_node as operation
 
-        return operation(opened, consent, name, with_)
+        return operation(opened, consent, name, with_ or name)
 
     noted = {"name": name, "with": with_}
     done = "the new member votes and serves: seen by a majority"

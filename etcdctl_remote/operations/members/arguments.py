@@ -8,7 +8,6 @@ from pathlib import Path
 from ...desired.inventory import reader, words
 from ...desired.inventory.model import ClusterSpec
 from ...errors import UsageError, refuse_mistakes
-from ..rollout import membership
 
 
 def readdress(path: Path, name: str, address: str) -> None:
@@ -52,10 +51,10 @@ def _unfit(cluster: ClusterSpec, address: str) -> Iterator[UsageError]:
 
 def remove_node(path: Path, name: str) -> None:
     """Refuse to remove nobody, or the only node; who is in no inventory may be a member all the same."""
-    refuse_mistakes((*_missing(name), *only(reader.load(path), name)))
+    refuse_mistakes((*_missing(name), *_only_node(reader.load(path), name)))
 
 
-def only(cluster: ClusterSpec, name: str) -> Iterator[UsageError]:
+def _only_node(cluster: ClusterSpec, name: str) -> Iterator[UsageError]:
     """Tell that a node is the only one: a cluster cannot be without a member."""
     if [node.name for node in cluster.nodes] == [name]:
         yield UsageError(
@@ -89,7 +88,9 @@ def _missing(name: str) -> Iterator[UsageError]:
 
 
 def _unknown(cluster: ClusterSpec, names: Collection[str]) -> Iterator[UsageError]:
-    try:
-        membership.unknown(cluster, [*filter(None, names)])
-    except UsageError as mistake:
-        yield mistake
+    known = [node.name for node in cluster.nodes]
+    if unknown := [name for name in names if name and name not in known]:
+        yield UsageError(
+            f"{', '.join(unknown)}: not in {cluster.source.name}; nothing was changed",
+            f"its nodes are {', '.join(known)}; put a new one there first",
+        )

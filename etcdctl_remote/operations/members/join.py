@@ -7,13 +7,12 @@ No process of another member is touched.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 
 from ...desired.host.hostspec import Membership, host_spec
 from ...desired.host.spec import HostSpec
-from ...desired.inventory.model import NodeSpec, Version, url
-from ...errors import Refused
+from ...desired.inventory.model import ClusterSpec, NodeSpec, Version, url
 from ...observed.state import ClusterState, Data, HostState, Member, quorum
 from ...plan import gates
 from ...plan.board import LAG
@@ -25,7 +24,7 @@ from ...quantities import size
 from ..ownership import identity_path
 from ..rollout import membership
 from ..rollout.check_settings import installed
-from ..rollout.desired_state import Wish
+from ..rollout.desired_state import Wish, as_paths
 from ..rollout.first_start import clearing, failing
 from ..rollout.planner import installing
 from .promote import promoting
@@ -45,10 +44,8 @@ class Joiner:
     node: NodeSpec
     host: HostState
     """As it is, or as it will be once what was there is taken away."""
-    others: tuple[Member, ...]
-    """Who is listed by then, without it."""
-    mine: Member | None = None
-    """Its entry, if it is listed already."""
+    members: tuple[Member, ...]
+    """The member list when its turn comes."""
 
     @property
     def url(self) -> str:
@@ -56,14 +53,34 @@ class Joiner:
         return self.want.cluster.peer_url(self.node)
 
     @property
-    def listing(self) -> tuple[Member, ...]:
-        """Who is listed then, with it."""
-        return (*self.others, self.mine or newcomer(self.want, self.node))
+    def member(self) -> Member | None:
+        """Its entry, if it is listed already."""
+        return membership.at(self.members, self.url)
+
+    @property
+    def others(self) -> tuple[Member, ...]:
+        """The member list without it."""
+        return tuple(member for member in self.members if self.url not in member.peer_urls)
+
+    @property
+    def members_after(self) -> tuple[Member, ...]:
+        """The member list once it has joined; etcd chooses its id."""
+        return (
+            *self.others,
+            Member(0, self.node.name, (self.url,), (self.want.cluster.client_url(self.node),)),
+        )
+
+    @property
+    def host_after(self) -> HostState:
+        """The host with the files that joining writes."""
+        if self.host.unit.running or self.host.data is Data.MEMBER:
+            return self.host
+        return replace(self.host, paths={**self.host.paths, **as_paths(self.spec())})
 
     def spec(self) -> HostSpec:
         """Say what its host should look like before its first start: no marker yet, and no identity."""
         cluster, generation = self.want.cluster, self.want.generation
-        whole = membership.initial_cluster(cluster, self.listing)
+        whole = membership.initial_cluster(cluster, self.members_after)
         return host_spec(
             cluster,
             self.node,
@@ -75,26 +92,21 @@ class Joiner:
         )
 
 
-def newcomer(want: Wish, node: NodeSpec) -> Member:
-    """Imagine a member that is not added yet."""
-    return Member(0, node.name, (want.cluster.peer_url(node),), (want.cluster.client_url(node),))
-
-
 def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
     """Install, add as a learner, start, let it catch up, promote: whatever of it is still to do."""
-    name, mine, begun = joiner.node.name, joiner.mine, joiner.host.data is Data.MEMBER
+    name, mine, begun = joiner.node.name, joiner.member, joiner.host.data is Data.MEMBER
     if mine and not mine.learner and mine.started:
         return
-    if mine and lost(joiner):
-        yield from _off(joiner, mine, now)
-        joiner, mine = replace(joiner, mine=None), None
+    if mine and _lost_data(mine, joiner.host):
+        yield from _remove_learner(joiner, mine, now)
+        joiner, mine = replace(joiner, members=joiner.others), None
     if not joiner.host.unit.running and not begun:
         yield from _clear(joiner, now)
         spec = joiner.spec()
         install = [*installing(joiner.want, spec, joiner.host), installed(joiner.want, now, spec)]
         by_hand = mine is not None and not mine.learner
         untouched = _untouched(joiner)
-        gate = untouched if by_hand else gates.every(untouched, may_join(joiner))
+        gate = untouched if by_hand else gates.every(untouched, _addable(joiner))
         yield Stage(f"Install on {name}", tuple(install), gate=gate)
         title = f"Make {name} the voter that was added" if by_hand else f"Add {name} as a learner"
         yield Stage(title, (replace(_add(joiner, now), listed=by_hand),), gate=gate)
@@ -109,15 +121,14 @@ def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
         yield from promoting(now, name, joiner.url)
 
 
-def lost(joiner: Joiner) -> bool:
-    """Whether a learner has had data once, which is gone: its leader would count on what it has forgotten."""
-    mine, host = joiner.mine, joiner.host
-    known = host.marker is not None and mine is not None and host.marker.member_id == mine.id
-    return mine is not None and mine.learner and host.data is not Data.MEMBER and (mine.started or known)
+def _lost_data(member: Member, host: HostState) -> bool:
+    """Whether a learner had data once, and has none: the leader would count on entries that it has lost."""
+    marked = host.marker is not None and host.marker.member_id == member.id
+    return member.learner and host.data is not Data.MEMBER and (member.started or marked)
 
 
-def _off(joiner: Joiner, mine: Member, now: ClusterState) -> Iterator[Stage]:
-    """Take our own learner off the list: it votes for nothing."""
+def _remove_learner(joiner: Joiner, mine: Member, now: ClusterState) -> Iterator[Stage]:
+    """Take the node's own learner off the list: it counts for no quorum."""
     name = joiner.node.name
     via, etcdctl = membership.asked(now, but=[name])
     step = RemoveMember(via, name, mine.id, etcdctl)
@@ -192,36 +203,35 @@ def _untouched(joiner: Joiner) -> Gate:
     return gate
 
 
-def may_join(joiner: Joiner) -> Gate:
-    """There is a quorum, one cluster, no learner but this one, and as many voters serve as etcd wants to see."""
-    return lambda now: unaddable(joiner, now, way=": mend it, or `replace-node` it, which removes first")
+def _addable(joiner: Joiner) -> Gate:
+    """etcd would add the node."""
+    advice = ": mend it, or `replace-node` it, which removes first"
+    return lambda now: unaddable(joiner.want.cluster, joiner.node, now, advice)
 
 
-def unaddable(joiner: Joiner, now: ClusterState, way: str = "") -> str | None:
-    """Say why etcd would not add a node, and which `way` leads on where too few voters serve."""
+def unaddable(cluster: ClusterSpec, node: NodeSpec, now: ClusterState, advice: str = "") -> str | None:
+    """Say why etcd would not add a node; `advice` is appended if too few voters serve."""
     if not now.has_quorum:
         return "no member answers a linearizable read: the quorum is lost"
     if len(now.cluster_ids) > 1:
         return f"{len(now.cluster_ids)} different clusters answer"
-    learners = [m for m in now.members if m.learner and joiner.url not in m.peer_urls]
-    if learners:
-        other = learners[0].name or f"{learners[0].id:x}"
-        return f"{other} is a learner: `promote` it, or `remove-node --name {other}`, before {joiner.node.name} is added"
-    if odd := [m for m in now.members if m.odd and joiner.url not in m.peer_urls]:
-        other = odd[0].name or f"{odd[0].id:x}"
+    peer = cluster.peer_url(node)
+    blocking = [m for m in now.members if (m.learner or m.odd) and peer not in m.peer_urls]
+    if blocking:
+        other = blocking[0].name or f"{blocking[0].id:x}"
+        if blocking[0].learner:
+            return f"{other} is a learner: `promote` it, or `remove-node --name {other}`, before {node.name} is added"
         return (
             f"{other} is listed at an address that no member has, and who joins needs all addresses: "
-            f"`remove-node --name {other}` before {joiner.node.name} is added"
+            f"`remove-node --name {other}` before {node.name} is added"
         )
-    few = None if membership.at(now.members, joiner.url) else _too_few(now)
-    return few and few + way
+    few = None if membership.at(now.members, peer) else _too_few(now)
+    return few and few + advice
 
 
 def _too_few(now: ClusterState) -> str | None:
     """Say why etcd would add nobody: it wants a majority of one more to be there, before 3.5.30 and 3.6.11 all."""
-    voters = now.voters
-    serving = {host.member_id for host in now.hosts.values() if host.serving}
-    away = [voter.name or f"{voter.id:x}" for voter in voters if voter.id not in serving]
+    voters, away = now.voters, membership.silent_voters(now)
     careful = any(_wants_all(host.endpoint.version) for host in now.hosts.values() if host.endpoint)
     need = len(voters) if careful or len(voters) == 1 else quorum(len(voters) + 1)
     if len(voters) - len(away) >= need:
@@ -243,7 +253,7 @@ def _listed(joiner: Joiner) -> Gate:
     """It is in the list: a member that is not would find no cluster to join."""
 
     def gate(now: ClusterState) -> str | None:
-        if joiner.host.data is Data.MEMBER and joiner.mine:
+        if joiner.host.data is Data.MEMBER and joiner.member:
             return None
         found = membership.at(now.members, joiner.url)
         return None if found else f"{joiner.node.name} is not listed at {joiner.url}"
@@ -290,31 +300,3 @@ class CatchUp:
         since, before = self.first.setdefault(what, (now.taken_at, there))
         rate = (there - before) / max(now.taken_at - since, 0.001)
         return f", {spelt(rate)} a second, about {(whole - there) / rate:.0f} s more" if rate > 0 else ""
-
-
-def refuse_taken(want: Wish, now: ClusterState, node: NodeSpec) -> None:
-    """Refuse an address that another member has."""
-    peer = want.cluster.peer_url(node)
-    found = membership.at(now.members, peer)
-    mine = membership.member_of(want.cluster, now, node)
-    host = now.hosts.get(node.name)
-    if mine and found is None:
-        anew = host is not None and host.data is not Data.MEMBER
-        raise Refused(
-            f"{node.name} is member {mine.id:x} at {' '.join(mine.peer_urls)}, the inventory gives it {peer}; "
-            "nothing was changed",
-            f"its host has no data of that one: `replace-node --name {node.name}`"
-            if anew
-            else membership.way_back(want.cluster, node, mine),
-        )
-    own = {host.member_id, host.marker.member_id if host.marker else None} if host else set()
-    if found and found.started and found.name != node.name and found.id not in own:
-        raise Refused(
-            f"{peer} is the address of member {found.id:x} ({found.name}), not of {node.name}; nothing was changed",
-            "see `members`: `remove-node` that one first, or give the node another address or its old name",
-        )
-
-
-def listed_with(members: Sequence[Member], joiner: Joiner) -> tuple[Member, ...]:
-    """The list once it has joined."""
-    return (*(m for m in members if joiner.url not in m.peer_urls), newcomer(joiner.want, joiner.node))

@@ -29,8 +29,6 @@ def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:
 
 def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
     """Ask the leader itself: nobody else can hand it over."""
-    if to:
-        membership.unknown(cluster, [to])
     membership.refuse_no_quorum(cluster, now)
     leader, title = now.leader, f"move the leader of {cluster.name}"
     if leader is None:
@@ -105,6 +103,3 @@ def _leads(name: str) -> Gate:
         return None if now.leader == name else f"{now.leader or 'nobody that is seen'} leads, not {name}"
 
     return gate
-
-
-__all__ = ["move_leader", "plan"]

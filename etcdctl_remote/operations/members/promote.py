@@ -15,7 +15,7 @@ from ...plan.steps.membership import PromoteMember
 from ..consent import Consent
 from ..rollout import membership
 from ..session import Session
-from .remove import looked_at, owned, relisting
+from .remove import looked_at, owned
 
 DEADLINE = 120.0
 """Seconds for a promoted member to serve; etcd promotes nobody that is far behind."""
@@ -32,8 +32,6 @@ def promote(session: Session, consent: Consent, name: str = "") -> Plan:
 
 def plan(cluster: ClusterSpec, now: ClusterState, name: str) -> Plan:
     """Only learners; of one that is a voter already only the lists of the others may be left to write."""
-    if name:
-        membership.unknown(cluster, [name])
     membership.refuse_no_quorum(cluster, now)
     nodes = [cluster.node(name)] if name else list(cluster.nodes)
     title, notes = f"promote in {cluster.name}", list[str]()
@@ -49,7 +47,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, name: str) -> Plan:
             notes.append(Fact(f"{name} is a voter already"))
     if not stages and not name:
         notes.append(Fact("there is no learner"))
-    stages.append(relisting(cluster, now, now.members))
+    stages.append(membership.relisting(cluster, now, now.members, {}))
     todo = tuple(stage for stage in stages if stage.steps)
     lost = [node.name for node in cluster.nodes if node.name in now.unreachable]
     notes += [

@@ -17,14 +17,13 @@ from ...desired.host.render import systemd
 from ...desired.host.spec import FileSpec
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...errors import Refused, UsageError
+from ...errors import Failed, Refused, UsageError
 from ...observed import data_loss
 from ...observed.state import ClusterState, HostState, Member, quorum
-from ...plan.board import Board, board
-from ...plan.may import Intent, Risk, judge
+from ...plan.board import board
 from ...plan.permit import refuse_hopeless, risks
 from ...plan.reconcile import unit_step
-from ...plan.step import Gate, Plan, Step
+from ...plan.step import Gate, Plan, Stage, Step
 from ..ownership import identity_path
 from ..session import Session
 from .canary import watched
@@ -53,6 +52,18 @@ def peer_url(cluster: ClusterSpec, node: NodeSpec) -> str:
 def at(members: Sequence[Member], url: str) -> Member | None:
     """Find who is listed at a whole peer URL."""
     return next((member for member in members if url and url in member.peer_urls), None)
+
+
+def claimed_ids(host: HostState | None) -> set[int]:
+    """Return the member ids that a host claims: by what its etcd answers, and by its marker."""
+    ids = (host.member_id, host.marker.member_id if host.marker else None) if host else ()
+    return {each for each in ids if each is not None}
+
+
+def silent_voters(now: ClusterState) -> list[str]:
+    """Name the voters that do not serve."""
+    serving = {host.member_id for host in now.hosts.values() if host.serving}
+    return [voter.name or f"{voter.id:x}" for voter in now.voters if voter.id not in serving]
 
 
 def member_of(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member | None:
@@ -216,25 +227,11 @@ def _mistakable(
 
 def _doubtful(cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: Member) -> Iterator[str]:
     """What speaks against a member that was found by its id."""
-    twice = [
-        name
-        for name, host in now.hosts.items()
-        if name != node.name and member.id in (host.member_id, host.marker.member_id if host.marker else None)
-    ]
+    twice = [name for name, host in now.hosts.items() if name != node.name and member.id in claimed_ids(host)]
     if twice:
         yield f"{', '.join(twice)} says that it is member {member.id:x}, too: one is a copy of the other's disk"
     if member.name not in ("", node.name) and peer_url(cluster, node) not in member.peer_urls:
         yield f"member {member.id:x} calls itself {member.name}, at {' '.join(member.peer_urls)}"
-
-
-def unknown(cluster: ClusterSpec, names: Collection[str]) -> None:
-    """Refuse names that are no node of the inventory."""
-    known = [node.name for node in cluster.nodes]
-    if strange := [name for name in names if name not in known]:
-        raise UsageError(
-            f"{', '.join(strange)}: not in {cluster.source.name}; nothing was changed",
-            f"its nodes are {', '.join(known)}; put a new one there first",
-        )
 
 
 def refuse_no_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
@@ -330,11 +327,6 @@ def asked(now: ClusterState, but: Collection[str] = ()) -> tuple[str, tuple[str,
     return able[0], told.argv
 
 
-def imagined_risks(on: Board, intent: Intent) -> tuple[Risk, ...]:
-    """What an act may cost on a board as it will be by then."""
-    return judge(intent.act, (intent.target,), on).risks
-
-
 # -- initial-cluster ---------------------------------------------------------------------------
 
 
@@ -354,14 +346,22 @@ def initial_cluster(cluster: ClusterSpec, members: Sequence[Member]) -> str:
     return ",".join(f"{name}={url}" for name, url in pairs)
 
 
-def relisting(units: Mapping[str, HostState], wanted: str) -> Iterator[Step]:
-    """Rewrite `initial-cluster` in units, on disk only: no process reads it as long as it has its data."""
-    for name, host in sorted(units.items()):
-        found = host.paths.get(UNIT_PATH)
-        text = (found.text or "") if found else ""
-        fresh = relisted(text, wanted)
-        if text and fresh != text:
-            yield unit_step(name, FileSpec(UNIT_PATH, fresh.encode()), host)
+def relisting(
+    cluster: ClusterSpec, now: ClusterState, members: Sequence[Member], joined: Mapping[str, HostState]
+) -> Stage:
+    """Plan to write `initial-cluster` into the units of these members, and of the hosts that have `joined` by then.
+
+    On disk only: etcd does not read it as long as it has its data.
+    """
+    nodes, wanted = owners(cluster, now), initial_cluster(cluster, members)
+    staying = {nodes[member.id].name for member in members if member.id in nodes}
+    hosts = {name: host for name, host in now.hosts.items() if name in staying and host.told}
+    steps: list[Step] = []
+    for name, host in sorted({**hosts, **joined}.items()):
+        unit = host.paths.get(UNIT_PATH)
+        if unit and unit.text and (text := relisted(unit.text, wanted)) != unit.text:
+            steps.append(unit_step(name, FileSpec(UNIT_PATH, text.encode()), host))
+    return Stage("Write the new list of members into all units; no restart", tuple(steps))
 
 
 def relisted(unit: str, wanted: str) -> str:
@@ -388,3 +388,10 @@ def execute(session: Session, todo: Plan) -> None:
     """Carry a plan out, and measure what applications see of it."""
     with watched(session, todo):
         session.execute(todo)
+
+
+def verify_done(left: Plan, message: str) -> None:
+    """Fail if a plan that was made after the change still has steps."""
+    if left:
+        steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
+        raise Failed(message, "run it again; it goes on from here", steps)

@@ -66,7 +66,7 @@ def test_a_replacement(lab3: Lab) -> None:
     assert drive.run(lab3, "all", "promote n3 to a voter", "after", *replacement, program=CUT).code == KILLED
     beside(lab3.inventory).unlink()
     assert notes(lab3) == ["n3"]
-    drive.tells(drive.must(lab3, *replacement), "nothing to do")
+    assert "nothing to do" in drive.must(lab3, *replacement).out
     assert member_id(lab3, "n3") == new
     assert notes(lab3) == []
     assert obedient.obey(lab3) == []

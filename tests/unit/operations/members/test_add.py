@@ -8,13 +8,15 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.operations.members.add import missing, plan, telling_lost
-from etcdctl_remote.operations.members.join import CatchUp, refuse_taken
-from etcdctl_remote.operations.rollout import membership, planner
+from etcdctl_remote.operations.members import arguments
+from etcdctl_remote.operations.members.add import missing, plan, with_unreachable
+from etcdctl_remote.operations.members.join import CatchUp
+from etcdctl_remote.operations.members.new_hosts import refuse_unfit
+from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
-from tests.unit.operations.rollout.test_planner import wish
+from tests.unit.operations.rollout.test_planner import INVENTORY, wish
 from tests.unit.operations.roster import Entry, Peopled, founded
 from tests.unit.operations.world import Crash, run
 
@@ -126,7 +128,7 @@ def test_the_address_of_another_member_is_refused(tmp_path: Path) -> None:
     id = 0x77
     world.roster[id] = Entry(id, "old", want.cluster.peer_url(want.cluster.node("n4")))
     with pytest.raises(Refused, match=r"is the address of member 77 \(old\)"):
-        refuse_taken(want, world.observe(), want.cluster.node("n4"))
+        refuse_unfit(want, world.observe(), ["n4"])
 
 
 def test_data_that_comes_meanwhile_is_not_begun_beside(tmp_path: Path) -> None:
@@ -150,8 +152,10 @@ def test_another_learner_comes_first(tmp_path: Path) -> None:
 
 def test_unknown_names_change_nothing(tmp_path: Path) -> None:
     """A name that the inventory does not have is wrong usage."""
+    path = tmp_path / "inventory.yaml"
+    path.write_text(INVENTORY.format(nodes="n2: 10.0.0.2", settings=""))
     with pytest.raises(UsageError, match=r"n9: not in inventory\.yaml; nothing was changed"):
-        membership.unknown(wish(tmp_path).cluster, ["n2", "n9"])
+        arguments.known(path, "n2", "n9")
 
 
 def test_catching_up_is_told(tmp_path: Path) -> None:
@@ -235,7 +239,7 @@ def test_who_is_to_be_added_and_out_of_reach_is_named(tmp_path: Path) -> None:
     now = world.observe()
     gone = {"n3": "n3: timed out", "n5": "n5: no route to host"}
     lost = replace(now, hosts={n: h for n, h in now.hosts.items() if n not in gone}, unreachable=gone)
-    todo = telling_lost(plan(want, lost, missing(want, lost)), want.cluster, lost)
+    todo = with_unreachable(plan(want, lost, missing(want, lost)), want.cluster, lost)
     assert (todo.left_out, todo.incomplete) == (("n5",), True)
     assert "n5 is left out: n5: no route to host" in todo.notes
 

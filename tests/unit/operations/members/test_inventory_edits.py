@@ -13,8 +13,9 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.consent import Consent, Declined
+from etcdctl_remote.operations.members.leave import from_inventory
 from etcdctl_remote.operations.members.readdress import readdress
-from etcdctl_remote.operations.members.remove import forget, remove_node
+from etcdctl_remote.operations.members.remove import remove_node
 from etcdctl_remote.operations.members.replace import replace_node
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.session import Ways
@@ -130,7 +131,7 @@ def test_whose_member_is_gone_has_no_certificates_here(found: Callable[..., Town
         name: replace(host, members=tuple(m for m in host.members or () if m.name != "n2"))
         for name, host in stay.items()
     }
-    forget(town.session(), replace(now, hosts=left), town.cluster.node("n2"))
+    from_inventory(town.session(), replace(now, hosts=left), town.cluster.node("n2"))
     after = town.session().held()
     assert before
     assert after
@@ -155,5 +156,5 @@ def test_a_node_stays_in_the_inventory_while_a_member_may_be_it(tmp_path: Path) 
     world = founded(wish(tmp_path, 2), [want])
     world.roster[0x77] = Entry(0x77, "n3", "https://10.9.9.9:2380")
     with pytest.raises(Failed, match=r"n3 stays in inventory\.yaml: .*member 77 at https://10\.9\.9\.9:2380"):
-        forget(opened(want, world), world.observe(), want.cluster.node("n3"))
+        from_inventory(opened(want, world), world.observe(), want.cluster.node("n3"))
     assert want.cluster.source.read_text() == PLAIN

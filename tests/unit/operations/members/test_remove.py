@@ -14,6 +14,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState, Served, Wire
 from etcdctl_remote.operations.members import move_leader, promote
+from etcdctl_remote.operations.members.leave import Leaver
 from etcdctl_remote.operations.members.remove import plan
 from etcdctl_remote.operations.rollout import membership, planner
 from etcdctl_remote.operations.rollout.desired_state import Wish
@@ -30,8 +31,12 @@ from tests.unit.operations.world import Crash, run
 AT = datetime(2026, 11, 22, tzinfo=UTC)
 
 
+def leaver(want: Wish, now: ClusterState, name: str) -> Leaver:
+    return Leaver(want.cluster, want.generation, membership.find(want.cluster, now, name), AT)
+
+
 def planned(want: Wish, now: ClusterState, name: str) -> Plan:
-    return plan(want.cluster, now, membership.find(want.cluster, now, name), want.generation.token, AT)
+    return plan(leaver(want, now, name), now)
 
 
 def without(cluster: ClusterSpec, name: str) -> ClusterSpec:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import itertools
 from dataclasses import replace
-from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -13,28 +12,23 @@ from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.add import plan as growth
-from etcdctl_remote.operations.members.replace import Swap, came, cleared, plan
-from etcdctl_remote.operations.rollout import membership, pending_change, planner
+from etcdctl_remote.operations.members.replace import plan, refuse, replacement
+from etcdctl_remote.operations.rollout import pending_change, planner
 from etcdctl_remote.operations.rollout.desired_state import Wish
-from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
 from etcdctl_remote.plan.permit import risks
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, RemoveMember
 from tests.unit.operations.machine import Machine
-from tests.unit.operations.members.test_remove import without
+from tests.unit.operations.members.test_remove import leaver, without
 from tests.unit.operations.rollout.test_planner import wish
 from tests.unit.operations.roster import Peopled, founded
 from tests.unit.operations.world import Crash, World, run
 
-AT = datetime(2026, 11, 22, tzinfo=UTC)
-
 
 def planned(want: Wish, now: ClusterState, name: str, by: str) -> Plan:
-    old = membership.find(want.cluster, now, name)
-    new = want.cluster.node(by or name)
-    swap = Swap(want, old, new, AT, came(now, old, new))
-    refuse_unfit_hosts(want, cleared(swap, now), [by or name])
-    return plan(swap, now)
+    change = replacement(want, now, leaver(want, now, name), want.cluster.node(by or name))
+    refuse(want, now, change)
+    return plan(want, now, change)
 
 
 def verified(world: World) -> None:
@@ -142,7 +136,7 @@ def test_the_new_member_is_kept_while_the_note_is_there(tmp_path: Path) -> None:
     run(before, world)
     again = planned(want, world.observe(), "n2", "")
     assert not again
-    assert "run this again once it has ended well" in " ".join(again.notes)
+    assert "added the new member already, and it is kept" in " ".join(again.notes)
     assert planned(want, world.observe(), "n3", "").changes == before.changes, "the note is about n2"
     lose(world, "n2")
     second = world.who["n2"]

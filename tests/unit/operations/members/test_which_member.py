@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -12,17 +12,15 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import Marker
 from etcdctl_remote.operations.members.add import missing
-from etcdctl_remote.operations.members.join import refuse_taken
-from etcdctl_remote.operations.members.remove import still
-from etcdctl_remote.operations.members.replace import Swap, plan
+from etcdctl_remote.operations.members.leave import listed_as
+from etcdctl_remote.operations.members.new_hosts import refuse_unfit
 from etcdctl_remote.operations.rollout import membership
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from tests.unit.operations.members.test_remove import planned
+from tests.unit.operations.members.test_replace import planned as replacing
 from tests.unit.operations.rollout.test_planner import wish
 from tests.unit.operations.roster import Entry, Peopled, founded
 from tests.unit.operations.world import Machine, run
-
-AT = datetime(2026, 11, 22, tzinfo=UTC)
 
 
 def named(cluster: ClusterSpec, who: str, **changes: str | None) -> ClusterSpec:
@@ -48,9 +46,7 @@ def rebuilt(tmp_path: Path) -> tuple[Wish, Peopled]:
 def test_a_host_made_anew_elsewhere_is_replaced(tmp_path: Path) -> None:
     """The dead member of its name goes: there are five voters again, not six."""
     want, world = rebuilt(tmp_path)
-    now = world.observe()
-    swap = Swap(want, membership.find(want.cluster, now, "n5"), want.cluster.node("n5"), AT)
-    run(plan(swap, now), world)
+    run(replacing(want, world.observe(), "n5", ""), world)
     assert sorted(e.name for e in world.roster.values()) == ["n1", "n2", "n3", "n4", "n5"]
     assert world.entry("n5") is not None
     assert {e.peer for e in world.voters()} >= {"https://10.0.0.77:2380"}
@@ -60,12 +56,12 @@ def test_a_host_made_anew_elsewhere_is_removed(tmp_path: Path) -> None:
     """The dead member of its name goes from the list, too; until then nothing lets it out of the inventory."""
     want, world = rebuilt(tmp_path)
     now, node = world.observe(), want.cluster.node("n5")
-    reason = membership.confirmed(now, still(want.cluster, now, node), but="n5")
+    reason = membership.confirmed(now, partial(listed_as, want.cluster, now, node), but="n5")
     assert "at https://10.0.0.5:2380 is listed" in (reason or "")
     run(planned(want, now, "n5"), world)
     assert len(world.roster) == 4
     now = world.observe()
-    assert membership.confirmed(now, still(want.cluster, now, node), but="n5") is None
+    assert membership.confirmed(now, partial(listed_as, want.cluster, now, node), but="n5") is None
 
 
 def test_a_host_made_anew_elsewhere_is_not_added(tmp_path: Path) -> None:
@@ -74,7 +70,7 @@ def test_a_host_made_anew_elsewhere_is_not_added(tmp_path: Path) -> None:
     now = world.observe()
     assert missing(want, now) == []
     with pytest.raises(Refused, match="n5 is member") as caught:
-        refuse_taken(want, now, want.cluster.node("n5"))
+        refuse_unfit(want, now, ["n5"])
     assert "replace-node --name n5" in (caught.value.hint or "")
 
 

@@ -34,7 +34,6 @@ from etcdctl_remote.operations.deploy import restart
 from etcdctl_remote.operations.members import add as add_node
 from etcdctl_remote.operations.members import promote
 from etcdctl_remote.operations.members import remove as remove_node
-from etcdctl_remote.operations.rollout import membership
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.plan import execute
 from etcdctl_remote.plan import permit as permits
@@ -44,6 +43,7 @@ from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, RemoveMember
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
 from etcdctl_remote.remote.host import Command, Result
+from tests.unit.operations.members.test_remove import leaver
 from tests.unit.operations.rollout.test_planner import wish
 from tests.unit.operations.roster import Entry, Peopled, founded
 from tests.unit.operations.world import run
@@ -213,8 +213,7 @@ def missed(step: RemoveMember) -> RemoveMember:
 
 def without(want: Wish, now: ClusterState, name: str) -> Plan:
     """The plan to remove a node."""
-    target = membership.find(want.cluster, now, name)
-    return remove_node.plan(want.cluster, now, target, want.generation.token, AT)
+    return remove_node.plan(leaver(want, now, name), now)
 
 
 def learning(tmp_path: Path) -> tuple[Wish, Peopled]:

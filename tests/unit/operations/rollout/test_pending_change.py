@@ -127,7 +127,7 @@ def test_a_replacement_that_did_all_its_steps_only_deletes_its_note(want: Wish) 
     run(planned(want, world.observe(), "n2", ""), world)
     new = world.who["n2"]
     assert commands(world) == ["replace-node --name n2"]
-    assert not replace_node(opened(want, world), consent([], confirm="demo"), "n2", "")
+    assert not replace_node(opened(want, world), consent([], confirm="demo"), "n2", "n2")
     assert (world.who["n2"], commands(world)) == (new, [])
 
 

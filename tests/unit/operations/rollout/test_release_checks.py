@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -11,10 +10,10 @@ import pytest
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import HostState, PathState
-from etcdctl_remote.operations.members.replace import Swap, cleared
-from etcdctl_remote.operations.rollout import membership
+from etcdctl_remote.operations.members.replace import refuse, replacement
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts, refuse_unsafe
+from tests.unit.operations.members.test_remove import leaver
 from tests.unit.operations.rollout.test_planner import deployed, wish
 from tests.unit.operations.roster import founded
 
@@ -145,13 +144,12 @@ def test_a_lost_member_is_replaced_while_the_others_are_on_their_way(
     with pytest.raises(Refused) as caught:
         refuse_unsafe(want, now, any_release=True)
     assert "`replace-node --name n3`" in caught.value.hosts["n3"], "what an upgrade says"
-    target = membership.find(want.cluster, now, "n3")
     for version in ("3.5.33", named):
         wanted = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
-        swap = Swap(wanted, target, want.cluster.node("n3"), datetime(2026, 11, 22, tzinfo=UTC))
+        change = replacement(wanted, now, leaver(wanted, now, "n3"), want.cluster.node("n3"))
         if version == named:
-            refuse_unfit_hosts(wanted, cleared(swap, now), ["n3"])
+            refuse(wanted, now, change)
             continue
         with pytest.raises(Refused) as caught:
-            refuse_unfit_hosts(wanted, cleared(swap, now), ["n3"])
+            refuse(wanted, now, change)
         assert f"put {named} into the inventory" in caught.value.hosts["n3"]

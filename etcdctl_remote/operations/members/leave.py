@@ -1,0 +1,174 @@
+"""The stages by which a member leaves: the member list first, then its host, then store and inventory.
+
+A host that is cleared while its member is listed would still count for the quorum. So every stage on the
+host waits until a majority of the others has confirmed the removal.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from functools import partial
+
+from ...desired.inventory import editing
+from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...errors import Failed
+from ...observed import rows
+from ...observed.state import ClusterState, HostState, Member
+from ...pki.generation import Generation
+from ...plan import gates
+from ...plan.may import Act, Intent
+from ...plan.permit import Permit, permit
+from ...plan.step import Gate, Stage, StageKind, Step
+from ...plan.steps.membership import RemoveMember
+from ...plan.steps.node import StopEtcd
+from ..deploy.destroy import taking
+from ..ownership import ours
+from ..rollout import membership
+from ..rollout.membership import Target
+from ..rollout.restart_member import led_by_another
+from ..session import Session
+
+
+@dataclass(frozen=True)
+class Leaver:
+    """A member that leaves, or a node that has only the remains of one."""
+
+    cluster: ClusterSpec
+    held: Generation
+    target: Target
+    at: datetime
+
+    @property
+    def stamp(self) -> str:
+        """The suffix of data that is moved aside."""
+        return f"{self.at:%Y%m%dT%H%M%S}"
+
+    @property
+    def removal(self) -> Intent:
+        """What the gate is asked."""
+        return Intent(Act.REMOVE, self.target.name)
+
+    def others(self, members: Sequence[Member]) -> tuple[Member, ...]:
+        """Return a member list without it."""
+        own = self.target.member
+        return tuple(member for member in members if own is None or member.id != own.id)
+
+
+def from_list(leaver: Leaver, now: ClusterState, gate: Permit) -> Iterator[Stage]:
+    """Hand leadership over and remove the member; a majority of the others confirms it."""
+    target = leaver.target
+    member, node = target.member, target.node.name if target.node else ""
+    if member is None:
+        return
+    if node in now.hosts and not member.learner:
+        yield from led_by_another(node, now, "goes")
+    voter, etcdctl = membership.asked(now, but=[node])
+    yield Stage(
+        f"Remove {target.name} from the member list",
+        (RemoveMember(voter, target.name, member.id, etcdctl),),
+        gate=replace(gate, also=None if member.learner else gates.seasoned),
+        until=membership.absent(member, node),
+        deadline=membership.CONFIRMED,
+    )
+
+
+def from_host(leaver: Leaver, now: ClusterState) -> Iterator[Stage]:
+    """Move the data aside and remove what deploy installed, if the host can be reached and is ours."""
+    cluster, node = leaver.cluster, leaver.target.node
+    host = now.hosts.get(node.name) if node else None
+    if host and ours(cluster, host, leaver.held.token):
+        steps = taking(cluster, host, leaver.stamp, delete_data=False)
+        yield from once_stopped(leaver, host, f"Take away what {host.node} had of {cluster.name}", steps)
+
+
+def once_stopped(leaver: Leaver, host: HostState, title: str, steps: Sequence[Step]) -> Iterator[Stage]:
+    """Stop the host's etcd, then take these steps there: both only while its member is not listed."""
+    unlisted = _unlisted(leaver.target.member, host.node)
+    if host.unit.active not in ("inactive", "failed"):
+        stop = permit(Intent(Act.STOP, host.node), also=unlisted)
+        yield Stage(f"Stop {host.node}", (StopEtcd(host.node),), gate=stop, kind=StageKind.STOP_REMOVED)
+    stopped = gates.every(gates.nobody_runs([host.node]), unlisted)
+    yield Stage(title, tuple(steps), gate=stopped, kind=StageKind.UNINSTALL_REMOVED)
+
+
+def _unlisted(member: Member | None, node: str) -> Gate:
+    """Neither this member is listed, nor any that the node's host claims to be."""
+
+    def gate(now: ClusterState) -> str | None:
+        if member and (reason := membership.absent(member, node)(now)):
+            return reason
+        if not now.members:
+            return "no member says who is listed"
+        claimed = membership.claimed_ids(now.hosts.get(node))
+        listed = any(each.id in claimed for each in now.members)
+        return f"{node} is a member of the cluster" if listed else None
+
+    return gate
+
+
+def from_inventory(session: Session, now: ClusterState, node: NodeSpec) -> None:
+    """Take a node out of the store, so that its certificates can be revoked, and out of the inventory.
+
+    Failed unless a majority lists no member that could be this node.
+    """
+    name, source = node.name, session.cluster.source
+    if reason := membership.confirmed(now, partial(listed_as, session.cluster, now, node), but=name):
+        raise Failed(f"{name} stays in {source.name}: {reason}", "see `members`, then run it again")
+    held = session.held()
+    if held and any(owner == name for owner, _ in held.credentials):
+        credentials = {slot: each for slot, each in held.credentials.items() if slot[0] != name}
+        leaves = {slot: leaf for slot, leaf in held.leaves.items() if slot[0] != name}
+        reason = f"{name} is no node any more"
+        session.save(replace(held, credentials=credentials, leaves=leaves, issued=(reason,)))
+    editing.drop_node(source, name)
+    session.ways.tell(f"{name} was taken out of {source.name}")
+
+
+def listed_as(
+    cluster: ClusterSpec, now: ClusterState, node: NodeSpec, members: Sequence[Member]
+) -> str | None:
+    """Name the member of a list that may be this node: by its name, its address, or what its host claims."""
+    url, claimed = membership.peer_url(cluster, node), membership.claimed_ids(now.hosts.get(node.name))
+    found = [m for m in members if m.name == node.name or url in m.peer_urls or m.id in claimed]
+    return f"member {found[0].id:x} at {' '.join(found[0].peer_urls)} is listed" if found else None
+
+
+def member_notes(target: Target, now: ClusterState) -> Iterator[str]:
+    """Say what outlasts the member: its alarms, which etcd keeps, and a process that cannot be stopped."""
+    member_id = target.member.id if target.member else None
+    if member_id is not None and (alarms := rows.raised(now).get(member_id)):
+        yield (
+            f"etcd keeps the alarm {' and '.join(alarms)} of {target.name}, and the cluster takes no writes until "
+            "`alarms.resolve` afterwards"
+        )
+    if target.node is None or target.node.name not in now.unreachable:
+        return
+    name = target.node.name
+    yield (
+        f"{name} cannot be reached: its etcd and its data stay as they are. Should it come back, "
+        "the others will not take it in; there `sudo systemctl disable --now etcd`"
+    )
+    if any(host.endpoint and host.endpoint.leader == member_id for host in now.hosts.values()):
+        yield f"{name} leads, and cannot be asked to hand over: writes wait for an election"
+    if linked := [n for n, host in now.hosts.items() if host.wire and member_id in (host.wire.links or ())]:
+        yield (
+            f"{name} may run and vote: {', '.join(linked)} told of a link to it. A member that joined "
+            "while this one led goes on telling so until it restarts, even if this one is dead"
+        )
+
+
+def node_notes(leaver: Leaver) -> Iterator[str]:
+    """Say that the node leaves the inventory, and that its certificates stay valid until they are revoked."""
+    node = leaver.target.node
+    if node is None:
+        return
+    yield f"then {node.name} is taken out of {leaver.cluster.source.name}"
+    if leaves := [leaf for (owner, _), leaf in leaver.held.leaves.items() if owner == node.name]:
+        last = max(leaf.not_after for leaf in leaves)
+        serials = ", ".join(leaf.serial for leaf in leaves)
+        yield (
+            f"its certificates ({serials}) are valid until {last:%Y-%m-%d}: where its keys may be in other hands, "
+            "`certs.revoke --serial` each of them afterwards"
+        )

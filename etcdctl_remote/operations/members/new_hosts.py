@@ -1,0 +1,114 @@
+"""What `add-node` and `replace-node` do for a host before it joins: certificates, checks, the release."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, replace
+from datetime import timedelta
+
+from ...desired.inventory.model import NodeSpec
+from ...errors import HostKeyRefused, Refused, Unreachable, bare
+from ...observed.state import ClusterState, Data
+from ...pki.generation import Due
+from ..rollout import membership
+from ..rollout.apply import archives
+from ..rollout.check_settings import refuse_unstartable
+from ..rollout.desired_state import Wish
+from ..rollout.safety_checks import refuse_unfit_hosts
+from ..session import Session
+
+
+@dataclass(frozen=True)
+class Turnover:
+    """The nodes that get a new member, and those whose member leaves; one node can be both."""
+
+    joining: Sequence[str]
+    leaving: Sequence[str] = ()
+
+
+def refuse_unreachable(session: Session, names: Collection[str]) -> None:
+    """Refuse hosts that are out of reach: nothing can be installed there."""
+    if problems := {name: session.unreachable[name] for name in names if name in session.unreachable}:
+        keys = [problem.hint for problem in problems.values() if isinstance(problem, HostKeyRefused)]
+        raise Unreachable(
+            f"{', '.join(problems)} cannot be reached; nothing was changed",
+            "; ".join(dict.fromkeys(keys))
+            or "mend the way there; a host that is lost for good is replaced by another: put that into the inventory, "
+            "then `replace-node --name OLD --with NEW`",
+            {name: bare(name, problem) for name, problem in problems.items()},
+        )
+
+
+def desired(session: Session, names: Sequence[str]) -> Wish:
+    """Return the desired state, with certificates prepared for these nodes, or for all if none is named.
+
+    It leaves out nodes whose address is unknown: a dead host cannot tell the address of its interface.
+    """
+    nodes = tuple(node for node in session.cluster.nodes if node.address or node.advertise)
+    generation = session.prepare(Due(timedelta(0), only=names or None))
+    return Wish(replace(session.cluster, nodes=nodes), generation, {})
+
+
+def refuse_unfit(want: Wish, now: ClusterState, names: Sequence[str]) -> None:
+    """Refuse nodes whose address is another member's, or whose hosts hold data or run an etcd."""
+    for name in names:
+        _refuse_address(want, now, want.cluster.node(name))
+    refuse_unfit_hosts(want, now, names)
+
+
+def _refuse_address(want: Wish, now: ClusterState, node: NodeSpec) -> None:
+    """Refuse a node that is a member at another address, and an address that another member has."""
+    peer, host = want.cluster.peer_url(node), now.hosts.get(node.name)
+    found = membership.at(now.members, peer)
+    own = membership.member_of(want.cluster, now, node)
+    if own and found is None:
+        raise Refused(
+            f"{node.name} is member {own.id:x} at {' '.join(own.peer_urls)}, the inventory gives it {peer}; "
+            "nothing was changed",
+            f"its host has no data of that one: `replace-node --name {node.name}`"
+            if host and host.data is not Data.MEMBER
+            else membership.way_back(want.cluster, node, own),
+        )
+    if found and found.started and found.name != node.name and found.id not in membership.claimed_ids(host):
+        raise Refused(
+            f"{peer} is the address of member {found.id:x} ({found.name}), not of {node.name}; nothing was changed",
+            "see `members`: `remove-node` that one first, or give the node another address or its old name",
+        )
+
+
+def only(now: ClusterState, names: Collection[str]) -> ClusterState:
+    """Return the observation of these hosts alone: the others need no release."""
+    return replace(now, hosts={name: now.hosts[name] for name in names})
+
+
+def with_archives(session: Session, want: Wish, now: ClusterState, *, dry_run: bool) -> Wish:
+    """Add the release for the hosts that lack it."""
+    return replace(want, archives=archives(session, want.cluster.version, now, dry_run))
+
+
+def preflight(session: Session, want: Wish, now: ClusterState, turnover: Turnover) -> None:
+    """Check the hosts, the network between them and the members, and the settings.
+
+    A fault of a node that leaves is no reason to refuse: it may be why the node leaves.
+    """
+    from ...preflight import checks, unit
+
+    cluster = replace(want.cluster, nodes=tuple(n for n in want.cluster.nodes if n.name in now.hosts))
+    fleet = replace(session.fleet, hosts={n: h for n, h in session.fleet.hosts.items() if n in now.hosts})
+    checks.refuse_failing(
+        cluster,
+        want.generation,
+        fleet,
+        checks.Scope(units=unit.customised(cluster, turnover.joining)),
+        cleared=turnover.leaving,
+        leaving=set(turnover.leaving) - set(turnover.joining),
+    )
+    refuse_unstartable(session, want, now, turnover.joining)
+
+
+def issue_certificates(session: Session, want: Wish) -> Wish:
+    """Have the prepared certificates signed, and save them: only after the plan was agreed to."""
+    generation = session.signed(want.generation)
+    if generation.issued:
+        session.save(generation)
+    return replace(want, generation=session.prepare(Due(timedelta(0))))
