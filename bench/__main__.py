@@ -1,4 +1,4 @@
-"""Measure: `python -m bench [--rounds N] [--json FILE] [--padded MIB] [--program 'COMMAND']`."""
+"""Measure: `python -m bench [--rounds N] [--first-deploy] [--json FILE] [--padded MIB] [--program 'COMMAND']`."""
 
 from __future__ import annotations
 
@@ -26,6 +26,7 @@ def arguments(argv: list[str] | None = None) -> argparse.Namespace:
     """Read the command line."""
     parser = argparse.ArgumentParser(prog="python -m bench", description=__doc__)
     parser.add_argument("--rounds", type=int, default=5, help="how often everything is measured")
+    parser.add_argument("--first-deploy", action="store_true", help="measure only that, and its floor")
     parser.add_argument("--json", type=Path, help="write all samples to this file")
     parser.add_argument("--padded", type=int, default=300, help="MiB of the big archive; 0: without it")
     parser.add_argument("--program", default="", help="measure this command instead of this checkout's")
@@ -49,8 +50,11 @@ def measure(wanted: argparse.Namespace, folder: Path) -> table.Samples:
         bench = Bench(watch, program, floor_of(watch, archive), say)
         for number in range(1, wanted.rounds + 1):
             say(f"round {number} of {wanted.rounds}")
-            bench.round()
-        if wanted.padded:
+            if wanted.first_deploy:
+                bench.first_deploy()
+            else:
+                bench.round()
+        if wanted.padded and not wanted.first_deploy:
             bench.big_archive(folder, wanted.padded << 20)
     finally:
         labs.down(NAME, say, state=folder)

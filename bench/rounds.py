@@ -70,6 +70,13 @@ class Bench:
         self._rolling()
         self._saving()
         self._floor()
+        for _ in range(SHORT):
+            self._measure("ssh certificates", self.floor.rotate())
+
+    def first_deploy(self) -> None:
+        """Measure the first deploy and its floor once."""
+        self._from_nothing()
+        self._floor()
 
     def _from_nothing(self) -> None:
         self._fresh()
@@ -144,8 +151,6 @@ class Bench:
         self._fresh()
         bytes_only = self._measure("floor", self.floor.install())
         start = self._measure("floor's start", self.floor.start())
-        for _ in range(SHORT):
-            self._measure("ssh certificates", self.floor.rotate())
         both = [one + other for one, other in zip(_numbers(bytes_only), _numbers(start), strict=True)]
         peak = max(bytes_only.peak, start.peak)
         self.samples.add("floor and start", Sample(both[0], both[1], both[2], peak))
