@@ -1,22 +1,59 @@
-"""Bring every host to what the inventory says."""
+"""Bring every host to what the inventory says: the first start together, later changes one member at a time.
+
+Dangers, and what is done about them:
+
+- A host may hold another cluster's data, or a member may have lost its own. Both are refused before
+  anything is planned (`rollout/safety_checks`).
+- A restart takes a member away. Each one waits behind the quorum gate, and new certificates, links and
+  settings are tried before the first.
+- The run may be killed anywhere. Certificates are saved before a host gets them, and the next run
+  plans the rest from what it observes.
+"""
 
 from __future__ import annotations
+
+from dataclasses import replace
 
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...preflight.packages import warned
 from ..consent import Consent
-from ..rollout.apply import carried_out
+from ..rollout import apply, planner
+from ..rollout.canary import watched
 from ..rollout.desired_state import Wish
-from ..rollout.planner import plan
+from ..rollout.plan_notes import with_unsigned
 from ..session import Session, resolved
+from .moved_aside import backed_up
 
 
 def deploy(session: Session, consent: Consent) -> Plan:
     """Deploy, and return the plan that was carried out (or would be, in a dry run)."""
-
-    def telling(want: Wish, now: ClusterState) -> Plan:
-        return warned(plan(want, now), want.cluster, session.fleet)
-
     want = Wish(resolved(session.cluster), session.prepare(), {}, patient=True)
-    return carried_out(session, consent, want, telling)
+    now = apply.observe(session, want)
+    apply.refuse(session, want, now)
+    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
+    todo = _plan(session, want, now)
+    if consent.dry_run:
+        return todo
+    if not todo:
+        session.remember(want.generation, now)  # the run that started the cluster may have been killed
+        return todo
+    apply.check(session, want, now, todo)
+    if not apply.confirm(consent, todo):
+        return todo
+    if want.generation.pending:
+        want = apply.signed(session, want)
+        todo = _plan(session, want, now)
+        apply.check_leaves(session, want, now, todo)
+    with watched(session, todo, on=now.has_quorum):
+        apply.execute(session, want, now, todo)
+        apply.verify(session, want, todo)
+    return todo
+
+
+def _plan(session: Session, want: Wish, now: ClusterState) -> Plan:
+    """Plan, with notes on distribution packages, unsigned certificates and backups of a former cluster."""
+    todo = with_unsigned(warned(planner.plan(want, now), want.cluster, session.fleet), want)
+    if todo and not now.formed and (backups := backed_up(want.cluster)):
+        return replace(todo, notes=(*todo.notes, backups))
+    return todo

@@ -1,4 +1,4 @@
-"""What every change of the hosts shares: check, confirm, run, verify."""
+"""The verbs that every change of the hosts shares: observe, refuse, check, confirm, execute, verify."""
 
 from __future__ import annotations
 
@@ -16,7 +16,6 @@ from ...plan.permit import risks
 from ...plan.step import Plan
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ..consent import Consent
-from ..deploy.moved_aside import backed_up
 from ..session import Session, cache_dir
 from .canary import watched
 from .check_certificates import refuse_misfit
@@ -29,6 +28,60 @@ from .switch_certificates import refuse_unlisted, restarting, turning
 from .verify import prove, refuse_silent, seen
 
 
+def observe(session: Session, want: Wish) -> ClusterState:
+    """Observe all hosts and the paths of `want`, once no election or start is under way."""
+    return seen(want, session)
+
+
+def refuse(session: Session, want: Wish, now: ClusterState) -> None:
+    """Refuse hosts, data and members that `want` cannot safely be applied to."""
+    refuse_unsafe(want, now)
+    refuse_unlisted(want, now)
+
+
+def with_archives(session: Session, want: Wish, now: ClusterState, *, dry_run: bool) -> Wish:
+    """Add the release archive for every host that lacks the wanted release."""
+    return replace(want, archives=archives(session, want.cluster.version, now, dry_run))
+
+
+def check(session: Session, want: Wish, now: ClusterState, todo: Plan) -> None:
+    """Refuse a plan that would fail: try its leaves, hosts, network and settings. Not for a dry run."""
+    check_leaves(session, want, now, todo)
+    _refuse_unready(session, want, now, todo)
+
+
+def check_leaves(session: Session, want: Wish, now: ClusterState, todo: Plan) -> None:
+    """Refuse leaves that running members would reject. Stand-ins cannot be tried: call again once signed."""
+    if not want.generation.pending:
+        refuse_misfit(session, want, now, turning(todo), restarting(todo))
+
+
+def confirm(consent: Consent, todo: Plan) -> bool:
+    """Whether to execute the plan: never an empty one, never in a dry run. Declined if the answer is no."""
+    return bool(todo) and consent.given(todo)
+
+
+def signed(session: Session, want: Wish) -> Wish:
+    """Have the stand-in certificates really signed. Call it after `confirm`: a declined plan opens no key."""
+    return replace(want, generation=session.signed(want.generation))
+
+
+def execute(session: Session, want: Wish, now: ClusterState, todo: Plan) -> None:
+    """Save the certificates, then run the plan behind its gates: no host gets what the store lacks."""
+    session.remember(want.generation, now)
+    session.save(want.generation)
+    if todo:
+        session.execute(todo)
+
+
+def verify(session: Session, want: Wish, todo: Plan) -> ClusterState:
+    """Observe again; fail unless nothing is left to do and every member serves."""
+    now = prove(want, session, risks(todo))
+    session.remember(want.generation, now)
+    refuse_silent(now)
+    return now
+
+
 def carried_out(
     session: Session,
     consent: Consent,
@@ -39,38 +92,23 @@ def carried_out(
 ) -> Plan:
     """Bring the hosts to `want` by what `plan` plans, and prove that nothing is left to do.
 
-    `before` is what else `plan` compares the hosts with. What others sign, or a sealed key, is signed (by
-    `sign`, if more than leaves is) after the plan was agreed to: one that is declined leaves nothing behind.
+    `before` is what else `plan` compares the hosts with; `sign` signs more than leaves.
     """
-    generation = want.generation
-    if generation.pending and sign is None:
-        sign = session.signed
     now = seen(want, session, before)
-    refuse_unsafe(want, now)
-    refuse_unlisted(want, now)
-    want = replace(want, archives=archives(session, want.cluster.version, now, consent.dry_run))
+    refuse(session, want, now)
+    want = with_archives(session, want, now, dry_run=consent.dry_run)
     todo = with_unsigned(plan(want, now), want)
-    if todo and not formed(now) and (backups := backed_up(want.cluster)):
-        todo = replace(todo, notes=(*todo.notes, backups))
     if todo and not consent.dry_run:
-        if not sign:
-            refuse_misfit(session, want, now, turning(todo), restarting(todo))
-        _refuse_unready(session, want, now, todo)
-    if (todo and not consent.given(todo)) or consent.dry_run:
+        check(session, want, now, todo)
+    if not confirm(consent, todo):
         return todo
-    session.remember(generation, now)
-    if todo and sign:
-        generation = sign(generation)
-        want = replace(want, generation=generation)
+    if sign or want.generation.pending:
+        want = replace(want, generation=(sign or session.signed)(want.generation))
         todo = plan(want, now)
-        refuse_misfit(session, want, now, turning(todo), restarting(todo))
-    if todo:
-        session.save(generation)
-        with watched(session, todo, on=now.has_quorum):
-            session.execute(todo)
-            now = prove(want, session, risks(todo))
-        session.remember(generation, now)
-        refuse_silent(now)
+        check_leaves(session, want, now, todo)
+    with watched(session, todo, on=now.has_quorum):
+        execute(session, want, now, todo)
+        verify(session, want, todo)
     return todo
 
 
