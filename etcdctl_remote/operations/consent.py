@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Protocol
 
 from ..errors import Refused, UsageError
+from ..observed.state import clock
 from ..plan.permit import risks
 from ..plan.step import Plan
 
-LONG = 30.0
-"""Seconds a question may stand: whoever agrees later agrees to what the hosts may not be any more."""
+STALE = 300.0
+"""Seconds after which a plan is too old to agree to. Long enough to read one; gates observe afresh in any case."""
 
 
 class Asker(Protocol):
@@ -24,14 +24,6 @@ class Asker(Protocol):
 
 class Declined(Refused):
     """The operator was asked and said no; nothing was changed."""
-
-
-class Late(Exception):
-    """Somebody agreed so late that the plan has to be made anew; nothing was changed yet."""
-
-    def __init__(self, plan: Plan) -> None:
-        super().__init__(plan.title)
-        self.plan = plan
 
 
 @dataclass(frozen=True)
@@ -49,9 +41,8 @@ class Consent:
     """Notes that take the cluster's name where a plan has them."""
     unedited: Callable[[], None] = lambda: None
     """Raises where the inventory is not any more what the plan was made of."""
-    agreed: Plan | None = None
-    """What somebody agreed to late: only the same is carried out, and nobody is asked again."""
-    clock: Callable[[], float] = time.monotonic
+    clock: Callable[[], float] = clock
+    """Counts the time that the laptop sleeps, too."""
 
     def insisting(self, *over: str) -> Consent:
         """The same, insisting on the cluster's name over certain notes."""
@@ -66,8 +57,8 @@ class Consent:
         costs += [note for note in plan.notes if note in self.over]
         if costs:
             return self.confirmed(plan, self.confirm, self.cluster, "; ".join(costs))
-        if self.dry_run or self._agreed_late(plan):
-            return not self.dry_run
+        if self.dry_run:
+            return False
         self.show(plan)
         steps = "this step" if plan.changes == 1 else f"these {plan.changes} steps"
         question = f"Carry out {steps}?" if plan else "Do what the notes say?"
@@ -77,8 +68,8 @@ class Consent:
 
     def confirmed(self, plan: Plan, given: str, cluster: str, cost: str) -> bool:
         """Insist on the cluster's name where data could be lost; --yes is never enough."""
-        if self.dry_run or self._agreed_late(plan):
-            return not self.dry_run
+        if self.dry_run:
+            return False
         self.show(plan)
         if given and given != cluster:
             raise UsageError(
@@ -89,48 +80,13 @@ class Consent:
         return True
 
     def _ask(self, plan: Plan, answer: Callable[[], bool]) -> None:
-        """Ask somebody; by the time of a yes the inventory, and the hosts, may be others than were shown."""
+        """Ask. Refuse a yes if the inventory was edited meanwhile, or if the plan has gone stale."""
         asked = self.clock()
         if not answer():
             raise Declined("not agreed to; nothing was changed")
         self.unedited()
-        if self.clock() - asked > LONG:
-            raise Late(plan)
-
-    def _agreed_late(self, plan: Plan) -> bool:
-        """Whether this is what somebody agreed to late; Refused if it has become something else."""
-        if self.agreed is None or self.agreed.title != plan.title:
-            return False
-        refuse_changed(self.agreed, plan)
-        return True
-
-
-def refuse_changed(agreed: Plan, plan: Plan) -> None:
-    """Refuse to do to a host what nobody was shown; in which order, and with which dates, is no matter."""
-    before, after = _deeds(agreed), _deeds(plan)
-    changed = {
-        host: f"agreed to: {_told(before, host)}; now it would be: {_told(after, host)}"
-        for host in sorted({*before, *after})
-        if before.get(host, {}).keys() != after.get(host, {}).keys()
-    }
-    more = set(risks(plan)) - set(risks(agreed))
-    if changed or more:
-        said = "; ".join(sorted(risk.value for risk in more))
-        raise Refused(
-            f"the cluster is not any more what the plan was made of{said and f' ({said})'}; nothing was changed",
-            "run the task again: it shows the new plan",
-            changed,
-        )
-
-
-def _deeds(plan: Plan) -> dict[str, dict[str, str]]:
-    """Say by host what kinds of steps are taken there, each with how it is told."""
-    found: dict[str, dict[str, str]] = {}
-    for stage in plan.stages:
-        for step in stage.steps:
-            found.setdefault(step.host, {})[type(step).__name__] = str(step)
-    return found
-
-
-def _told(deeds: dict[str, dict[str, str]], host: str) -> str:
-    return ", ".join(deeds.get(host, {}).values()) or "nothing"
+        if self.clock() - asked > STALE:
+            raise Refused(
+                f"the plan is more than {STALE / 60:g} minutes old, and the hosts may have changed; it was not carried out",
+                "run the task again: it shows a new plan. `--dry-run` shows one without a time limit",
+            )

@@ -134,7 +134,7 @@ def change(
                 confirm=asked.confirm,
                 unedited=opened.unedited,
             )
-            todo = agreed(operation, opened, consent)
+            todo = operation(opened, consent)
             if (todo.incomplete or (seen.report and seen.report.grave)) and opened.journal:
                 opened.journal.exit = 1
     if quiet and not todo and not todo.incomplete and asked.output != "json":
@@ -143,18 +143,6 @@ def change(
         show_plan(out, todo)
     else:
         finish(out, todo, done, seen.report, seen.stopped)
-
-
-def agreed(operation: Operation, session: Session, consent: Consent) -> Plan:
-    """Run an operation; where somebody agreed late, plan anew, and do only what is still the same."""
-    from ..operations.consent import Late
-
-    while True:
-        try:
-            return operation(session, consent)
-        except Late as late:
-            session.ways.tell("the question stood for a while: looking at the hosts again")
-            consent = replace(consent, agreed=late.plan)
 
 
 class Heard:

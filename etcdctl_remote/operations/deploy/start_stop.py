@@ -52,7 +52,7 @@ def start(session: Session, consent: Consent) -> Plan:
 def stop(session: Session, consent: Consent) -> Plan:
     """Stop every member that runs. Nothing is lost; nothing is answered until `start`.
 
-    The question may have stood unanswered for an hour, so what would be lost is looked for again.
+    The question may have stood unanswered for minutes, so what would be lost is looked for again.
     """
     todo = plan_stop(session.cluster, *_seen(session))
     if todo and consent.given(todo):

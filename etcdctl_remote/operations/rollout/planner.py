@@ -330,7 +330,7 @@ def _may_begin(want: Wish, now: ClusterState, start: Iterable[Step]) -> Gate:
 def data_stayed(want: Wish, now: ClusterState, nodes: Collection[str], also: Gate | None = None) -> Gate:
     """No data of `nodes` has come or gone since the plan was made, and `also` holds.
 
-    The question may have stood unanswered for an hour: what is there is proven when it is acted on.
+    The question may have stood unanswered for minutes: what is there is proven when it is acted on.
     """
 
     def gate(later: ClusterState) -> str | None:

@@ -142,13 +142,13 @@ def interrupted_at_the_question(lab: Lab) -> None:
     assert "Traceback" not in done.out
 
 
-LATE = "from etcdctl_remote.operations import consent; consent.LONG = 0.0; from etcdctl_remote.program import main; main()"
+LATE = "from etcdctl_remote.operations import consent; consent.STALE = 0.0; from etcdctl_remote.program import main; main()"
 """The program, for which every answer comes late."""
 
 
 @pytest.mark.stocked
-def test_what_is_agreed_to_late_has_to_be_so_still(lab3: Lab) -> None:
-    """While the question stands the inventory is edited, or a member stops: exit 4, and nothing changes."""
+def test_a_yes_to_an_outdated_plan_is_refused(lab3: Lab) -> None:
+    """The inventory is edited while the question stands, or the answer is late: exit 4, and nothing changes."""
     kept.serve(lab3)
     drive.edit(lab3, settings="{heartbeat-interval: 110}")
     program = (sys.executable, "-c", LATE)
@@ -166,9 +166,9 @@ def test_what_is_agreed_to_late_has_to_be_so_still(lab3: Lab) -> None:
         assert (done.code, "was changed while this run waited" in done.out) == (4, True), done
     before = drive.pids(lab3)
     done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", stopped)], program=program)
-    assert (done.code, "not any more what the plan was made of" in done.out) == (4, True), done
+    assert (done.code, "minutes old" in done.out) == (4, True), done
     assert drive.pids(lab3) == {**before, "n2": 0}
-    done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", lambda: "y\r")], program=program)
+    done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", lambda: "y\r")])
     assert done.code == 0, done
     drive.settle_nothing(lab3)
 

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.operations.consent import LONG, Consent, Declined, Late
+from etcdctl_remote.operations.consent import STALE, Consent, Declined
 from etcdctl_remote.plan.step import Plan, Stage
-from etcdctl_remote.plan.steps.node import StartEtcd, StopEtcd
+from etcdctl_remote.plan.steps.node import StopEtcd
 
 PLAN = Plan("stop demo", (Stage("stop", (StopEtcd("n1"), StopEtcd("n2"))),))
 
@@ -102,32 +102,27 @@ class Slow(Somebody):
         self.now += self.after
         return super().confirm(question)
 
-    typed = Somebody.typed
+    def typed(self, cluster: str, cost: str) -> bool:
+        self.now += self.after
+        return super().typed(cluster, cost)
 
 
-def test_a_late_yes_is_to_a_plan_that_is_made_anew() -> None:
-    """Within half a minute the gates see to it; later all is looked at again, and nobody is asked again."""
-    for after, late in ((LONG, False), (LONG + 1, True)):
-        somebody, shown = Slow(after=after), list[Plan]()
-        asking = replace(consent(somebody, shown), clock=lambda who=somebody: who.now)  # type: ignore[misc]
-        if not late:
-            assert asking.given(PLAN)
-            continue
-        with pytest.raises(Late) as caught:
-            asking.given(PLAN)
-        again = replace(asking, agreed=caught.value.plan)
-        assert again.given(PLAN)
-        assert (len(somebody.asked), shown) == (1, [PLAN])
+def test_two_minutes_are_time_enough_to_read_a_plan() -> None:
+    """A yes counts up to the limit."""
+    for after in (120.0, STALE):
+        somebody = Slow(after=after)
+        assert replace(consent(somebody, []), clock=lambda who=somebody: who.now).given(PLAN)
 
 
-def test_what_was_agreed_to_late_and_has_changed_is_refused() -> None:
-    """By host: what was agreed to, and what it would be now; the order of hosts is no change."""
-    turned = Plan(PLAN.title, (Stage("stop", (StopEtcd("n2"), StopEtcd("n1"))),))
-    assert replace(consent(Somebody(), []), agreed=PLAN).given(turned)
-    other = Plan(PLAN.title, (Stage("stop", (StopEtcd("n1"), StartEtcd("n2"))),))
-    with pytest.raises(Refused, match="nothing was changed") as caught:
-        replace(consent(Somebody(), []), agreed=PLAN).given(other)
-    assert caught.value.hosts == {"n2": "agreed to: stop etcd; now it would be: start etcd"}
+def test_a_yes_to_a_stale_plan_is_refused() -> None:
+    """Also where the cluster's name was typed; the next run asks anew."""
+    somebody = Slow(after=STALE + 1)
+    asking = replace(consent(somebody, []), clock=lambda: somebody.now)
+    with pytest.raises(Refused, match=r"more than 5 minutes old.*not carried out") as caught:
+        asking.given(PLAN)
+    assert "run the task again" in caught.value.hint
+    with pytest.raises(Refused, match="more than 5 minutes old"):
+        asking.confirmed(PLAN, "", "demo", "all is lost")
 
 
 def test_an_inventory_that_was_edited_meanwhile_ends_it() -> None:
