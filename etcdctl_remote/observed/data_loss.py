@@ -28,13 +28,17 @@ YOUNG = 30.0
 HOLDS = {
     Data.ABSENT: "is absent",
     Data.EMPTY: "is empty",
-    Data.BEGUN: "holds a first start that was cut off, and no log",
-    Data.STUCK: "holds a first start that was cut off, and nothing in its log",
-    Data.TORN: "holds a database with data in it, and no log of etcd's",
+    Data.NO_LOG: "holds files of etcd's, but no log with a record in it",
     Data.OTHER: "holds files, but no log of etcd's",
     Data.UNKNOWN: "cannot be read",
 }
 """What to say of a directory that shows no member."""
+
+NOT_OURS = (
+    "and no unit of ours has written them: if their log is on another disk, mount it; otherwise move them away, "
+    "or choose another `paths.data`"
+)
+"""What to add of such files on a host that this cluster was not deployed to."""
 
 
 def data_paths(cluster: ClusterSpec, host: HostState) -> tuple[tuple[str, Data], ...]:

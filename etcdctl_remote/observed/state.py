@@ -198,13 +198,9 @@ class Data(StrEnum):
     ABSENT = "absent"
     EMPTY = "empty"
     MEMBER = "member"
-    """A log of etcd's: it has run here."""
-    BEGUN = "begun"
-    """A database with nothing in it and no log: a first start was cut off, and etcd goes on from it."""
-    STUCK = "stuck"
-    """A first start that was cut off where etcd does not go on from: nothing was ever written to its log."""
-    TORN = "torn"
-    """A database with something in it, and no log: no first start leaves that."""
+    """A log with records: etcd has run here."""
+    NO_LOG = "without a log"
+    """Files of etcd's, but no record in a log. Without a marker an unfinished first start; with one, a lost log."""
     OTHER = "other"
     """Files, but none of etcd's."""
     UNKNOWN = "unknown"
@@ -214,11 +210,6 @@ class Data(StrEnum):
     def blank(self) -> bool:
         """Whether it is proven that nothing is there."""
         return self in (Data.ABSENT, Data.EMPTY)
-
-    @property
-    def unfinished(self) -> bool:
-        """Whether a first start left it, in which nothing can have been acknowledged."""
-        return self in (Data.BEGUN, Data.STUCK)
 
 
 DENIAL = re.compile(r"etcdserver: (user name not found|user name is empty|permission denied)")

@@ -11,7 +11,7 @@ from dataclasses import replace
 from ..desired.host.identity import Marker, member_id
 from ..desired.inventory.model import ClusterSpec
 from ..observed import state
-from ..observed.data_loss import HOLDS, data_paths
+from ..observed.data_loss import HOLDS, NOT_OURS, data_paths
 from ..observed.foreign import STAYS
 from ..observed.state import ClusterState, Data, HostState
 from ..pki.generation import Generation, refuse_other_nodes
@@ -41,13 +41,8 @@ def foreign(cluster: ClusterSpec, host: HostState, token: str) -> str:
             seen = f"did not tell what {path} holds: look there, then run the task again"
         elif data is Data.OTHER and not marked and not installed_by_others(cluster, host):
             seen = f"{path} holds files that are not etcd's: choose another paths.data"
-        elif data is Data.TORN and not marked:
-            seen = (
-                f"{path}/member/snap/db has data in it, and its log is gone or kept elsewhere: no first start "
-                f"leaves that. Put the log back; if nobody needs that data, move {path}/member away"
-            )
-        elif data.unfinished and not ours:
-            seen = f"{path} {HOLDS[data]}, by an etcd that is not ours: move it away or choose another path"
+        elif data is Data.NO_LOG and not ours:
+            seen = f"{path} {HOLDS[data]}, {NOT_OURS}"
         elif data is Data.MEMBER and not ours:
             seen = f"{path} holds the data of an etcd that is not ours: {STAYS}, or give ours another `paths.data`"
     return seen
@@ -159,5 +154,5 @@ def ours(cluster: ClusterSpec, host: HostState, token: str | None) -> bool:
     if token is None:
         return named(cluster, host)
     if token_of(host) is None:
-        return named(cluster, host) and host.data is not Data.MEMBER
+        return named(cluster, host) and host.data not in (Data.MEMBER, Data.NO_LOG)
     return token_of(host) == token

@@ -6,9 +6,10 @@ from collections.abc import Iterator
 
 from ..desired.host import sandbox
 from ..desired.host.hostspec import INSTALL_ROOT
-from ..observed.data_loss import HOLDS
+from ..observed.data_loss import HOLDS, NOT_OURS
 from ..observed.findings import Finding, Result
 from ..observed.foreign import STAYS
+from ..observed.state import Data
 from .case import GIB, MIB, Case, size
 from .facts import Place, Sent
 from .question import walled, written
@@ -35,12 +36,8 @@ def data(case: Case) -> Iterator[Finding]:
         if holds == "other":
             text = f"{path} holds files that are not etcd's: choose another `paths.data`"
             yield case.says("data", Result.FAIL, text)
-        elif holds == "torn" and not marked:
-            text = f"{path}/member/snap/db has data in it, and no log: put it back, or choose another `paths.data`"
-            yield case.says("data", Result.FAIL, text)
-        elif holds in ("begun", "stuck") and not case.deployed:
-            text = f"{path} {HOLDS[holds]}, by an etcd that is not ours: move it away, or choose another `paths.data`"
-            yield case.says("data", Result.FAIL, text)
+        elif holds is Data.NO_LOG and not case.deployed:
+            yield case.says("data", Result.FAIL, f"{path} {HOLDS[holds]}, {NOT_OURS}")
         elif holds == "member" and not (case.deployed or case.kept):
             whose = f"of the cluster {facts.marker}" if facts.marker else "of an etcd that is not ours"
             text = f"{path} holds the data {whose}: {STAYS}"

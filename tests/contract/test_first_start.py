@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import http.client
 import os
-import shutil
 import subprocess
 import time
 from collections.abc import Iterator
@@ -31,6 +30,8 @@ SECONDS = PATIENCE
 SEGMENT = "member/wal/0000000000000000-0000000000000000.wal"
 HEAD = 80
 """Bytes of the records that a log begins with."""
+SHORTEST = 16
+"""Bytes that any record has at least, with its frame."""
 
 
 @contextmanager
@@ -94,6 +95,15 @@ def leave_a_bare_log(data: Path) -> None:
     (data / "member/snap/db").write_bytes(database())
 
 
+def head_of(segment: bytes) -> int:
+    """Where the first three records of a log end."""
+    at = 0
+    for _ in range(3):
+        size = int.from_bytes(segment[at : at + 7], "little")
+        at += 8 + size + -size % 8
+    return at
+
+
 def wait_for(path: Path) -> None:
     """Return as soon as this is there."""
     end = time.monotonic() + SECONDS
@@ -133,9 +143,9 @@ def test_a_first_start_killed_on_its_way_is_known_for_one(member: tuple[Path, Pa
     programs, data = member
     with etcd(programs, data):
         wait_for(data / seen)
-    assert judged(data) in (Data.EMPTY, Data.BEGUN, Data.STUCK, Data.MEMBER)
+    assert judged(data) in (Data.EMPTY, Data.NO_LOG, Data.MEMBER)
     set_aside(data)
-    assert judged(data) in (Data.EMPTY, Data.BEGUN, Data.MEMBER)
+    assert judged(data) in (Data.EMPTY, Data.MEMBER)
     assert comes_up(programs, data)
 
 
@@ -158,30 +168,27 @@ def test_what_an_etcd_has_open_stays_where_it_is(member: tuple[Path, Path]) -> N
         with pytest.raises(Refused, match=f"n1: systemd says that etcd.service is {active or 'in no state'}"):
             set_aside(data, active)
     assert sorted(each.name for each in data.iterdir()) == ["member"]
-    assert judged(data) is Data.STUCK
+    assert judged(data) is Data.NO_LOG
     set_aside(data, "failed")
     assert judged(data) is Data.EMPTY
     assert comes_up(programs, data)
 
 
-def test_a_member_without_its_log_is_no_first_start(member: tuple[Path, Path]) -> None:
-    """Not even one that was never written to; with a bare log it is set aside, and nothing is lost."""
+def test_only_a_log_without_a_record_is_set_aside(member: tuple[Path, Path]) -> None:
+    """The first record behind the head makes a member; what is set aside is kept whole."""
     programs, data = member
     assert comes_up(programs, data)
-    segment = (data / SEGMENT).read_bytes()
-    assert judged(data) is Data.MEMBER
-    (data / SEGMENT).write_bytes(segment[:HEAD].ljust(len(segment), b"\0"))
-    assert judged(data) is Data.MEMBER
-    shutil.rmtree(data / "member/wal")
-    assert judged(data) is Data.TORN
+    segment, kept = (data / SEGMENT).read_bytes(), (data / "member/snap/db").read_bytes()
+    head = head_of(segment)
+    assert HEAD - SHORTEST < head <= HEAD, "the script looks for records from this byte on"
+    (data / SEGMENT).write_bytes(segment[: head + SHORTEST].ljust(len(segment), b"\0"))
     set_aside(data)
-    assert judged(data) is Data.TORN
-    (data / "member/wal").mkdir()
-    (data / SEGMENT).write_bytes(segment[:HEAD].ljust(len(segment), b"\0"))
-    (data / "member/snap/db").write_bytes(database())
-    assert judged(data) is Data.STUCK
+    assert judged(data) is Data.MEMBER
+    (data / SEGMENT).write_bytes(segment[:head].ljust(len(segment), b"\0"))
+    assert judged(data) is Data.NO_LOG
     set_aside(data)
     assert judged(data) is Data.EMPTY
     (aside,) = data.glob("moved-aside.*")
-    assert (aside / SEGMENT).read_bytes()[:HEAD] == segment[:HEAD]
+    assert (aside / SEGMENT).read_bytes()[:head] == segment[:head]
+    assert (aside / "member/snap/db").read_bytes() == kept
     assert comes_up(programs, data)

@@ -32,10 +32,10 @@ from ..rollout.restart_member import all_stopping
 from ..rollout.safety_checks import refuse_unseen
 from ..session import Session
 
-OURS = (Data.MEMBER, Data.BEGUN, Data.STUCK, Data.EMPTY)
+OURS = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)
 """What deploy and etcd put into a data directory; anything else stays where it is."""
 
-STRANGE = {Data.OTHER: "files that are not etcd", Data.TORN: "a database with data in it, and no log"}
+STRANGE = {Data.OTHER: "files that are not etcd"}
 
 
 def destroy(session: Session, consent: Consent, *, confirm: str, delete_data: bool) -> Plan:
@@ -82,7 +82,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
     strangers = {
         name: f"runs or keeps an etcd that is not of this {cluster.name} ({host.unit.fragment or cluster.paths.data})"
         for name, host in now.hosts.items()
-        if name not in mine and (host.unit.running or host.data in (Data.MEMBER, Data.TORN, Data.OTHER))
+        if name not in mine and (host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG, Data.OTHER))
     }
     if strangers:
         raise Refused(

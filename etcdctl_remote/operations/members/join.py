@@ -158,7 +158,7 @@ def _unlisted(joiner: Joiner) -> Gate:
 
 
 def _clear(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
-    """Set aside a first start of its own that was cut off where etcd does not go on from."""
+    """Set aside a first start of its own that was cut off."""
     cluster, name = joiner.want.cluster, joiner.node.name
     alone = replace(now, hosts={name: joiner.host})
     stopping = failing(alone, [name])
@@ -196,7 +196,7 @@ def _untouched(joiner: Joiner) -> Gate:
             return f"{name}: {now.unreachable.get(name, 'not observed')}"
         if host.unit.running:
             return f"{name}: an etcd runs there"
-        if not (host.data.blank or host.data.unfinished):
+        if not (host.data.blank or host.data is Data.NO_LOG):
             return f"{name}: its data directory holds {host.data}: it must be proven empty"
         return None
 

@@ -48,8 +48,6 @@ from .join import Joiner, join, unaddable
 from .leave import Leaver
 from .remove import owned
 
-_MOVED = (*OURS, Data.TORN)
-
 
 @dataclass(frozen=True)
 class Replacement:
@@ -263,7 +261,7 @@ def _clearing(change: Replacement, now: ClusterState) -> Iterator[Stage]:
 
 
 def _data(cluster: ClusterSpec, host: HostState) -> tuple[str, ...]:
-    return (*(path for path, data in data_paths(cluster, host) if data in _MOVED), *host.former)
+    return (*(path for path, data in data_paths(cluster, host) if data in OURS), *host.former)
 
 
 def _has_remains(change: Replacement, now: ClusterState) -> bool:
@@ -276,7 +274,7 @@ def _has_remains(change: Replacement, now: ClusterState) -> bool:
     marked = host.marker.member_id if host.marker else host.member_id
     if successor := membership.member_of(cluster, now, change.new):
         return marked not in (None, successor.id)
-    return host.unit.running or host.data in (Data.MEMBER, Data.TORN) or marked is not None
+    return host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG) or marked is not None
 
 
 def _delisted(change: Replacement, now: ClusterState) -> ClusterState:
@@ -298,8 +296,8 @@ def _cleared(change: Replacement, now: ClusterState) -> ClusterState:
         unit=UnitState(),
         told=None,
         paths={path: state for path, state in host.paths.items() if path not in gone},
-        data=Data.ABSENT if host.data in _MOVED else host.data,
-        wal=Data.ABSENT if host.wal in _MOVED else host.wal,
+        data=Data.ABSENT if host.data in OURS else host.data,
+        wal=Data.ABSENT if host.wal in OURS else host.wal,
         marker=None,
         endpoint=None,
         members=None,

@@ -1,7 +1,8 @@
-"""First starts that were cut off: nothing was acknowledged in them, and etcd goes on from some only. Pure.
+"""Clear unfinished first starts: no record in the log, and no marker. Pure.
 
-A unit that fails is started again every few seconds, and gets a little further or not: so it is
-stopped before what it left is judged, on the host, and set aside if etcd would not come up from it.
+Nothing was acknowledged in them and no vote given, so they are moved aside and started again. systemd
+restarts a failing unit every few seconds, so the unit is stopped first, and the host checks its log
+once more right before the move.
 """
 
 from __future__ import annotations
@@ -33,23 +34,23 @@ def halting(now: ClusterState) -> tuple[str, ...]:
 
 
 def failing(now: ClusterState, waiting: Collection[str]) -> tuple[str, ...]:
-    """Name those of `waiting` that end at each start, a quorum elsewhere or not: the others it would bring up."""
+    """Name those of `waiting` that systemd restarts in vain. One that runs is left alone: a quorum brings it up."""
     hosts = {name: now.hosts[name] for name in waiting}
     return tuple(
         name
         for name, host in hosts.items()
-        if not idle(host) and not host.unit.running and Data.STUCK in (host.data, host.wal)
+        if not idle(host) and not host.unit.running and host.data is Data.NO_LOG
     )
 
 
 def clearing(
     cluster: ClusterSpec, now: ClusterState, stopping: Collection[str], may_stop: Gate
 ) -> tuple[Stage, ...]:
-    """Stop `stopping`, and set aside there and on idle hosts what etcd would not come up from."""
+    """Stop `stopping`, and move unfinished first starts aside there and on idle hosts."""
     names = [
         name
         for name, host in now.hosts.items()
-        if name in stopping or (idle(host) and Data.STUCK in (host.data, host.wal))
+        if name in stopping or (idle(host) and host.data is Data.NO_LOG)
     ]
     aside = tuple(
         SetAside(name, *(path for path, _ in data_paths(cluster, now.hosts[name]))) for name in names

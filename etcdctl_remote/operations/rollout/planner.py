@@ -7,8 +7,8 @@ what is done about them:
 - A data directory that is not this cluster's: refused, never touched.
 - A member whose data is gone: refused. Started again under its old id it would have
   forgotten its votes and what it acknowledged; it must be replaced.
-- A first start that was cut off, in which nothing can have been acknowledged: etcd goes on
-  from it, or it is set aside, never deleted.
+- A first start that was cut off (no record in the log, no marker): moved aside, never deleted,
+  and started again.
 - An empty host beside a cluster that has already elected a leader is never "new" unless
   the cluster itself still waits for its first start.
 """
@@ -357,10 +357,10 @@ def _changed(want: Wish, name: str, now: ClusterState, later: ClusterState) -> s
         return f"{name}: etcd was sent to {place} by its unit, and has begun to serve from there"
     began = went_on(before, after, want.generation.token)
     for was, is_ in ((before.data, after.data), (before.wal, after.wal)):
-        if is_ is Data.STUCK and not after.unit.running:
+        if is_ is Data.NO_LOG and not after.unit.running:
             return f"{name}: a first start was cut off there once more: the next run sets aside what it left"
-        grown = is_.blank or is_.unfinished or (is_ is Data.MEMBER and began)
-        fresh = (was.blank or was.unfinished) and grown
+        grown = is_.blank or is_ is Data.NO_LOG or (is_ is Data.MEMBER and began)
+        fresh = (was.blank or was is Data.NO_LOG) and grown
         if not (was is is_ or fresh):
             return f"{name}: its data directory was {was} and is {is_} now"
     return None

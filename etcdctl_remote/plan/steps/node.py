@@ -365,7 +365,7 @@ class MoveAside:
 
 @dataclass(frozen=True)
 class SetAside:
-    """Set aside, in its own directory, a first start that etcd would not come up from; nothing else."""
+    """Move an unfinished first start aside, within its directory; a log with a record in it stays."""
 
     host: str
     data: str
@@ -373,11 +373,11 @@ class SetAside:
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"move what a first start left in {self.data} aside, if etcd cannot go on from it"
+        return f"move what a first start left in {self.data} aside, unless its log has a record"
 
     def run(self, host: Host, progress: Progress) -> None:
         seen = host.run(Command(_HOLDING, (self.data, self.wal), about="look at the data", writes=False))
-        if Data.STUCK in holding(seen.text.splitlines()):
+        if Data.NO_LOG in holding(seen.text.splitlines()):
             places = (self.data, self.wal) if self.wal else (self.data,)
             try:
                 host.run(Command(_SET_ASIDE, places, about=str(self)))

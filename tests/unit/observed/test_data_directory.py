@@ -11,13 +11,11 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.observed.data_directory import HOLDS, bare_log, holding
+from etcdctl_remote.observed.data_directory import HOLDS, holding
 from etcdctl_remote.observed.state import Data
 
-from .bolt import PAGE, Buckets, database, log
+from .bolt import PAGE, database, log
 
-AUTH: Buckets = {"auth": {"authRevision": b"\1"}, "key": {}, "members": {}, "meta": {}}
-USED: Buckets = {"key": {}, "members": {"8e9e05c52164694d": b"{}"}, "meta": {"consistent_index": b"\4"}}
 FIRST, SECOND = "0000000000000000-0000000000000000.wal", "0000000000000001-0000000000000040.wal"
 HEAD = log(4, 1, 5, size=64 << 10)
 
@@ -59,52 +57,38 @@ def lay(folder: Path, files: dict[str, bytes | None]) -> Path:
         ({".touch": b""}, Data.EMPTY),
         ({"member/.touch": b""}, Data.EMPTY),
         ({"member/snap/db": b""}, Data.EMPTY),
-        ({"member/snap/db": database()[:PAGE]}, Data.STUCK),
-        ({"member/snap/db": database()[: 3 * PAGE]}, Data.STUCK),
-        ({"member/snap/db": bytes(4 * PAGE)}, Data.STUCK),
-        ({"member/snap/db": bytes(5 * PAGE)}, Data.TORN),
-        ({"member/snap/db": database()}, Data.BEGUN),
-        ({"member/snap/db": database(), "member/wal.tmp/0.wal": HEAD}, Data.BEGUN),
-        ({"member/snap/db": database(), "member/wal": None}, Data.BEGUN),
-        ({"member/snap/db": database(AUTH, 6, 3, 16 << 20)}, Data.BEGUN),
-        ({"member/snap/db": database(AUTH, 5, 4)}, Data.BEGUN),
-        ({"member/snap/db": database(USED, 7, 3)}, Data.TORN),
-        ({"member/snap/db": database({"auth": {"authEnabled": b"\1"}}, 7, 3)}, Data.TORN),
-        ({"member/snap/db": database({"key": {"authRevision": b"\1"}}, 7, 3)}, Data.TORN),
-        ({"member/snap/db": database(AUTH, 900, 40)}, Data.TORN),
-        ({"member/snap/db": database(AUTH, 6, 3)[: 2 * PAGE]}, Data.TORN),
-        ({"member/snap/db": b"not a database" * 100}, Data.TORN),
+        ({"member/snap/db": database()[:PAGE]}, Data.NO_LOG),
+        ({"member/snap/db": database()}, Data.NO_LOG),
+        ({"member/snap/db": database(), "member/wal.tmp/0.wal": HEAD}, Data.NO_LOG),
+        ({"member/snap/db": database(), "member/wal": None}, Data.NO_LOG),
         ({"member/snap/db": database(), "notes": b"mine"}, Data.OTHER),
-        ({f"member/wal/{FIRST}": HEAD}, Data.STUCK),
-        ({"member/snap/db": database(), f"member/wal/{FIRST}": HEAD}, Data.STUCK),
-        ({"member/snap/db": database(AUTH, 6, 3), f"member/wal/{FIRST}": HEAD}, Data.STUCK),
-        ({"member/snap/db": database(USED, 7, 3), f"member/wal/{FIRST}": HEAD}, Data.MEMBER),
+        ({f"member/wal/{FIRST}": HEAD}, Data.NO_LOG),
+        ({f"member/wal/{FIRST}": b""}, Data.NO_LOG),
+        ({"member/snap/db": database(), f"member/wal/{FIRST}": HEAD}, Data.NO_LOG),
         ({"member/snap/db": database(), f"member/wal/{FIRST}": log(4, 1, 5, 3)}, Data.MEMBER),
         ({"member/snap/db": database(), f"member/wal/{FIRST}": log(4, 1, 5, 2)}, Data.MEMBER),
-        ({"member/snap/db": database(), f"member/wal/{FIRST}": b""}, Data.MEMBER),
         ({"member/snap/db": database(), f"member/wal/{SECOND}": HEAD}, Data.MEMBER),
         ({f"member/wal/{FIRST}": HEAD, f"member/wal/{SECOND}": HEAD}, Data.MEMBER),
         ({f"member/wal/{FIRST}": log(4, 1, 5, *[2] * 40)}, Data.MEMBER),
+        ({f"member/wal/{FIRST}": None}, Data.MEMBER),
         ({f"member/wal/{FIRST}": HEAD, "notes": b"mine"}, Data.OTHER),
     ],
 )
 def test_what_a_first_start_leaves_is_told_from_data(
     tmp_path: Path, files: dict[str, bytes | None], found: Data
 ) -> None:
-    """Begun or stuck only where nothing was written: an entry, a vote, a key, or doubt is none of it."""
+    """An entry, a vote, a second segment or a log that cannot be read make a member."""
     assert holds(lay(tmp_path / "data", files)) == (found, Data.ABSENT)
 
 
 @pytest.mark.parametrize(
     ("data", "wal", "found"),
     [
-        ({"member/snap/db": database()}, {}, (Data.BEGUN, Data.EMPTY)),
-        ({"member/snap/db": database()}, {f"wal/{FIRST}": HEAD}, (Data.STUCK, Data.STUCK)),
-        ({}, {f"wal/{FIRST}": HEAD}, (Data.STUCK, Data.STUCK)),
+        ({"member/snap/db": database()}, {}, (Data.NO_LOG, Data.EMPTY)),
+        ({"member/snap/db": database()}, {f"wal/{FIRST}": HEAD}, (Data.NO_LOG, Data.NO_LOG)),
+        ({}, {f"wal/{FIRST}": HEAD}, (Data.NO_LOG, Data.NO_LOG)),
         ({}, {f"wal/{FIRST}": log(4, 1, 5, 2)}, (Data.EMPTY, Data.MEMBER)),
         ({"member/snap/db": database()}, {f"wal/{FIRST}": log(4, 1, 5, 2)}, (Data.MEMBER, Data.MEMBER)),
-        ({"member/snap/db": database(USED, 7)}, {}, (Data.TORN, Data.EMPTY)),
-        ({"member/snap/db": database(USED, 7)}, {"notes": b"mine"}, (Data.TORN, Data.OTHER)),
         ({"member/snap/db": database()}, {"notes": b"mine"}, (Data.OTHER, Data.OTHER)),
     ],
 )
@@ -122,7 +106,6 @@ def test_a_log_elsewhere_is_judged_with_its_database(
         ({"member/snap/db": database()}, "member", 0o444),
         ({"member/snap/db": database()}, "member/snap", 0o000),
         ({"member/snap/db": database()}, "member/snap", 0o444),
-        ({"member/snap/db": database()}, "member/snap/db", 0o000),
         ({f"member/wal/{FIRST}": HEAD, "member/snap/db": database()}, "member/wal", 0o000),
         ({"member/wal": None}, "member/wal", 0o000),
         ({}, ".", 0o000),
@@ -144,18 +127,16 @@ def test_a_log_elsewhere_that_cannot_be_read_leaves_both_unknown(open_folder: Pa
     """What a database without a log means depends on that log."""
     data = lay(open_folder / "data", {"member/snap/db": database()})
     wal = lay(open_folder / "log", {f"wal/{FIRST}": HEAD})
-    assert holds(data, wal, **ORDINARY) == (Data.STUCK, Data.STUCK)
+    assert holds(data, wal, **ORDINARY) == (Data.NO_LOG, Data.NO_LOG)
     (wal / "wal").chmod(0o000)
     assert holds(data, wal, **ORDINARY) == (Data.UNKNOWN, Data.UNKNOWN)
     (wal / "wal").chmod(0o755)
 
 
 def test_an_answer_that_is_cut_off_proves_nothing() -> None:
-    """Neither a log nor a database of which not all was sent is taken for an empty one."""
+    """Only the script's own word makes a log bare, and a database empty."""
     assert holding([]) == (Data.UNKNOWN, Data.ABSENT)
     assert holding(["odd"]) == (Data.UNKNOWN, Data.ABSENT)
-    assert holding(["empty", "db 20480 "]) == (Data.TORN, Data.ABSENT)
-    assert holding(["empty", "db 20480 %%"]) == (Data.TORN, Data.ABSENT)
-    assert holding(["empty", "unread /d/member", "db 0 "]) == (Data.UNKNOWN, Data.ABSENT)
+    assert holding(["empty", "db "]) == (Data.NO_LOG, Data.ABSENT)
+    assert holding(["empty", "unread /d/member", "db 0"]) == (Data.UNKNOWN, Data.ABSENT)
     assert holding(["empty", "log "]) == (Data.MEMBER, Data.ABSENT)
-    assert not bare_log(log(4, 1, 5, size=48)[:40])

@@ -140,7 +140,7 @@ def test_the_script_sends_no_secret_and_no_binary(tmp_path: Path) -> None:
         (("member/wal/0-0.wal", "notes"), Data.MEMBER),
         (("member/",), Data.EMPTY),
         (("member/wal.tmp/0.tmp",), Data.EMPTY),
-        (("member/snap/db",), Data.TORN),
+        (("member/snap/db",), Data.NO_LOG),
         (("member/", "notes"), Data.OTHER),
         (("moved-aside.20261121T050000/",), Data.EMPTY),
         (("notes",), Data.OTHER),

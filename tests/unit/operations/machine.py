@@ -79,7 +79,7 @@ class Machine:
             return Data.OTHER
         if self.log is not None:
             return Data.MEMBER
-        return Data.STUCK if self.stuck else Data.ABSENT
+        return Data.NO_LOG if self.stuck else Data.ABSENT
 
     def unit_state(self) -> UnitState:
         """As systemd tells it."""

@@ -213,7 +213,7 @@ def test_data_without_a_unit_is_nobodys(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("delete_data", [False, True])
-@pytest.mark.parametrize("data", [Data.OTHER, Data.TORN, Data.UNKNOWN])
+@pytest.mark.parametrize("data", [Data.OTHER, Data.UNKNOWN])
 def test_foreign_files_in_the_data_directory_stay(tmp_path: Path, delete_data: bool, data: Data) -> None:
     """Our host, but not our files: neither moved nor deleted, and said so."""
     want = wish(tmp_path)
@@ -226,6 +226,23 @@ def test_foreign_files_in_the_data_directory_stay(tmp_path: Path, delete_data: b
     assert steps
     assert not any("/var/lib/etcd" in step for step in steps)
     assert any(note.startswith("n2: /var/lib/etcd stays") for note in todo.notes)
+
+
+def test_a_database_without_a_log_is_ours_only_under_our_unit(tmp_path: Path) -> None:
+    """There it is moved aside; the cluster's name on the host is not enough."""
+    want = wish(tmp_path)
+    world = deployed(want)
+    world.stop("n2")
+    now = world.observe(installed(want.cluster))
+    host = replace(now.hosts["n2"], data=Data.NO_LOG)
+    now = replace(now, hosts={**now.hosts, "n2": host})
+    todo = plan(want.cluster, now, AT, token=want.generation.token, delete_data=False)
+    steps = [str(step) for stage in todo.stages for step in stage.steps if step.host == "n2"]
+    assert any(step.startswith("move /var/lib/etcd aside") for step in steps)
+    now = replace(now, hosts={**now.hosts, "n2": replace(host, told=None)})
+    with pytest.raises(Refused) as caught:
+        plan(want.cluster, now, AT, token=want.generation.token, delete_data=True)
+    assert set(caught.value.hosts) == {"n2"}
 
 
 def test_a_wal_of_its_own_goes_with_the_data(tmp_path: Path) -> None:

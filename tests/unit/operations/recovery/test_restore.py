@@ -319,7 +319,7 @@ def test_hosts_of_others_are_left_alone(tmp_path: Path) -> None:
             refuse_unrestorable(want, replace(now, hosts={**now.hosts, "n2": strange}))
         assert list(caught.value.hosts) == ["n2"]
         assert said in caught.value.hosts["n2"]
-    for lost in (Data.TORN, Data.ABSENT, Data.EMPTY):
+    for lost in (Data.NO_LOG, Data.ABSENT, Data.EMPTY):
         refuse_unrestorable(want, replace(now, hosts={**now.hosts, "n2": replace(host, data=lost)}))
 
 

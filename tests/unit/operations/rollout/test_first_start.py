@@ -33,15 +33,15 @@ def steps(todo: Plan, kind: type) -> list[str]:
 @pytest.mark.parametrize(
     ("data", "unit", "stopped", "aside"),
     [
-        (Data.BEGUN, None, [], []),
-        (Data.STUCK, None, [], ["n1"]),
+        (Data.EMPTY, None, [], []),
+        (Data.NO_LOG, None, [], ["n1"]),
         (Data.EMPTY, LOOPING, ["n1"], ["n1"]),
-        (Data.BEGUN, LOOPING, ["n1"], ["n1"]),
-        (Data.STUCK, replace(LOOPING, pid=7), ["n1"], ["n1"]),
+        (Data.NO_LOG, LOOPING, ["n1"], ["n1"]),
+        (Data.NO_LOG, replace(LOOPING, pid=7), ["n1"], ["n1"]),
         (Data.MEMBER, LOOPING, [], []),
     ],
 )
-def test_what_etcd_does_not_come_up_from_is_set_aside(
+def test_no_record_and_no_marker_is_set_aside(
     tmp_path: Path, data: Data, unit: UnitState | None, stopped: list[str], aside: list[str]
 ) -> None:
     """Stopped first where systemd tries again and again; then all three start together."""
@@ -72,7 +72,7 @@ def test_a_founding_member_that_ends_at_each_start_is_cleared_beside_a_quorum(tm
     world = formed_without(want, "n1")
     now = world.observe()
     assert now.has_quorum
-    assert (now.hosts["n1"].unit.sub, now.hosts["n1"].data) == ("auto-restart", Data.STUCK)
+    assert (now.hosts["n1"].unit.sub, now.hosts["n1"].data) == ("auto-restart", Data.NO_LOG)
     todo = plan(want, now)
     assert (steps(todo, StopEtcd), steps(todo, SetAside)) == (["n1"], ["n1"])
     run(todo, world)
@@ -86,7 +86,7 @@ def test_what_a_quorum_brings_up_is_not_stopped(tmp_path: Path) -> None:
     world = formed_without(want, "n1")
     now = world.observe()
     host = now.hosts["n1"]
-    for other in (replace(host, unit=replace(LOOPING, pid=7)), replace(host, data=Data.BEGUN)):
+    for other in (replace(host, unit=replace(LOOPING, pid=7)), replace(host, data=Data.MEMBER)):
         todo = plan(want, replace(now, hosts={**now.hosts, "n1": other}))
         assert (steps(todo, StopEtcd), steps(todo, SetAside)) == ([], [])
 
@@ -112,29 +112,28 @@ def test_a_member_that_began_since_the_plan_was_made_is_not_stopped(tmp_path: Pa
 def test_nothing_is_set_aside_under_a_process(tmp_path: Path) -> None:
     """The stop has to have worked, and nobody may have been elected meanwhile."""
     want = wish(tmp_path)
-    running = left(want, Data.STUCK, replace(LOOPING, pid=7))
+    running = left(want, Data.NO_LOG, replace(LOOPING, pid=7))
     stop, aside = plan(want, running).stages[:2]
     assert stop.gate
     assert aside.gate
     assert "n1: etcd runs" in (aside.gate(running) or "")
-    assert aside.gate(left(want, Data.STUCK, LOOPING)) == "n1: etcd is activating (auto-restart)"
+    assert aside.gate(left(want, Data.NO_LOG, LOOPING)) == "n1: etcd is activating (auto-restart)"
     assert aside.gate(replace(running, hosts={}, unreachable={"n1": "no route"})) == "n1: no route"
     assert aside.gate(replace(running, hosts={})) == "n1: not observed"
-    assert aside.gate(left(want, Data.STUCK)) is None
+    assert aside.gate(left(want, Data.NO_LOG)) is None
     assert stop.gate(running) is None
 
 
 @pytest.mark.parametrize(
     ("before", "unit", "after", "fine"),
     [
-        (Data.STUCK, None, Data.EMPTY, True),
-        (Data.BEGUN, None, Data.BEGUN, True),
-        (Data.STUCK, None, Data.STUCK, False),
-        (Data.BEGUN, None, Data.MEMBER, False),
-        (Data.BEGUN, LOOPING, Data.MEMBER, True),
+        (Data.NO_LOG, None, Data.EMPTY, True),
+        (Data.NO_LOG, None, Data.NO_LOG, False),
+        (Data.NO_LOG, None, Data.MEMBER, False),
+        (Data.NO_LOG, LOOPING, Data.MEMBER, True),
         (Data.EMPTY, LOOPING, Data.MEMBER, True),
-        (Data.EMPTY, LOOPING, Data.STUCK, False),
-        (Data.EMPTY, None, Data.TORN, False),
+        (Data.EMPTY, LOOPING, Data.NO_LOG, False),
+        (Data.EMPTY, None, Data.NO_LOG, False),
         (Data.EMPTY, LOOPING, Data.OTHER, False),
         (Data.MEMBER, None, Data.EMPTY, False),
     ],

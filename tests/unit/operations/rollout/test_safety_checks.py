@@ -379,16 +379,9 @@ def test_refuses_foreign_data(tmp_path: Path) -> None:
     assert set(refused(want, world).hosts) == {"n1", "n3"}
 
 
-@pytest.mark.parametrize(
-    ("data", "told"),
-    [
-        (Data.TORN, "/var/lib/etcd/member/snap/db has data in it, and its log is gone"),
-        (Data.BEGUN, "cut off, and no log, by an etcd that is not ours"),
-        (Data.STUCK, "cut off, and nothing in its log, by an etcd that is not ours"),
-    ],
-)
-def test_refuses_what_is_left_of_another_etcd(tmp_path: Path, data: Data, told: str) -> None:
-    """A member's database without its log always; a first start that was cut off if its unit is not ours."""
+def test_refuses_what_is_left_of_another_etcd(tmp_path: Path) -> None:
+    """A database without a log is an unfinished first start only under a unit of ours."""
+    data, told = Data.NO_LOG, "no log with a record in it, and no unit of ours has written them"
     want = wish(tmp_path)
     now = bare(want).observe()
     left = {**now.hosts, "n2": replace(now.hosts["n2"], data=data)}
@@ -398,7 +391,7 @@ def test_refuses_what_is_left_of_another_etcd(tmp_path: Path, data: Data, told: 
     assert caught.value.hosts.keys() == {"n2"}
 
 
-@pytest.mark.parametrize("data", [Data.TORN, Data.BEGUN, Data.STUCK])
+@pytest.mark.parametrize("data", [Data.NO_LOG, Data.EMPTY])
 def test_who_was_a_member_never_begins_anew(tmp_path: Path, data: Data) -> None:
     """Its marker says so, whatever its directory looks like."""
     want = wish(tmp_path)
