@@ -19,10 +19,6 @@ from . import service
 if TYPE_CHECKING:
     import jinja2
 
-State = str
-"""`new` for the bootstrap of a whole cluster, `existing` ever after."""
-
-
 ASSERTS = 252
 """The last release of systemd that was seen to heed `Assert…` when it starts a service again by itself; 257 does not."""
 

@@ -6,12 +6,14 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from ...acquire import Archive
-from ...desired.host.hostspec import BOOTSTRAP_ONLY, Membership, host_spec
+from ...desired.host.hostspec import BOOTSTRAP_ONLY, UNIT_PATH, Membership, host_spec
 from ...desired.host.identity import Marker, cluster_id, member_id
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...observed.state import ClusterState, HostState, PathState, UnitState
 from ...pki.generation import Generation
+
+_FOUNDING = "--initial-cluster-state=new"
 
 
 @dataclass(frozen=True)
@@ -28,18 +30,26 @@ class Wish:
     """Whether members that have to be replaced stay as they are until this has brought back the others."""
 
     def spec(self, node: NodeSpec, now: HostState, *, formed: bool) -> HostSpec:
-        """Say what the host should look like: before the cluster exists, or from then on."""
+        """Say what the host should look like: before its member's first start, or from then on."""
+        new = not formed or self._founded(now)
         return host_spec(
             self.cluster,
             node,
-            Membership(
-                self.generation.token, "existing" if formed else "new", identity=self._marker(node, now)
-            ),
+            Membership(self.generation.token, "new" if new else "existing", identity=self._marker(node, now)),
             self.generation.node_files(node.name),
             dropins=now.dropins_hash,
             arch=now.arch,
             systemd=now.systemd,
         )
+
+    def _founded(self, now: HostState) -> bool:
+        """Whether the host keeps the `--initial-cluster-state=new` of its first start.
+
+        etcd reads that flag only where it has no log, and the marker keeps such a member from starting.
+        """
+        unit, marker = now.paths.get(UNIT_PATH), now.paths.get(f"{self.cluster.paths.config}/member")
+        marked = marker is not None and marker.target == "identity"
+        return marked and unit is not None and _FOUNDING in (unit.text or "").split()
 
     def _marker(self, node: NodeSpec, now: HostState) -> bytes:
         """Remember the ids the member reports; before it runs, those bootstrap will give it."""

@@ -31,7 +31,7 @@ from ...plan.permit import over
 from ...plan.reconcile import files
 from ...plan.step import Gate, Plan, Stage, Step
 from ...plan.steps.membership import MoveMember
-from ...plan.steps.node import CreateUser, InstallRelease, InstallUnit, RestartEtcd, StartEtcd, WriteFiles
+from ...plan.steps.node import CreateUser, InstallRelease, RestartEtcd, StartEtcd, WriteFiles
 from . import membership, switch_certificates
 from .check_settings import installed
 from .desired_state import Wish, as_paths, formed, stale
@@ -60,18 +60,17 @@ def plan(want: Wish, now: ClusterState) -> Plan:
 
 
 def together(want: Wish, now: ClusterState) -> Plan:
-    """Install everywhere, start all at once, then make sure nobody can ever be new again."""
+    """Install everywhere, then start all at once. systemd marks each host as a member when etcd is ready.
+
+    Members that still wait for their first quorum get a start, too: it does nothing, but they are awaited.
+    """
     stopping, seen = halting(now), now
     now = halted(now, stopping)
     before = {node.name: want.spec(node, now.hosts[node.name], formed=False) for node in want.cluster.nodes}
-    start = [step for name, spec in before.items() for step in _start(spec, now.hosts[name])]
-    install = [step for node in want.cluster.nodes for step in _install(want, before[node.name], now)]
-    install += [installed(want, now, before[step.host]) for step in start]
-    record = [
-        _said_shortly(step)
-        for node in want.cluster.nodes
-        for step in _record(want, node, before[node.name], now)
-    ]
+    starts = {name: _start(spec, now.hosts[name]) for name, spec in before.items()}
+    install = [step for spec in before.values() for step in _install(want, spec, now)]
+    install += [installed(want, now, spec) for name, spec in before.items() if starts[name]]
+    start = [step for name, steps in starts.items() for step in steps or [StartEtcd(name)]]
     names = [node.name for node in want.cluster.nodes]
     stages = (
         *clearing(want.cluster, seen, stopping, still_unformed),
@@ -83,7 +82,6 @@ def together(want: Wish, now: ClusterState) -> Plan:
             until=gates.all_serve(names),
             deadline=START_DEADLINE,
         ),
-        Stage("Record the membership on all hosts", tuple(record)),
     )
     return Plan(_title(want), tuple(stage for stage in stages if stage.steps), want.cluster.warnings)
 
@@ -100,7 +98,6 @@ def rolling(want: Wish, now: ClusterState) -> Plan:
         node.name: want.spec(node, now.hosts[node.name], formed=node in settled)
         for node in want.cluster.nodes
     }
-    names = [node.name for node in want.cluster.nodes]
     stopping = failing(now, [node.name for node in waiting])
     down = [node for node in want.cluster.nodes if not now.hosts[node.name].unit.running]
     restart = [
@@ -130,8 +127,6 @@ def rolling(want: Wish, now: ClusterState) -> Plan:
         for name, steps in turning.items()
         if steps
     ]
-    record = [step for node in waiting for step in _record(want, node, specs[node.name], now)]
-    stages.append(Stage("Record the membership", tuple(record), gate=gates.all_serve(names)))
     said = notes(want, [specs[node.name] for node in restart], now)
     todo = Plan(_title(want), tuple(stage for stage in stages if stage.steps), said)
     return with_silent(todo, now)
@@ -205,12 +200,6 @@ def installing(want: Wish, spec: HostSpec, host: HostState) -> list[Step]:
         archive = want.archives[host.arch]
         steps.append(InstallRelease(spec.node, version, archive.path, archive.sha256, archive.size))
     return steps + files(spec, host)
-
-
-def _record(want: Wish, node: NodeSpec, written: HostSpec, now: ClusterState) -> list[Step]:
-    """What is left to write once a member of a new cluster serves: from then on it is nobody new."""
-    host = now.hosts[node.name]
-    return files(want.spec(node, host, formed=True), as_written(host, written))
 
 
 def _start(spec: HostSpec, host: HostState) -> list[Step]:
@@ -382,13 +371,6 @@ def as_written(host: HostState, spec: HostSpec) -> HostState:
     """Imagine the host after its files were written: what the next stage starts from."""
     unit = replace(host.unit, enabled="enabled", needs_reload=False)
     return replace(host, paths={**host.paths, **as_paths(spec)}, user_exists=True, unit=unit)
-
-
-def _said_shortly(step: Step) -> Step:
-    """Replace the diff of a unit that is not there yet by what will change in it."""
-    if isinstance(step, InstallUnit):
-        return replace(step, diff=f"{step.unit.path}: --initial-cluster-state=new → existing")
-    return step
 
 
 def _title(want: Wish) -> str:
