@@ -22,7 +22,8 @@ def files(want: HostSpec, now: HostState) -> list[Step]:
     plain = [spec for spec in want.files if spec.path != UNIT_PATH]
     steps: list[Step] = [*writing(want.node, now, plain, want.dirs, want.links)]
     if unit:
-        return [*steps, InstallUnit(want.node, unit[0], _diffs(unit, (), (), now), _former(want, now))]
+        diff = _diffs(unit, (), (), now)
+        return [*steps, InstallUnit(want.node, unit[0], diff, _former(want, now), lint=not want.stock)]
     if now.unit.needs_reload or now.unit.enabled != "enabled":
         steps.append(LoadUnit(want.node))
     return steps

@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 
 from .. import untrusted
-from ..desired.etcd import settings
-from ..desired.host import service
+from ..desired.host import hostspec, service
 from ..desired.host.hostspec import UNIT_PATH, Membership, host_spec
-from ..desired.inventory.model import ClusterSpec, PathsSpec
+from ..desired.inventory.model import ClusterSpec
 from ..errors import CommandFailed, Problem, TimedOut
 from ..observed.findings import Finding, Result
 from ..pki.generation import Generation
@@ -21,12 +20,8 @@ from .judge import ARCHITECTURES
 
 def customised(cluster: ClusterSpec, nodes: Collection[str]) -> tuple[str, ...]:
     """Keep the nodes in whose unit the operator's own words are: ours alone is known to be good."""
-    ours = (service.resolve({}), PathsSpec(), "etcd", settings.resolve(cluster.version))
     return tuple(
-        node.name
-        for node in cluster.nodes
-        if node.name in nodes
-        and ours != (dict(cluster.service), cluster.paths, cluster.user, dict(node.settings))
+        node.name for node in cluster.nodes if node.name in nodes and hostspec.customised(cluster, node)
     )
 
 

@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from typing import Literal
 
 from ...secret import Secret
-from ..etcd import logs
-from ..inventory.model import ClusterSpec, NodeSpec, Version, url
+from ..etcd import logs, settings
+from ..inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version, url
 from ..inventory.words import is_loopback
-from . import render
+from . import render, service
 from .spec import DirSpec, FileSpec, HostSpec, LinkSpec
 
 INSTALL_ROOT = "/opt/etcd"
@@ -75,7 +75,14 @@ def host_spec(
         f"--{name}={value}" for name, value in everything.items() if name not in BOOTSTRAP_ONLY
     )
     dirs = (*_dirs(cluster, current), *log_dirs(cluster, everything))
-    return HostSpec(node.name, dirs, tuple(files), links, stamp, lasting)
+    stock = not dropins and not customised(cluster, node)
+    return HostSpec(node.name, dirs, tuple(files), links, stamp, lasting, stock)
+
+
+def customised(cluster: ClusterSpec, node: NodeSpec) -> bool:
+    """Whether the inventory's `service`, `paths`, `user` or `settings` put the operator's words into the unit."""
+    ours = (service.resolve({}), PathsSpec(), "etcd", settings.resolve(cluster.version))
+    return ours != (dict(cluster.service), cluster.paths, cluster.user, dict(node.settings))
 
 
 def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership, files: Pki) -> dict[str, str]:

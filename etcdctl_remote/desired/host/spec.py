@@ -69,3 +69,5 @@ class HostSpec:
     """Hex digest of all that etcd reads only at start; the unit's Environment= carries it."""
     flags: frozenset[str] = frozenset()
     """etcd's command line, `--name=value` each, without what only a bootstrap reads."""
+    stock: bool = False
+    """Whether the unit has only our defaults, and no drop-in: systemd and etcd are known to take it."""

@@ -20,7 +20,7 @@ from dataclasses import replace
 from functools import partial
 
 from ...desired.host.spec import HostSpec
-from ...desired.inventory.model import NodeSpec
+from ...desired.inventory.model import NodeSpec, PkiSpec
 from ...observed.advice import under_way
 from ...observed.data_location import strayed
 from ...observed.data_loss import scattered
@@ -69,7 +69,9 @@ def together(want: Wish, now: ClusterState) -> Plan:
     before = {node.name: want.spec(node, now.hosts[node.name], formed=False) for node in want.cluster.nodes}
     starts = {name: _start(spec, now.hosts[name]) for name, spec in before.items()}
     install = [step for spec in before.values() for step in _install(want, spec, now)]
-    install += [installed(want, now, spec) for name, spec in before.items() if starts[name]]
+    install += [
+        installed(want, now, spec) for name, spec in before.items() if starts[name] and _untried(want, spec)
+    ]
     start = [step for name, steps in starts.items() for step in steps or [StartEtcd(name)]]
     names = [node.name for node in want.cluster.nodes]
     stages = (
@@ -200,6 +202,11 @@ def installing(want: Wish, spec: HostSpec, host: HostState) -> list[Step]:
         archive = want.archives[host.arch]
         steps.append(InstallRelease(spec.node, version, archive.path, archive.sha256, archive.size))
     return steps + files(spec, host)
+
+
+def _untried(want: Wish, spec: HostSpec) -> bool:
+    """Whether a first start needs a trial: our own defaults are known to work, and no member is at stake."""
+    return not spec.stock or want.cluster.pki != PkiSpec()
 
 
 def _start(spec: HostSpec, host: HostState) -> list[Step]:

@@ -249,14 +249,19 @@ class InstallUnit:
     diff: str = ""
     former: str = ""
     """The former `paths.bin`, whose links others may use by now: they stay, and it is said."""
+    lint: bool = True
+    """False for a unit that has only our defaults."""
 
     def __str__(self) -> str:
         stays = f"; our links and etcdctl.sh in {self.former} stay, for you to remove" if self.former else ""
         return f"write {self.unit.path}{stays}"
 
     def run(self, host: Host, progress: Progress) -> None:
+        around = units.replace_unit(service.LINES)
         try:
-            files.write(host, files=(self.unit,), around=units.replace_unit(service.LINES))
+            files.write(
+                host, files=(self.unit,), around=around if self.lint else files.Around(then=around.then)
+            )
         except CommandFailed as error:
             hint = units.MEND if error.exit_status == units.MISFIT else error.hint
             raise CommandFailed(error.host, error.about, error.exit_status, error.stderr, hint) from error
