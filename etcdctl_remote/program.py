@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import atexit
+import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -82,5 +84,9 @@ def main() -> None:
         binary="etcdctl-remote",
         binary_names=["etcdctl-remote"],
     )
+    # Nearly all objects are modules and classes that live to the end. Searching them for cycles, while they
+    # load and again at the exit, takes a tenth of a second.
+    gc.set_threshold(50_000)
+    atexit.register(gc.freeze)
     with minded():
         program.run()
