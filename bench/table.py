@@ -34,7 +34,7 @@ def rows(samples: Samples) -> list[Row]:
     made = [
         _plain(samples, "floor"),
         _plain(samples, "floor and start"),
-        _ratio(samples, "deploy", "floor and start", None),
+        _ratio(samples, "deploy", "floor and start", 1.5),
         _ratio(samples, "deploy", "floor", 1.5),
         _ratio(samples, "deploy without start", "floor", 1.5),
         _plain(samples, "ssh true"),
