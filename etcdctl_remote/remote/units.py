@@ -131,6 +131,11 @@ def start(unit: str = UNIT) -> Command:
     return Command(_START, (unit,), about=f"start {unit}")
 
 
+def ready(unit: str = UNIT) -> Command:
+    """Wait three seconds at most for a start that is under way. Whether it succeeded is for a gate to see."""
+    return Command('timeout 3 systemctl start "$1" || :', (unit,), about=f"wait for {unit}")
+
+
 def restart(unit: str = UNIT) -> Command:
     """Restart, and wait a moment, three seconds or so: not until it is ready, for the same reason."""
     return Command(_RESTART, (unit,), about=f"restart {unit}")

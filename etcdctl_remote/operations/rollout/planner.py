@@ -72,7 +72,7 @@ def together(want: Wish, now: ClusterState) -> Plan:
     install += [
         installed(want, now, spec) for name, spec in before.items() if starts[name] and _untried(want, spec)
     ]
-    start = [step for name, steps in starts.items() for step in steps or [StartEtcd(name)]]
+    start = [step for name, steps in starts.items() for step in steps or [StartEtcd(name, wait=True)]]
     names = [node.name for node in want.cluster.nodes]
     stages = (
         *clearing(want.cluster, seen, stopping, still_unformed),
@@ -212,7 +212,7 @@ def _untried(want: Wish, spec: HostSpec) -> bool:
 def _start(spec: HostSpec, host: HostState) -> list[Step]:
     """Start what does not run; restart what runs with something else than we wrote."""
     if not host.unit.running:
-        return [StartEtcd(spec.node)]
+        return [StartEtcd(spec.node, wait=True)]
     return [RestartEtcd(spec.node)] if stale(spec, host.unit) else []
 
 

@@ -296,6 +296,8 @@ class StartEtcd:
     own: Credential | None = field(default=None, repr=False, compare=False)
     """The host's peer certificate, with which they are asked: without one they only shake hands, which they do
     long before they answer."""
+    wait: bool = False
+    """Whether the host then waits a moment for etcd to be ready. That costs it nothing; each observation does."""
 
     def __str__(self) -> str:
         return "start etcd"
@@ -308,6 +310,8 @@ class StartEtcd:
             while not speaks(host, address, port, self.own, HEAD_START) and time.monotonic() < end:
                 time.sleep(0.1)
         host.run(units.start())
+        if self.wait:
+            host.run(units.ready())
 
 
 @dataclass(frozen=True)
