@@ -9,7 +9,7 @@ than that folder, only its owner knows.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
 from os.path import isdir
@@ -51,6 +51,10 @@ class Holder:
     """Empty where that is not known: nothing was written, or by a release that did not note it."""
     trusts: frozenset[str] = frozenset()
 
+    def trusts_all(self, bundle: bytes) -> bool:
+        """Whether its CA file has every CA of this bundle."""
+        return _fingerprints(bundle) <= self.trusts
+
     @property
     def placed(self) -> bool:
         """Whether its folder is still there: else the files went elsewhere, and only its name tells who it is."""
@@ -63,15 +67,6 @@ class Holder:
         return self.placed and not placing.replaceable(
             Path(self.folder), (f"{name}.crt", f"{name}.key", "ca.crt")
         )
-
-
-@dataclass(frozen=True)
-class Cut:
-    """An application that would be parted from the cluster."""
-
-    holder: Holder
-    refused: bool
-    """Members would trust its certificate no longer; else it was never given the CA that theirs are of."""
 
 
 def note(store: Store, one: Issued, folder: Path, bundle: bytes) -> None:
@@ -118,16 +113,6 @@ def _followed(one: Holder, later: Iterable[Holder]) -> bool:
     return one.given_away and any(
         each.one.name == one.one.name and each.placed and not each.given_away for each in later
     )
-
-
-def cut_off(root: Path, here: Generation, then: Generation, now: datetime) -> Iterator[Cut]:
-    """Name the applications that the step from one state to another would part from the cluster."""
-    shown, before = (_fingerprints(each.authorities.client.trust) for each in (then, here))
-    for each in holders(root, here, now):
-        if not each.one.leaf.trusted_by(then.ca_bundle):
-            yield Cut(each, refused=True)
-        elif shown != before and not shown <= each.trusts:
-            yield Cut(each, refused=False)
 
 
 def _fingerprints(bundle: bytes) -> frozenset[str]:

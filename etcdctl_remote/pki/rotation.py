@@ -7,7 +7,7 @@ only: the next state is saved when nothing is left to do for the one before.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection
 from dataclasses import replace
 from datetime import datetime
 from typing import Literal
@@ -69,23 +69,16 @@ def advanced(held: Generation) -> Generation:
 
     The leaves of the new CAs are issued by `generation.renewed`, as those of any changed issuer.
     """
-    begun = of(held)
-    if begun.state is State.TRUST_BOTH:
-        coming = begun.other
-        return replace(
-            held,
-            authorities=coming,
-            rotation=Rotation(State.NEW_LEAVES, held.authorities),
-            issued=(*held.issued, *(f"{_named(ca)} (signs from now on)" for ca in new_cas(held))),
-        )
-    if begun.state is State.TRUST_NEW:
-        return replace(held, rotation=None, issued=(*held.issued, "the replacement of the CA is done"))
-    lines = [f"{_named(ca)} (no longer trusted)" for ca in old_cas(held)]
-    return replace(
-        _trusting(held, held.authorities),
-        rotation=Rotation(State.TRUST_NEW, begun.other),
-        issued=(*held.issued, *lines),
-    )
+    state, (old, new) = of(held).state, old_and_new(held)
+    if state is State.TRUST_BOTH:
+        lines = [f"{_named(ca)} (signs from now on)" for ca in _new(old, new)]
+        later = replace(held, authorities=new, rotation=Rotation(State.NEW_LEAVES, old))
+    elif state is State.NEW_LEAVES:
+        lines = [f"{_named(ca)} (no longer trusted)" for ca in _new(new, old)]
+        later = replace(_trusting(held, new), rotation=Rotation(State.TRUST_NEW, old))
+    else:
+        lines, later = ["the replacement of the CA is done"], replace(held, rotation=None)
+    return replace(later, issued=(*held.issued, *lines))
 
 
 def at_once(held: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
@@ -111,38 +104,26 @@ def at_once(held: Generation, cluster: ClusterSpec, now: datetime) -> Generation
 
 def expired(authorities: Authorities, now: datetime) -> frozenset[Which]:
     """Name the CAs that have ended."""
-    by_name: dict[Which, Authority] = {"client": authorities.client, "peer": authorities.peer}
-    return frozenset(which for which, ca in by_name.items() if ca.not_after <= now)
+    return frozenset(which for which, ca in authorities.by_port.items() if ca.not_after <= now)
 
 
 def under_way(held: Generation) -> frozenset[Which]:
     """Name the CAs that are being replaced; nothing outside of a rotation."""
-    if held.rotation is None:
-        return frozenset()
-    here, other = held.authorities, held.rotation.other
-    changed: dict[Which, bool] = {
-        "client": here.client.certificate != other.client.certificate,
-        "peer": here.peer.certificate != other.peer.certificate,
-    }
-    return frozenset(which for which, differs in changed.items() if differs)
+    here, other = (
+        held.authorities.by_port,
+        (held.rotation.other if held.rotation else held.authorities).by_port,
+    )
+    return frozenset(which for which in BOTH if here[which].certificate != other[which].certificate)
 
 
-def new_cas(held: Generation) -> tuple[Authority, ...]:
-    """List the CAs that are on their way in, or signed in since; nothing outside of a rotation."""
-    if held.rotation is None:
-        return ()
-    if held.rotation.state is State.TRUST_BOTH:
-        return _new(held.authorities, held.rotation.other)
-    return _new(held.rotation.other, held.authorities)
-
-
-def old_cas(held: Generation) -> tuple[Authority, ...]:
-    """List the CAs that are on their way out; nothing outside of a rotation."""
-    if held.rotation is None:
-        return ()
-    if held.rotation.state is State.TRUST_BOTH:
-        return _new(held.rotation.other, held.authorities)
-    return _new(held.authorities, held.rotation.other)
+def old_and_new(held: Generation) -> tuple[Authorities, Authorities]:
+    """Return the CAs before and after the replacement; ValueError where there is none."""
+    begun = of(held)
+    return (
+        (held.authorities, begun.other)
+        if begun.state is State.TRUST_BOTH
+        else (begun.other, held.authorities)
+    )
 
 
 def _successors(
@@ -165,14 +146,8 @@ def _successors(
 
 def _new(before: Authorities, after: Authorities) -> tuple[Authority, ...]:
     """List the CAs of `after` that `before` has not."""
-    known = {ca.certificate for ca in _each(before)}
-    return tuple(ca for ca in _each(after) if ca.certificate not in known)
-
-
-def _each(authorities: Authorities) -> Iterator[Authority]:
-    yield authorities.client
-    if authorities.own_peer:
-        yield authorities.own_peer
+    known = {ca.certificate for ca in before.distinct.values()}
+    return tuple(ca for ca in after.distinct.values() if ca.certificate not in known)
 
 
 def _trusting(held: Generation, *trusted: Authorities) -> Generation:

@@ -50,9 +50,10 @@ def rotate_certs(
     due = _due(only, node, within, force=force)
 
     def renew(session: Session, consent: Consent) -> Plan:
-        from ..operations.certificates.rotate import rotate_certs as operation
+        from ..operations.certificates.roll_back import roll_back
+        from ..operations.certificates.rotate import rotate
 
-        return operation(session, consent, due, back=back)
+        return roll_back(session, consent) if back else rotate(session, consent, due)
 
     noted = {"only": only, "node": node, "within": within, "force": force, "back": back}
     change("rotate-certs", renew, asked, "done", partial=True, noted=noted, quiet=if_needed)
@@ -62,9 +63,9 @@ def _replace(asked: Asked, ca_only: str, task: Task) -> None:
     """Replace the CAs."""
 
     def operation(session: Session, consent: Consent) -> Plan:
-        from ..operations.certificates.replace_ca import rotate_ca
+        from ..operations.certificates.replace_ca import replace_ca
 
-        return rotate_ca(session, consent, task)
+        return replace_ca(session, consent, task)
 
     change("rotate-certs", operation, asked, "done", noted={"ca": ca_only or "all", "pause": task.pause})
 

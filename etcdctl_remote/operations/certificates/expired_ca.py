@@ -1,8 +1,8 @@
-"""Bring a cluster back whose CA has expired: nobody can make a new connection any more.
+"""Bring back a cluster whose CA has expired: no new connection can be made any more.
 
-There is no way of trusting both: an expired CA vouches for nothing, for nobody. So the new CA is
-put everywhere, and all members restart together, once the operator has typed the cluster's name:
-what still goes over old connections stops meanwhile.
+An expired CA cannot be trusted beside a new one, so the new CA is put everywhere and all members restart together.
+What still runs over old connections stops meanwhile: the operator has to give the cluster's name. `rotate` and
+`replace_ca` both lead here.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from ...errors import Failed
 from ...observed.state import ClusterState
 from ...pki import rotation
-from ...pki.generation import Generation, renewed
+from ...pki.generation import Generation, State, renewed
 from ...plan import gates
 from ...plan.may import Act, Intent, Risk
 from ...plan.permit import permit
@@ -21,47 +21,51 @@ from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd, StartEtcd
 from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
+from ..rollout import apply
 from ..rollout.check_certificates import refuse_unfit
 from ..rollout.desired_state import Wish, stale
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.planner import data_stayed
 from ..rollout.restart_member import RESTART_DEADLINE
 from ..rollout.safety_checks import refuse_strange
-from ..rollout.verify import seen
+from ..rollout.switch_certificates import running_with_other_cas
 from ..session import Session
 
 COST = "all members restart together: what still goes over old connections stops for some seconds"
 
 
-def replace_at_once(session: Session, consent: Consent, held: Generation) -> Plan:
+def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> Plan:
     """Replace CAs that have expired, or finish that; return the plan that was carried out."""
-    clock = datetime.now(UTC)
-    cluster = session.cluster
+    cluster, clock = session.cluster, datetime.now(UTC)
     if rotation.expired(held.authorities, clock):
         held = renewed(rotation.at_once(held, cluster, clock), cluster, clock)
     want = Wish(cluster, held, {})
-    now = seen(want, session)
+    now = apply.observe(session, want)
     refuse_wrong_clock(now)
     todo = with_unsigned(plan(want, now), want)
     if not (consent.dry_run or held.pending):
         refuse_unfit(want, now)
-    if not todo or not consent.given(todo):
+    if not apply.confirm(consent, todo):
         return todo
     if held.pending:
-        held = session.signed(held)
-        want = Wish(cluster, held, {})
+        want = apply.signed(session, want)
         todo = plan(want, now)
         refuse_unfit(want, now)
-    session.save(held)
-    session.execute(todo)
-    left = plan(want, seen(want, session))
-    if left:
+    apply.execute(session, want, now, todo)
+    if left := plan(want, apply.observe(session, want)):
         steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
         raise Failed("the CA was replaced, but not everything is as wanted", "run it again", steps)
     done = session.held()
     if done and done.rotation and not now.unreachable:
         session.save(rotation.advanced(done))
     return todo
+
+
+def interrupted(want: Wish, now: ClusterState) -> bool:
+    """Whether such a replacement was cut off: only the new CA is wanted, and there is no quorum without it."""
+    under_way = want.generation.rotation
+    last = under_way is not None and under_way.state is State.TRUST_NEW
+    return last and not now.has_quorum and bool(running_with_other_cas(want, now))
 
 
 def plan(want: Wish, now: ClusterState) -> Plan:

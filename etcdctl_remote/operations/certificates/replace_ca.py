@@ -1,12 +1,19 @@
-"""Replace CAs without an outage: trust both, leaves from the new, trust the new only.
+"""Replace CAs without an outage, in three states: trust both, leaves from the new, trust the new only.
 
-Each state is a desired state as any other: deploy's plan brings the cluster there (two rolling
-restarts, and none for leaves), and the next one begins only when nothing is left to do for it.
+etcd reads its CAs only at its start, so the first and the last state take a rolling restart. Each state is applied
+by deploy's plan. Dangers, and what is done about them:
+
+- A leaf of the new CA before every member trusts it breaks the next reconnect: the state is recorded in the store,
+  and the next one begins only when this one is verified. A killed run continues from the record.
+- An application without the new CA, or with a certificate of the old one, is cut off: the run stops before that
+  state and names the commands that help (`applications`). Only `--confirm CLUSTER` overrules it.
+- A restart breaks a link that only an old connection kept alive: new connections are tried first.
+- Restarts need a quorum and every host. An expired CA cannot be trusted beside a new one: see `expired_ca`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Literal
@@ -18,25 +25,21 @@ from ...pki import rotation
 from ...pki.generation import Generation, State, renewed
 from ...pki.reasons import Change, Renewal
 from ...pki.rotation import Which
-from ...plan.may import Risk
 from ...plan.permit import UNNAMED, risks, within
 from ...plan.step import Plan, Step
 from ...plan.steps.node import InstallUnit
 from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
-from ..rollout import planner, switch_certificates
+from ..rollout import apply, planner, switch_certificates
 from ..rollout.canary import watched
-from ..rollout.check_certificates import refuse_misfit
 from ..rollout.check_links import refuse_cutting_off
 from ..rollout.desired_state import Wish
 from ..rollout.lost_certificates import kept, refuse_lacking
 from ..rollout.plan_notes import DIGEST, with_unsigned
 from ..rollout.safety_checks import refuse_unsafe
-from ..rollout.verify import prove, refuse_silent, seen
 from ..session import Session, resolved
-from .applications import Company
-from .expired_ca import replace_at_once
-from .rotate import cut_off
+from . import expired_ca
+from .applications import WAITS, Applications
 
 Pause = Literal["", "before-leaves", "before-drop"]
 PAUSES: dict[State, Pause] = {State.TRUST_BOTH: "before-leaves", State.NEW_LEAVES: "before-drop"}
@@ -50,63 +53,83 @@ class Task:
     pause: Pause = ""
 
 
-def rotate_ca(session: Session, consent: Consent, task: Task) -> Plan:
-    """Replace the CAs, or go on where a former run stopped; return all that was planned."""
-    cluster, clock = resolved(session.cluster), datetime.now(UTC)
-    held = kept(session)
+def replace_ca(session: Session, consent: Consent, task: Task) -> Plan:
+    """Replace the CAs, or continue where an earlier run stopped; return all that was planned."""
+    cluster, held, clock = resolved(session.cluster), kept(session), datetime.now(UTC)
     _refuse_which(cluster, held, task.which)
     if rotation.expired(held.authorities, clock):
-        return replace_at_once(session, consent, held)
+        return expired_ca.replace_expired_ca(session, consent, held)
     refuse_lacking(cluster, held)
     present = Wish(cluster, session.prepare(replacing=True), {})
-    now = seen(present, session)
+    now = apply.observe(session, present)
     refuse_wrong_clock(now)
-    if cut_off(present, now):
-        return replace_at_once(session, consent, held)
-    company = Company(cluster.name, session.store().root, clock, over=bool(consent.confirm))
-    full = course(session, held, task.which, clock)
-    way = up_to(task.pause, full)
-    states = company.reach(way)
-    _refuse_unready(Wish(cluster, states[0], {}), now)
-    todo = whole(cluster, states, now)
-    todo = with_unsigned(todo, Wish(cluster, states[0], {}), *states[1:])
-    waits = len(states) < len(way)
+    if expired_ca.interrupted(present, now):
+        return expired_ca.replace_expired_ca(session, consent, held)
+    _refuse_missing_release(cluster, now)
+
+    applications = Applications(cluster.name, session.store().root, clock)
+    asked = _up_to(task.pause, _remaining(present, task.which, clock))
+    states = asked if consent.confirm else applications.reachable(asked)
+    waits = len(states) < len(asked)
+    todo = _plan(cluster, states, now)
     if todo:
-        todo = replace(todo, notes=(*todo.notes, *company.notes(states, waits=waits)))
+        todo = replace(todo, notes=(*todo.notes, *applications.notes(states), *([WAITS] if waits else [])))
     elif waits:
-        company.refuse_parting(way[len(states) - 1], way[len(states)])
-    if todo and not consent.dry_run:
-        refuse_cutting_off(session, present.generation, now, todo.hosts, leaves=False)
-    agreed = consent.insisting(*company.parted(states))
-    if (todo and not _given(agreed, todo, waits=waits)) or consent.dry_run:
+        applications.refuse_cutoff(states[-1])
+    if consent.dry_run:
         return todo
+    if todo:
+        refuse_cutting_off(session, present.generation, now, todo.hosts, leaves=False)
+        _confirm(consent.insisting(*applications.left_behind(states)), todo, waits=waits)
+
     with watched(session, todo, on=now.has_quorum):
-        for number, state in enumerate(states):
-            _bring(session, Wish(cluster, _next(session, company) if number else state, {}), risks(todo))
-    if waits:
-        _next(session, company)
-    if waits or task.pause:
-        session.ways.tell(_paused(company, full, len(states)))
-    else:
-        session.save(rotation.advanced(kept(session)))
-        session.ways.tell(f"copy certs/{cluster.name} to a safe place again: older copies are of no use now")
+        _apply_state(session, states[0], todo)
+        for _ in states[1:]:
+            reached = kept(session)
+            if not consent.confirm:  # the register may have changed since the plan was made
+                applications.refuse_cutoff(reached)
+            _apply_state(session, renewed(rotation.advanced(reached), cluster, clock), todo)
+    _conclude(session, applications, waits=waits)
     return todo
 
 
-def _paused(company: Company, way: Sequence[Generation], done: int) -> str:
-    """Say how it goes on: at once, or once applications have what they need."""
-    try:
-        if done < len(way):
-            replace(company, over=False).refuse_parting(way[done - 1], way[done])
-    except Refused as first:
-        return f"{first.message}. {first.hint}"
-    return f"paused after {rotation.reached(way[done - 1])}: `rotate-certs --ca` goes on"
+def _apply_state(session: Session, state: Generation, agreed: Plan) -> None:
+    """Bring the cluster to one state, and verify it: nothing is left to do, and no member shows an old leaf."""
+    want = apply.signed(session, Wish(session.cluster, state, {}))
+    now = apply.observe(session, want)
+    todo = _plan_state(want, now)
+    apply.check_leaves(session, want, now, todo)
+    apply.execute(session, want, now, within(todo, (*risks(agreed), *UNNAMED)))
+    apply.verify(session, want, agreed)
+    shown = session.observe(dials=tuple(session.fleet.hosts))
+    wrong = {name: why for name in shown.hosts if (why := switch_certificates.not_shown(want, shown, name))}
+    if wrong:
+        raise Failed("not every member shows what it was given", "`certs`; then run it again", wrong)
 
 
-def _given(consent: Consent, todo: Plan, *, waits: bool) -> bool:
-    """Ask. Whoever has to give the cluster's name for a restart alone would leave applications behind by that."""
+def _conclude(session: Session, applications: Applications, *, waits: bool) -> None:
+    """Record the end of the replacement, or say how it goes on; Refused if it `waits` for applications."""
+    reached = kept(session)
+    if rotation.of(reached).state is State.TRUST_NEW:
+        session.save(rotation.advanced(reached))
+        session.ways.tell(
+            f"copy certs/{session.cluster.name} to a safe place again: older copies are of no use now"
+        )
+        return
     try:
-        return consent.given(todo)
+        applications.refuse_cutoff(reached)
+    except Refused as refusal:
+        if waits:
+            raise
+        session.ways.tell(f"{refusal.message}. {refusal.hint}")
+    else:
+        session.ways.tell(f"paused after {rotation.reached(reached)}: `rotate-certs --ca` goes on")
+
+
+def _confirm(consent: Consent, todo: Plan, *, waits: bool) -> None:
+    """Ask. Where a restart alone takes --confirm, name a command that does not also cut off applications."""
+    try:
+        apply.confirm(consent, todo)
     except UsageError as error:
         if not waits or not any(risk.named for risk in risks(todo)):
             raise
@@ -114,7 +137,7 @@ def _given(consent: Consent, todo: Plan, *, waits: bool) -> bool:
         raise UsageError(error.message, f"to agree, and then bring applications along: {line}") from error
 
 
-def up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ...]:
+def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ...]:
     """Keep the states up to a pause; UsageError where that is past."""
     if not pause:
         return states
@@ -144,55 +167,43 @@ def refuse_shared(cluster: ClusterSpec, which: Collection[Which]) -> None:
         raise UsageError("--ca-only: clients and peers share one CA (`pki.peer_ca: same`)", "leave it out")
 
 
-def _refuse_unready(want: Wish, now: ClusterState) -> None:
+def _refuse_missing_release(cluster: ClusterSpec, now: ClusterState) -> None:
     """Refuse where a release is missing: that is deploy's to bring."""
     lacking = {
-        name: f"etcd {want.cluster.version} is not installed there"
+        name: f"etcd {cluster.version} is not installed there"
         for name, host in now.hosts.items()
-        if str(want.cluster.version) not in host.releases
+        if str(cluster.version) not in host.releases
     }
     if lacking:
         raise Refused("a CA is replaced on hosts that are as the inventory says", "`deploy` first", lacking)
 
 
-def course(
-    session: Session, held: Generation, which: Collection[Which], clock: datetime
-) -> tuple[Generation, ...]:
-    """List the states from here to the end."""
-    cluster = session.cluster
-    current = session.prepare(replacing=True)
-    if held.rotation is None:
-        current = rotation.trust_both(current, cluster, clock, which)
-    states = [current]
+def _remaining(present: Wish, which: Collection[Which], clock: datetime) -> tuple[Generation, ...]:
+    """List the states from the present one, or the first, to the last."""
+    cluster, held = present.cluster, present.generation
+    states = [held if held.rotation else rotation.trust_both(held, cluster, clock, which)]
     while rotation.of(states[-1]).state is not State.TRUST_NEW:
         states.append(renewed(rotation.advanced(replace(states[-1], issued=())), cluster, clock))
     return tuple(states)
 
 
-def _next(session: Session, company: Company) -> Generation:
-    """Advance what is in the store, the state before being done there, unless an application would be left behind."""
-    here = kept(session)
-    then = rotation.advanced(here)
-    company.refuse_parting(here, then)
-    return renewed(then, session.cluster, company.now)
-
-
-def whole(cluster: ClusterSpec, states: tuple[Generation, ...], now: ClusterState) -> Plan:
+def _plan(cluster: ClusterSpec, states: tuple[Generation, ...], now: ClusterState) -> Plan:
     """Plan all states: the first from what is seen, each further one as if those before were done."""
     stages = []
     for state in states:
         want, named = Wish(cluster, state, {}), rotation.reached(state).capitalize()
-        for stage in _plan(want, now).stages:
-            steps = tuple(map(_said_shortly, stage.steps))
+        for stage in _plan_state(want, now).stages:
+            steps = tuple(map(_without_digest_diff, stage.steps))
             stages.append(replace(stage, title=f"{named}: {stage.title}", steps=steps))
         now = planner.imagined(want, now)
     end = (
         "" if rotation.of(states[-1]).state is State.TRUST_NEW else f", up to {rotation.reached(states[-1])}"
     )
-    return Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), (*cluster.warnings, *notes(states)))
+    todo = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), (*cluster.warnings, *_notes(states)))
+    return with_unsigned(todo, Wish(cluster, states[0], {}), *states[1:])
 
 
-def _said_shortly(step: Step) -> Step:
+def _without_digest_diff(step: Step) -> Step:
     """Leave out the diff of a unit in which only the digest changes: its CAs are what it is a digest of."""
     if not isinstance(step, InstallUnit):
         return step
@@ -200,7 +211,7 @@ def _said_shortly(step: Step) -> Step:
     return replace(step, diff="") if all(DIGEST in line for line in lines) else step
 
 
-def notes(states: tuple[Generation, ...]) -> Iterator[str]:
+def _notes(states: tuple[Generation, ...]) -> Iterator[str]:
     """Say what is issued, and what is decided later."""
     for state in states:
         yield from _folded(state.issued)
@@ -223,7 +234,7 @@ def _folded(changes: Iterable[Change]) -> Iterator[str]:
             yield from map(str, same)
 
 
-def _plan(want: Wish, now: ClusterState) -> Plan:
+def _plan_state(want: Wish, now: ClusterState) -> Plan:
     refuse_unsafe(want, now)
     switch_certificates.refuse_unlisted(want, now)
     if not now.has_quorum:
@@ -232,21 +243,3 @@ def _plan(want: Wish, now: ClusterState) -> Plan:
             "`health` and `logs` say why; where leaves have expired, `rotate-certs` comes first",
         )
     return planner.plan(want, now)
-
-
-def _bring(session: Session, want: Wish, agreed: Collection[Risk]) -> None:
-    """Save a state that fits, bring the cluster there, and prove it: nothing left to do, nothing old shown."""
-    want = replace(want, generation=session.signed(want.generation))
-    now = seen(want, session)
-    todo = _plan(want, now)
-    refuse_misfit(session, want, now, switch_certificates.turning(todo), switch_certificates.restarting(todo))
-    session.save(want.generation)
-    if todo:
-        session.execute(within(todo, (*agreed, *UNNAMED)))
-    refuse_silent(prove(want, session, agreed))
-    shown = session.observe(dials=tuple(session.fleet.hosts))
-    wrong = {
-        name: reason for name in shown.hosts if (reason := switch_certificates.not_shown(want, shown, name))
-    }
-    if wrong:
-        raise Failed("not every member shows what it was given", "`certs`; then run it again", wrong)

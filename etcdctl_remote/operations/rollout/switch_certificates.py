@@ -143,6 +143,20 @@ def other_bundle(want: Wish, node: str, host: HostState) -> bool:
     )
 
 
+def running_with_other_cas(want: Wish, now: ClusterState) -> tuple[str, ...]:
+    """Name the members that run with other CA bundles than are wanted: they would have to restart.
+
+    While a CA is replaced that is everybody who was started with something else than is wanted now.
+    """
+    return tuple(
+        name
+        for name, host in now.hosts.items()
+        if host.unit.running
+        and host.unit.digest != want.spec(want.cluster.node(name), host, formed=True).digest
+        and (want.generation.rotation is not None or other_bundle(want, name, host))
+    )
+
+
 def refuse_unlisted(want: Wish, now: ClusterState) -> None:
     """Refuse a store without the list of revoked certificates that members were started with.
 

@@ -16,8 +16,9 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import CommandFailed, Problem, Unreachable
 from etcdctl_remote.observed.state import ClusterState, Served
-from etcdctl_remote.operations.certificates.replace_ca import Task, rotate_ca
-from etcdctl_remote.operations.certificates.rotate import rotate_certs
+from etcdctl_remote.operations.certificates.replace_ca import Task, replace_ca
+from etcdctl_remote.operations.certificates.roll_back import roll_back
+from etcdctl_remote.operations.certificates.rotate import rotate
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.session import Session, Ways
@@ -126,11 +127,11 @@ class Town:
 
     def rotate(self, due: Due = ALL, *, back: bool = False, dry_run: bool = False, confirm: str = "") -> Plan:
         agreed = consent(self.shown, dry_run=dry_run, confirm=confirm)
-        return rotate_certs(self.session(), agreed, due, back=back)
+        return roll_back(self.session(), agreed) if back else rotate(self.session(), agreed, due)
 
     def replace_ca(self, *, dry_run: bool = False, confirm: str = "", **task: Any) -> Plan:
         agreed = consent(self.shown, dry_run=dry_run, confirm=confirm)
-        return rotate_ca(self.session(), agreed, Task(**task))
+        return replace_ca(self.session(), agreed, Task(**task))
 
     def deploy(self) -> Plan:
         """What a deploy does once its preflight is content."""

@@ -80,14 +80,12 @@ def test_each_state_goes_with_the_one_before(cluster: ClusterSpec, store: Store,
 def test_who_signs_and_who_did(cluster: ClusterSpec, store: Store) -> None:
     """The old and the new CAs are known in every state of a rotation, and in none else."""
     before, both, new, last, after = states(store, cluster)
-    old = (before.authorities.client, before.authorities.peer)
-    coming = (after.authorities.client, after.authorities.peer)
     for state in (both, new, last):
-        assert rotation.old_cas(state) == old
-        assert rotation.new_cas(state) == coming
+        assert rotation.old_and_new(state) == (before.authorities, after.authorities)
         assert rotation.under_way(state) == rotation.BOTH
     for state in (before, after):
-        assert rotation.old_cas(state) == rotation.new_cas(state) == ()
+        with pytest.raises(ValueError, match="no CA is being replaced"):
+            rotation.old_and_new(state)
         assert rotation.under_way(state) == frozenset()
     assert both.authorities == before.authorities
     assert new.authorities == last.authorities == after.authorities
@@ -105,7 +103,7 @@ def test_one_of_two(cluster: ClusterSpec, store: Store, which: Which) -> None:
     for slot in every[0].leaves:
         assert len({g.leaves[slot].serial for g in every}) == (1 if (slot[1] is Kind.PEER) is peers else 2)
     assert rotation.under_way(every[1]) == {which}
-    assert len(rotation.new_cas(every[1])) == len(rotation.old_cas(every[2])) == 1
+    assert rotation.under_way(every[2]) == {which}
 
 
 def test_every_state_says_what_is_new(cluster: ClusterSpec, store: Store) -> None:

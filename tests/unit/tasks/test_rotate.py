@@ -32,13 +32,17 @@ class Call:
         self.plan = Plan("rotate the certificates of demo")
         self.due: Due | None = None
         self.task: Task | None = None
-        self.options: dict[str, object] = {}
+        self.went_back = False
         self.noted: object = None
         self.confirm = ""
         self.opened = 0
 
-    def leaves(self, session: object, consent: Consent, due: Due, **options: object) -> Plan:
-        self.due, self.options, self.confirm = due, options, consent.confirm
+    def leaves(self, session: object, consent: Consent, due: Due) -> Plan:
+        self.due, self.confirm = due, consent.confirm
+        return self.plan
+
+    def back(self, session: object, consent: Consent) -> Plan:
+        self.went_back, self.confirm = True, consent.confirm
         return self.plan
 
     def cas(self, session: object, consent: object, task: Task) -> Plan:
@@ -57,8 +61,9 @@ def call(monkeypatch: pytest.MonkeyPatch) -> Call:
         yield session()
 
     monkeypatch.setattr("etcdctl_remote.session.session", opening)
-    monkeypatch.setattr("etcdctl_remote.operations.certificates.rotate.rotate_certs", made.leaves)
-    monkeypatch.setattr("etcdctl_remote.operations.certificates.replace_ca.rotate_ca", made.cas)
+    monkeypatch.setattr("etcdctl_remote.operations.certificates.rotate.rotate", made.leaves)
+    monkeypatch.setattr("etcdctl_remote.operations.certificates.roll_back.roll_back", made.back)
+    monkeypatch.setattr("etcdctl_remote.operations.certificates.replace_ca.replace_ca", made.cas)
     return made
 
 
@@ -116,7 +121,7 @@ def test_a_replacement_is_what_was_asked(call: Call, ask: Ask, flags: dict[str, 
 def test_going_back_and_agreement_are_handed_on(call: Call, ask: Ask) -> None:
     """And stand in the journal, but for the name that was typed."""
     ask(back=True, confirm="demo")
-    assert call.options == {"back": True}
+    assert (call.went_back, call.due) == (True, None)
     assert call.confirm == "demo"
     assert isinstance(call.noted, dict)
     assert call.noted["back"] is True

@@ -8,7 +8,7 @@ import pyrage
 import pytest
 
 from etcdctl_remote.errors import UsageError
-from etcdctl_remote.operations.certificates.rotate import rotate_certs
+from etcdctl_remote.operations.certificates.rotate import rotate
 from etcdctl_remote.operations.consent import Consent, Declined
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.plan.step import Plan
@@ -48,11 +48,11 @@ def test_a_declined_plan_opens_no_key(sealed: Town) -> None:
     """It is shown, with who will sign; only a yes needs the identity, and without it nothing changes."""
     before, seen = sealed.shows(), list[Plan]()
     with pytest.raises(Declined):
-        rotate_certs(sealed.session(), Consent(seen.append, Asked(answer=False)), FORCED)
+        rotate(sealed.session(), Consent(seen.append, Asked(answer=False)), FORCED)
     (todo,) = seen
     assert SAID in todo.notes
     with pytest.raises(UsageError, match="identity"):
-        rotate_certs(sealed.session(), Consent(seen.append, Asked(answer=True)), FORCED)
+        rotate(sealed.session(), Consent(seen.append, Asked(answer=True)), FORCED)
     assert sealed.shows() == before
     assert sealed.world.done == []
 

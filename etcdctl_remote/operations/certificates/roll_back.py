@@ -1,0 +1,76 @@
+"""`rotate-certs --back`: return to the certificates before the newest change. Run again, it undoes that.
+
+Leaves are switched as `rotate` does it. If the CAs differ too, every member restarts, by deploy's plan. Dangers, and
+what is done about them:
+
+- A CA that was dropped, maybe because its key leaked, is trusted again: the plan names it.
+- Former leaves may have expired or been revoked, or be those of a destroyed cluster: refused.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from ...errors import none_reached
+from ...pki import chain
+from ...pki.authority import plain_name
+from ...pki.generation import Generation
+from ...plan.step import Plan
+from ..consent import Consent
+from ..laptop_clock import refuse_wrong_clock
+from ..rollout import apply, planner
+from ..rollout.canary import watched
+from ..rollout.check_certificates import refuse_misfit
+from ..rollout.desired_state import Wish
+from ..rollout.lost_certificates import kept
+from ..rollout.plan_notes import with_unsigned
+from ..rollout.switch_certificates import running_with_other_cas
+from ..session import Session, resolved
+from . import expired_ca, rotate
+
+
+def roll_back(session: Session, consent: Consent) -> Plan:
+    """Install the generation before the current one; return the plan that was carried out (or would be)."""
+    cluster, clock = resolved(session.cluster), datetime.now(UTC)
+    if not session.fleet.hosts:
+        raise none_reached(session.unreachable)
+    held = kept(session)
+    want = Wish(cluster, session.store().former(), {})
+    now = apply.observe(session, want)
+    refuse_wrong_clock(now)
+    if expired_ca.interrupted(want, now):
+        return expired_ca.replace_expired_ca(session, consent, held)
+
+    restarts = bool(running_with_other_cas(want, now))
+    todo = with_unsigned(planner.plan(want, now) if restarts else rotate.plan(want, now, clock), want)
+    title = f"go back to the former certificates of {cluster.name}"
+    todo = replace(todo, title=title, notes=(*todo.notes, *_trust_changes(held, want.generation)))
+    if not consent.dry_run:
+        refuse_misfit(session, want, now, tuple(todo.hosts))
+    if not apply.confirm(consent, todo):
+        return todo
+
+    with watched(session, todo, on=now.has_quorum):
+        apply.execute(session, want, now, todo)
+        if restarts:
+            apply.verify(session, want, todo)
+        else:
+            rotate.verify(session, want, clock)
+    return todo
+
+
+def _trust_changes(held: Generation, former: Generation) -> Iterator[str]:
+    """Name the CAs that going back brings back (dropped for a reason, maybe), and those that it drops."""
+    for now, then in ((held.ca_bundle, former.ca_bundle), (held.peer_ca_bundle, former.peer_ca_bundle)):
+        for ca in set(chain.load(then)) - set(chain.load(now)):
+            yield (
+                f"the CA {plain_name(ca.subject)!r}, which was dropped, is trusted again: every member restarts; "
+                "if its key may be in wrong hands, do not go back"
+            )
+        for ca in set(chain.load(now)) - set(chain.load(then)):
+            yield (
+                f"the CA {plain_name(ca.subject)!r} is trusted no longer: every member restarts, and whoever shows a "
+                "certificate of it is refused from then on"
+            )
