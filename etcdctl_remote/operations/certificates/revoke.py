@@ -12,7 +12,7 @@ time; from then on it reads the list at each connection. Dangers, and what is do
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -22,15 +22,17 @@ from ...observed.state import ClusterState
 from ...pki import crl
 from ...pki.crl import Revocations, Target
 from ...pki.generation import Generation
-from ...pki.store import Store
+from ...pki.keyring import Sealed
 from ...plan.step import Plan
 from ...plan.steps.node import RestartEtcd
 from ..consent import Consent
 from ..rollout import apply, switch_certificates
-from ..rollout import planner as converge
-from ..rollout.desired_state import Wish, formed
-from ..rollout.plan_notes import SEALED
+from ..rollout import planner as planner
+from ..rollout.canary import watched
+from ..rollout.desired_state import Wish
+from ..rollout.plan_notes import SEALED, with_unsigned
 from ..rollout.safety_checks import lost_quorum
+from ..rollout.verify import seen
 from ..session import Session, resolved
 from .revocation import Wanted, found, listed, where_listed
 from .revocation_check import prove
@@ -53,62 +55,66 @@ LATER = "no member restarts for this: etcd reads the list at each new connection
 
 def revoke(session: Session, consent: Consent, wanted: Wanted) -> Plan:
     """Revoke, distribute, and prove it; the plan that was carried out (or would be)."""
-    resolved(session.cluster)
-    held, now = session.prepare(), datetime.now(UTC)
-    targets = found(Store.beside(session.cluster).root, held, wanted, now)
-    revocations = listed(held, targets, wanted, now, planned=True)
+    cluster, held, clock = resolved(session.cluster), session.prepare(), datetime.now(UTC)
+    targets = found(session.store().root, held, wanted, clock)
+    revocations = listed(held, targets, wanted, clock, planned=True)
     targets = where_listed(held, targets, revocations, wanted)
     later = replace(held, revocations=revocations, issued=(*held.issued, *_lines(held, revocations)))
-    want, before = Wish(session.cluster, later, {}), Wish(session.cluster, held, {})
+    want = Wish(cluster, later, {})
+    now = seen(want, session, Wish(cluster, held, {}))
+    apply.refuse(session, want, now)
 
-    def sign(generation: Generation) -> Generation:
-        return session.signed(replace(generation, revocations=listed(held, targets, wanted, now)))
-
-    sealed = not wanted.crl and any(ca.waits and not ca.outside for ca in held.authorities.by_port.values())
-    plan = planner(held, targets, sealed=sealed)
-    agreed = consent.insisting(UNKNOWN)
-    todo = apply.carried_out(session, agreed, want, plan, before, sign if sealed else None)
-    if not todo and wanted.crl and not consent.dry_run:
+    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
+    todo = with_unsigned(plan(want, now, held, targets), want)
+    sealed = not wanted.crl and any(isinstance(ca.key, Sealed) for ca in held.authorities.by_port.values())
+    if todo and sealed:
+        todo = replace(todo, notes=tuple(dict.fromkeys((*todo.notes, SEALED))))
+    if consent.dry_run:
+        return todo
+    if todo:
+        apply.check(session, want, now, todo)
+        apply.confirm(consent.insisting(UNKNOWN), todo)
+        if sealed:
+            want = replace(want, generation=replace(later, revocations=listed(held, targets, wanted, clock)))
+        if sealed or later.pending:
+            want = apply.signed(session, want)
+            todo = plan(want, now, held, targets)
+            apply.check_leaves(session, want, now, todo)
+        with watched(session, todo, on=now.has_quorum):
+            apply.execute(session, want, now, todo)
+            apply.verify(session, want, todo)
+    elif wanted.crl:
         session.save(later)
-    if not consent.dry_run:
-        prove(session, session.held() or later, targets)
+    prove(session, session.held() or later, targets)
     return todo
 
 
-def planner(
-    held: Generation, targets: Sequence[Target], *, sealed: bool = False
-) -> Callable[[Wish, ClusterState], Plan]:
-    """Plan as deploy does, one node after the other."""
-
-    def plan(want: Wish, now: ClusterState) -> Plan:
-        if not formed(now):
-            raise Refused(f"{want.cluster.name} does not run yet; nothing was changed", "`deploy` first")
-        if not now.has_quorum:
-            raise lost_quorum(want, now)
-        before = converge.plan(replace(want, generation=held), now)
-        unaccounted = [target.revoked.serial for target in targets if not target.accounted]
-        if before and any(_refused_anew(want, now, serial) for serial in unaccounted):
-            switch_certificates.refuse_unlisted(replace(want, generation=held), now)
-            raise Refused(
-                "the nodes are not as the inventory says, and may still use a certificate that is not in the "
-                "register; nothing was changed",
-                "`deploy`, then revoke",
-            )
-        todo = converge.plan(want, now)
-        title = f"revoke {', '.join(map(str, targets))} in {want.cluster.name}"
-        if not todo:
-            taken_in = want.generation.revocations != held.revocations
-            return replace(todo, title=title, notes=(*todo.notes, *([KNOWN_THERE] if taken_in else [])))
-        notes = [*_unknown(want, now, targets), *todo.notes, *_restarts(want, held, now, todo), OPEN]
-        if sealed:
-            notes.append(SEALED)
-        if before:
-            notes.append("the hosts are not as the inventory says: what `deploy` would do goes along")
-        else:
-            todo = switch_certificates.relisted(todo)
-        return replace(todo, title=title, notes=tuple(notes))
-
-    return plan
+def plan(want: Wish, now: ClusterState, held: Generation, targets: Sequence[Target]) -> Plan:
+    """Plan as deploy does, one node after the other. `held` is the store before this revocation."""
+    if not now.formed:
+        raise Refused(f"{want.cluster.name} does not run yet; nothing was changed", "`deploy` first")
+    if not now.has_quorum:
+        raise lost_quorum(want, now)
+    drift = planner.plan(replace(want, generation=held), now)
+    unaccounted = [target.revoked.serial for target in targets if not target.accounted]
+    if drift and any(_refused_anew(want, now, serial) for serial in unaccounted):
+        switch_certificates.refuse_unlisted(replace(want, generation=held), now)
+        raise Refused(
+            "the nodes are not as the inventory says, and may still use a certificate that is not in the "
+            "register; nothing was changed",
+            "`deploy`, then revoke",
+        )
+    title = f"revoke {', '.join(map(str, targets))} in {want.cluster.name}"
+    todo = replace(planner.plan(want, now), title=title)
+    if not todo:
+        taken_in = want.generation.revocations != held.revocations
+        return replace(todo, notes=(*todo.notes, *([KNOWN_THERE] if taken_in else [])))
+    notes = (*_unknown(want, now, targets), *todo.notes, *_restarts(want, held, now, todo), OPEN)
+    if drift:
+        return replace(
+            todo, notes=(*notes, "the hosts are not as the inventory says: what `deploy` would do goes along")
+        )
+    return replace(switch_certificates.relisted(todo), notes=notes)
 
 
 def _unknown(want: Wish, now: ClusterState, targets: Sequence[Target]) -> tuple[str, ...]:

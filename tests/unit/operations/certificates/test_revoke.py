@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +18,8 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.revocation import Wanted, found, listed
-from etcdctl_remote.operations.certificates.revoke import FIRST, LATER, OPEN, planner
+from etcdctl_remote.operations.certificates.revoke import FIRST, LATER, OPEN
+from etcdctl_remote.operations.certificates.revoke import plan as plan_revocation
 from etcdctl_remote.operations.rollout import planner as converge
 from etcdctl_remote.operations.rollout import switch_certificates
 from etcdctl_remote.operations.rollout.desired_state import Wish
@@ -72,6 +74,10 @@ def app(want: Wish, name: str = "app") -> Issued:
 
 def targets(want: Wish, wanted: Wanted, now: datetime = NOW) -> Any:
     return found(Store.beside(want.cluster).root, held(want), wanted, now)
+
+
+def planner(before: Generation, chosen: Any) -> Any:
+    return partial(plan_revocation, held=before, targets=chosen)
 
 
 def revoking(want: Wish, wanted: Wanted) -> tuple[Wish, Any]:
