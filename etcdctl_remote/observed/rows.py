@@ -8,6 +8,7 @@ from typing import Literal
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from .auth import denial
+from .matching import member_of
 from .state import ClusterState, Endpoint, HostState, Member
 
 Role = Literal["leader", "voter", "learner", "unstarted", "not a member", "unreachable", "unknown"]
@@ -67,20 +68,6 @@ def endpoints(now: ClusterState) -> dict[str, Endpoint]:
     return {node: host.endpoint for node, host in now.hosts.items() if host.endpoint}
 
 
-def member_of(cluster: ClusterSpec, node: NodeSpec, now: ClusterState) -> Member | None:
-    """Find a node's entry in the member list: by the id it reports, its marker, URL or name."""
-    host = now.hosts.get(node.name)
-    if host and host.member_id is not None:
-        return next((m for m in now.members if m.id == host.member_id), None)
-    if host and host.marker:
-        marked = next((m for m in now.members if m.id == host.marker.member_id), None)
-        if marked:
-            return marked
-    peer = cluster.peer_url(node) if node.address or node.advertise else None
-    by_url = next((m for m in now.members if peer in m.peer_urls), None)
-    return by_url or next((m for m in now.members if m.name == node.name), None)
-
-
 def why_down(node: str, now: ClusterState) -> str:
     """Say why a node's member gives no answer."""
     host = now.hosts.get(node)
@@ -106,7 +93,7 @@ def _row(
 ) -> StatusRow:
     host = now.hosts.get(node.name)
     endpoint = host.endpoint if host else None
-    member = member_of(cluster, node, now)
+    member = member_of(cluster, now, node)
     role = _role(host, member, listed=bool(now.members))
     if endpoint is None:
         marker = host.marker if host else None

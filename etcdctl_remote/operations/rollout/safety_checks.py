@@ -15,6 +15,7 @@ from ...observed.clusters import another, others
 from ...observed.data_loss import HOLDS, data_paths, doomed, gone, hollow, rescue, scattered, way_back
 from ...observed.disk import unmounted
 from ...observed.foreign import STAYS
+from ...observed.matching import name_back
 from ...observed.quota import FLAG, LARGEST, quota, quota_of
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import gates
@@ -22,7 +23,7 @@ from ...quantities import size
 from ..ownership import anothers, foreign, identity_path, installed_by_others, kept_path, ours, token_of
 from . import lost_certificates
 from .desired_state import Wish, formed
-from .membership import member_of, name_back
+from .membership import member_of
 from .membership_checks import interrupted, strangers, undeployable
 from .misplaced_data import misplaced
 from .release_checks import other_release, unlike_others, unreleased
