@@ -2,35 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ..desired.inventory.model import ClusterSpec, Version
 from . import auth
 from .alarms import standing
-from .clusters import another, others
+from .clusters import others
 from .data_loss import (
     BLANK,
-    CHECK,
     bare,
-    doomed,
     enough,
-    founding,
-    joining,
-    lacking,
-    lost,
     moved,
     scattered,
-    silence,
     silent,
     stray,
-    way_back,
     way_out,
 )
-from .disk import full, unmounted
+from .diagnosis import Diagnosis, Fault, diagnose
 from .quota import NEARLY, quota_of
-from .replacement import places
 from .rows import StatusRow, endpoints
-from .state import ClusterState, Data, HostState, quorum
+from .state import ClusterState, quorum
 
 LAG = 1000
 """Raft entries behind that are worth a word: etcd itself refuses to promote a learner only
@@ -50,43 +41,40 @@ def advise(
     """
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
     mute = {row.node for row in expired} & {*silent(now)}
+    found = diagnose(cluster, now)
     return (
         *_certificates(expired),
-        *_lost(cluster, now, rows),
+        *_told(found, Fault.DATA_GONE),
         *_quorum(cluster, now, served),
         *_denied(cluster, now),
-        *_down(cluster, now, [row for row in rows if row.node not in mute]),
-        *(_upkeep(cluster, now, rows) if now.has_quorum or now.denied else ()),
+        *_told([each for each in found if each.row.node not in mute], Fault.DOWN),
+        *(_upkeep(cluster, now, rows, found) if now.has_quorum or now.denied else ()),
         *_certificates([row for row in rows if row not in expired]),
     )
 
 
-def _upkeep(cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
+def _told(found: Sequence[Diagnosis], fault: Fault) -> Iterable[str]:
+    """Return the advice on one kind of fault; what settles two members at once is told once."""
+    return dict.fromkeys(each.advice for each in found if each.fault is fault)
+
+
+def _upkeep(
+    cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow], found: Sequence[Diagnosis]
+) -> Iterator[str]:
     """What only a cluster with a quorum can be helped with."""
     yield from map(str, standing(now, rows))
-    yield from _membership(cluster, now, rows)
+    if away := moved(cluster, now):
+        yield f"the inventory has other addresses than {', '.join(away)} serve at: `readdress` takes them there"
+    yield from _told(found, Fault.MEMBERSHIP)
+    voters = len(now.voters)
+    if voters and voters % 2 == 0:
+        yield (
+            f"{voters} voters bear the loss of {voters - quorum(voters)}, no more than {voters - 1} do: name another "
+            "node in the inventory, then `add-node`"
+        )
     yield from _versions(cluster, now)
     yield from _room(cluster, now)
     yield from _lag(rows)
-
-
-def _lost(cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
-    """Members whose data is gone; first those that run on and look well until they restart."""
-    found = [(row, what) for row in rows if (what := lost(cluster, now, row))]
-    for row, what in found:
-        if now.hosts[row.node or ""].unit.running:
-            yield f"{row.node} {doomed(row.node or '', what)}"
-    for row, what in found:
-        if way := unmounted(now.hosts[row.node or ""]):
-            yield f"{row.node} is down: {way}"
-        elif not now.hosts[row.node or ""].unit.running:
-            way = f"it must be replaced, never started: `replace-node --name {row.node}`"
-            if not (now.has_quorum or now.denied):
-                way = f"it must never be started; get the quorum back first: {way_back(cluster, now)}"
-            yield (
-                f"{row.node} was a member, but {what}: its data is gone, so {way}; "
-                "if its disk is only not mounted, mount it, then `start`"
-            )
 
 
 def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[str]:
@@ -123,95 +111,6 @@ def _denied(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
             f"etcd's auth denies us {', '.join(now.denied)}: versions, sizes and lag cannot be seen, and `deploy` "
             f"restarts nobody until it can; {auth.way_out(now.denied, cluster.paths.etcdctl)}"
         )
-
-
-def bereft(host: HostState) -> bool:
-    """Whether a host has a member's data and nothing else of etcd: it got a new system."""
-    return (
-        host.told is None and host.marker is not None and host.data is Data.MEMBER and not host.unit.running
-    )
-
-
-def _down(cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
-    blank, way = bare(now), way_back(cluster, now)
-    for row in rows:
-        if row.role == "unreachable":
-            yield f"nothing is known of {row.node}: {row.error}{_gone_for_good(cluster, now, rows, row)}"
-        elif not row.node or lost(cluster, now, row):
-            continue
-        elif room := full(now.hosts[row.node]):
-            yield room
-        elif row.node in silent(now) and (
-            now.has_quorum or now.hosts[row.node].missing or (row.down and way == CHECK)
-        ):
-            yield f"{row.node} {silence(now, row.node)}"
-        elif not row.down:
-            if now.hosts[row.node].astray:
-                yield f"{row.node} serves, and would not start again: {lacking(now.hosts[row.node])}"
-        elif now.hosts[row.node].missing:
-            yield f"{row.node} is down, and would not start: {lacking(now.hosts[row.node])}"
-        elif whose := another(now, now.hosts[row.node]):
-            yield f"{row.node} {whose}"
-        elif bereft(now.hosts[row.node]):
-            yield f"{row.node} has its data, but no etcd: `deploy` installs it"
-        elif row.node not in blank and row.node not in stray(now):
-            is_ = "runs and does not serve" if row.node in silent(now) else "is down"
-            yield f"{row.node} {is_}: {row.error}; see `logs --node {row.node}`, then {way}"
-        elif row.node in blank and len(blank) < len(now.hosts):
-            first = f"get the quorum back first: {way_back(cluster, now)}" if now.formed else "`deploy`"
-            yield f"etcd is not installed on {row.node}: {first}"
-
-
-def _gone_for_good(cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow], row: StatusRow) -> str:
-    """Say what to do about a host that does not let us in, or never comes back while the others are a quorum."""
-    if way := now.ways_out.get(row.node or ""):
-        return f"; {way}"
-    if not now.has_quorum or any(row.node == place.lost for place in places(cluster, now, rows)):
-        return ""
-    return f"; if it never comes back: a new machine at its address, then `replace-node --name {row.node}`"
-
-
-def _membership(cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
-    if away := moved(cluster, now):
-        yield f"the inventory has other addresses than {', '.join(away)} serve at: `readdress` takes them there"
-    instead = places(cluster, now, rows)
-    yield from map(str, instead)
-    done = {name for place in instead for name in (place.lost, place.new)}
-    for row in rows:
-        if done & {
-            row.node,
-            *(member.name or f"{member.id:x}" for member in now.members if member.id == row.id),
-        }:
-            continue
-        if row.node is None:
-            name = (
-                next((member.name for member in now.members if member.id == row.id), "") or f"{row.id or 0:x}"
-            )
-            yield f"member {row.id or 0:x}: {row.error}; add it there, or `remove-node --name {name}`"
-        elif row.role == "unstarted" and not lost(cluster, now, row):
-            yield f"{row.node} is in the member list but never started: {_first_start(cluster, now, row)}"
-        elif row.role == "not a member":
-            task = joining(now.hosts.get(row.node))
-            yield f"{row.node} is in the inventory but not in the member list: `{task} --name {row.node}` adds it"
-    voters = len(now.voters)
-    if voters and voters % 2 == 0:
-        yield (
-            f"{voters} voters bear the loss of {voters - quorum(voters)}, no more than {voters - 1} do: name another "
-            "node in the inventory, then `add-node`"
-        )
-
-
-def _first_start(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str:
-    """`deploy` starts founding members, and goes on with who has begun; one added later is another task's."""
-    first, host = founding(cluster, now, row), now.hosts.get(row.node or "")
-    if host and host.holds not in (None, row.id):
-        return f"what lies there is another member's, {host.holds:x}: `replace-node --name {row.node}`"
-    going_on = f"`add-node --name {row.node}` goes on with it"
-    if first or (host and host.data is Data.MEMBER):
-        return "run `deploy`"
-    if first is None:
-        return f"run `deploy` if a deploy was cut off; if it was added later, {going_on}"
-    return going_on
 
 
 def _versions(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:

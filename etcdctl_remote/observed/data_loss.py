@@ -5,7 +5,6 @@ from __future__ import annotations
 import shlex
 from urllib.parse import urlsplit
 
-from ..desired.host.identity import member_id
 from ..desired.inventory.model import ClusterSpec
 from ..installed import page
 from .disk import full, unmounted
@@ -112,15 +111,6 @@ def stray(now: ClusterState) -> tuple[str, ...]:
         for name, host in now.hosts.items()
         if host.told is None and host.marker is None and host.data is Data.MEMBER and not now.formed
     )
-
-
-def founding(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> bool | None:
-    """Whether a listed member is one of the first: its id comes from its URL and the token. None: untold."""
-    node = cluster.node(row.node or "")
-    token = next((host.told.token for host in now.hosts.values() if host.told and host.told.token), "")
-    if not token or not (node.address or node.advertise):
-        return None
-    return row.id == member_id([cluster.peer_url(node)], token)
 
 
 def silent(now: ClusterState) -> tuple[str, ...]:

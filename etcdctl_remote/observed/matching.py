@@ -47,6 +47,17 @@ def _namesake(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member
     return same[0] if len(same) == 1 else None
 
 
+def called(cluster: ClusterSpec, now: ClusterState, id: int) -> str:
+    """Name a member of no node for `--name`: by its own name, or by its id where that name is not its alone."""
+    name = next((member.name for member in now.members if member.id == id), "")
+    taken = {
+        "",
+        *(node.name for node in cluster.nodes),
+        *(member.name for member in now.members if member.id != id),
+    }
+    return f"{id:x}" if name in taken else name
+
+
 def other_port(cluster: ClusterSpec, node: NodeSpec, member: Member) -> bool:
     """Whether a member is listed at its node's address, with another peer port."""
     wanted = urlsplit(peer_url(cluster, node))

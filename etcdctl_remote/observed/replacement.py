@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ..desired.inventory.model import ClusterSpec
+from .matching import called
 from .rows import StatusRow, rows
 from .state import ClusterState, Data
 
@@ -43,11 +44,11 @@ def places(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow] = 
     if not now.members:
         return ()
     found = seen or rows(cluster, now, {})
-    listed = {member.id: member for member in now.members if member.started and not member.learner}
+    listed = {member.id for member in now.members if member.started and not member.learner}
     lost = [
-        (row.node or listed[row.id].name or f"{row.id:x}", row.node is not None)
+        (row.node or called(cluster, now, row.id), row.node is not None)
         for row in found
-        if row.id in listed and (row.node is None or row.node in now.unreachable)
+        if row.id is not None and row.id in listed and (row.node is None or row.node in now.unreachable)
     ]
     new = [row.node for row in found if row.role == "not a member" and row.node and _blank(now, row.node)]
     return tuple(Place(name, named, other) for (name, named), other in zip(lost, new, strict=False))

@@ -21,9 +21,9 @@ from ...desired.host.hostspec import UNIT_PATH
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed, Refused
-from ...observed.advice import bereft
 from ...observed.data_location import strayed
 from ...observed.data_loss import data_paths, way_back
+from ...observed.diagnosis import bereft
 from ...observed.state import ClusterState, Data, HostState, Member, UnitState
 from ...pki.reading import was_node
 from ...plan.board import Standing, board

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Literal
 
-from ...desired.host.identity import member_id
-from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...desired.inventory.model import ClusterSpec
 from ...errors import none_reached
-from ...observed.data_loss import gone, joining
-from ...observed.state import ClusterState, Data, Member
-from ..rollout import membership, pending_change
+from ...observed.diagnosis import diagnose, listed
+from ...observed.rows import StatusRow, rows
+from ...observed.state import ClusterState, Member
+from ..rollout import pending_change
 from ..session import Session
 
 Role = Literal["leader", "voter", "learner", "unstarted", "ghost", "not a member"]
@@ -48,8 +48,8 @@ def members(session: Session) -> Members:
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
     now = session.observe(dict.fromkeys(session.fleet.hosts, (pending_change.PATH,)))
-    rows = tuple(_pending_first(session.cluster, now)) if now.members else ()
-    return Members(session.cluster.name, rows, bool(now.members), tuple(sorted(now.unreachable)))
+    found = tuple(_pending_first(session.cluster, now)) if now.members else ()
+    return Members(session.cluster.name, found, bool(now.members), tuple(sorted(now.unreachable)))
 
 
 def _pending_first(cluster: ClusterSpec, now: ClusterState) -> Iterator[Row]:
@@ -59,50 +59,21 @@ def _pending_first(cluster: ClusterSpec, now: ClusterState) -> Iterator[Row]:
 
 
 def _rows(cluster: ClusterSpec, now: ClusterState) -> Iterator[Row]:
-    """The inventory's nodes in its order, then members of no node."""
-    nodes = membership.owners(cluster, now)
-    found = {node.name: member for member in now.members if (node := nodes.get(member.id))}
-    for node in cluster.nodes:
-        if member := found.get(node.name):
-            role, fix = _judged(cluster, now, node, member)
-            yield Row(role, member.id, member.name, member.peer_urls, node.name, member.learner, fix)
+    """List the inventory's nodes in its order, then members of no node; each with its first fault."""
+    found = diagnose(cluster, now)
+    for row in rows(cluster, now, {}):
+        fix = next((each.advice for each in found if each.row == row), "")
+        if member := listed(now, row):
+            yield Row(
+                _role(row, member), member.id, member.name, member.peer_urls, row.node, member.learner, fix
+            )
         else:
-            task = joining(now.hosts.get(node.name))
-            yield Row("not a member", None, "", (), node.name, fix=f"`{task} --name {node.name}`")
-    for member in now.members:
-        if member.id not in nodes:
-            fix = f"in no inventory: put it there under its name, or `remove-node --name {membership.called(now, member)}`"
-            yield Row("ghost", member.id, member.name, member.peer_urls, None, member.learner, fix)
+            yield Row("not a member", None, "", (), row.node, fix=fix)
 
 
-def _judged(cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: Member) -> tuple[Role, str]:
-    """Say what a node's member is, and the task that puts it right."""
-    host = now.hosts.get(node.name)
-    lost = bool(host and (host.marker or member.started) and gone(cluster, host))
-    if not member.started and not lost:
-        return "unstarted", "`deploy`" if _founding(
-            cluster, now, node, member
-        ) else f"`add-node --name {node.name}`"
-    role: Role = "learner" if member.learner else "leader" if now.leader == node.name else "voter"
-    wanted = membership.peer_url(cluster, node)
-    if host and lost:
-        return (
-            role,
-            f"{gone(cluster, host)}: `replace-node --name {node.name}`; not mounted? mount it, then `start`",
-        )
-    bears = host.marker.name if host and host.marker else member.name
-    if bears not in ("", node.name):
-        return role, f"it is the member {bears}: {membership.name_back(cluster, node.name, bears)}"
-    if wanted and wanted not in member.peer_urls:
-        return role, f"the inventory gives it {wanted}: {membership.way_back(cluster, node, member)}"
-    if host is None:
-        return role, f"its host is out of reach: mend that; lost for good: `replace-node --name {node.name}`"
-    if not host.unit.running and host.data is Data.MEMBER:
-        return role, "it is down: `start`" if host.told else "its data is there, but no etcd: `deploy`"
-    return role, f"`add-node --name {node.name}` promotes it once it has caught up" if member.learner else ""
-
-
-def _founding(cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: Member) -> bool:
-    """Whether it is one of the first, whose id comes from its URL and the token."""
-    token = next((host.told.token for host in now.hosts.values() if host.told and host.told.token), "")
-    return member.id == member_id([membership.peer_url(cluster, node)], token)
+def _role(row: StatusRow, member: Member) -> Role:
+    if row.node is None:
+        return "ghost"
+    if not member.started:
+        return "unstarted"
+    return "learner" if member.learner else "leader" if row.role == "leader" else "voter"

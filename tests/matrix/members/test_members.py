@@ -185,7 +185,8 @@ def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
     done = drive.run(lab, "all", step, "after", "add-node", "-y", program=CUT)
     assert done.code == KILLED, done
     row = next(row for row in drive.document(lab, "members")["members"] if row["node"] == "n4")
-    assert (row["role"], row["learner"], row["fix"]) == ("unstarted", True, "`add-node --name n4`")
+    assert (row["role"], row["learner"]) == ("unstarted", True)
+    assert row["fix"] == "n4 is in the member list but never started: `add-node --name n4` goes on with it"
     drive.tells(drive.fails(lab, 4), "n4:", "`add-node --name n4`")
     done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=CUT)
     assert done.code == KILLED, done

@@ -305,7 +305,7 @@ def test_every_member_is_listed_with_what_to_do(tmp_path: Path) -> None:
     assert rows["n1"].fix == ""
     assert "`replace-node --name n3`" in rows["n3"].fix
     assert "`readdress`" in rows["n4"].fix
-    assert rows["n5"].fix == "`add-node --name n5`"
+    assert rows["n5"].fix == "n5 is in the inventory but not in the member list: `add-node --name n5` adds it"
     assert "`remove-node --name 77`" in rows["77"].fix
 
 
