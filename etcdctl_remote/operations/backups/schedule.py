@@ -24,11 +24,12 @@ from ...observed.state import ClusterState, HostState
 from ...pki.store import Store
 from ...plan.reconcile import differing, timer_step, writing
 from ...plan.step import Plan, Stage, Step
-from ...plan.steps.timer import ForgetTimer, TakeBackup
+from ...plan.steps.timer import TakeBackup
 from ...quantities import size
 from ...remote.host import Host
 from ..consent import Consent
 from ..ownership import ours, refuse_other_store
+from ..rollout.uninstall import leaving
 from ..session import Session
 
 LATE = 2
@@ -215,13 +216,6 @@ def unscheduled(now: ClusterState, names: Collection[str]) -> Iterator[str]:
     having = {name for name, host in now.hosts.items() if schedule.UNITS[-1] in host.paths}
     if having and (new := [name for name in names if name not in having]):
         yield f"the nodes take backups on their own: `backup.schedule` afterwards has {', '.join(new)} take turns, too"
-
-
-def leaving(cluster: ClusterSpec, host: HostState) -> Iterator[ForgetTimer]:
-    """Return the step that takes the schedule off a host; none if it has none."""
-    files = schedule.installed(cluster)
-    if any(path in host.paths for path in files):
-        yield ForgetTimer(host.node, files, schedule.folder(cluster))
 
 
 @dataclass(frozen=True)

@@ -7,33 +7,24 @@ that no member left over can ever join what is deployed next.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...desired.etcd import logs
-from ...desired.host import schedule
-from ...desired.host.hostspec import INSTALL_ROOT, UNIT_PATH
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.data_loss import data_paths, gone, hollow
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
 from ...plan import gates
-from ...plan.step import Plan, Stage, Step
-from ...plan.steps.node import ForgetUnit, MoveAside, Remove
-from ...remote.as_owner import OWN
-from ..backups.schedule import leaving
+from ...plan.step import Plan, Stage
 from ..consent import Consent
-from ..ownership import identity_path, kept_path, ours, refuse_other_store
-from ..rollout import pending_change
+from ..ownership import ours, refuse_other_store
 from ..rollout.misplaced_data import moved
 from ..rollout.restart_member import all_stopping
 from ..rollout.safety_checks import refuse_unseen
+from ..rollout.uninstall import OURS, installed, logged, taking
 from ..session import Session
-
-OURS = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)
-"""What deploy and etcd put into a data directory; anything else stays where it is."""
 
 STRANGE = {Data.OTHER: "files that are not etcd"}
 
@@ -129,50 +120,3 @@ def _kept(cluster: ClusterSpec, host: HostState) -> list[str]:
     if hollow(cluster, host):
         kept.append(f"{host.node} runs, but {gone(cluster, host)}: its data ends with it, none of it is kept")
     return kept
-
-
-def logged(cluster: ClusterSpec, names: Collection[str]) -> Iterator[str]:
-    """Name the log files that stay: they tell what was, and the next cluster writes on in them."""
-    found = dict.fromkeys(
-        path for node in cluster.nodes if node.name in names for path in logs.files(node.settings)
-    )
-    if found:
-        yield f"etcd's log stays where it is: {', '.join(found)}"
-
-
-def taking(cluster: ClusterSpec, host: HostState, stamp: str, delete_data: bool) -> list[Step]:
-    """Data first, what says whose it is last: cut off anywhere, the next run knows what is ours."""
-    steps: list[Step] = [*leaving(cluster, host)]
-    for path, data in data_paths(cluster, host):
-        if data in OURS:
-            aside = MoveAside(host.node, path, stamp, identity_path(cluster))
-            steps.append(Remove(host.node, f"delete {path}", (path,)) if delete_data else aside)
-    releases = tuple(f"/opt/etcd/v{version}" for version in sorted(host.releases))
-    others = (UNIT_PATH, *schedule.installed(cluster))
-    files = tuple(path for path in installed(cluster)[host.node] if path in host.paths and path not in others)
-    if files or releases:
-        taken, pki = (*releases, *files), f"{cluster.paths.config}/pki"
-        title = f"remove {', '.join(path.removesuffix('/current') for path in taken)}"
-        parents = (pki, cluster.paths.config, INSTALL_ROOT, OWN)
-        steps.append(Remove(host.node, title, taken, parents, certificates=pki))
-    if UNIT_PATH in host.paths:
-        steps.append(ForgetUnit(host.node))
-    return steps
-
-
-def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
-    """Name what we put on a host, besides the release and the data."""
-    bin, config = cluster.paths.bin, cluster.paths.config
-    names = ("etcd", "etcdctl", "etcdutl", "etcdctl.sh")
-    paths = (
-        *(f"{bin}/{name}" for name in names),
-        f"{config}/pki/current",
-        f"{config}/etcdctl.env",
-        kept_path(cluster),
-        pending_change.PATH,
-        UNIT_PATH,
-        f"{config}/member",
-        identity_path(cluster),
-        *schedule.installed(cluster),
-    )
-    return {node.name: paths for node in cluster.nodes}

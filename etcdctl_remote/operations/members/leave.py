@@ -23,11 +23,11 @@ from ...plan.permit import Permit, permit
 from ...plan.step import Gate, Stage, StageKind, Step
 from ...plan.steps.membership import RemoveMember
 from ...plan.steps.node import StopEtcd
-from ..deploy.destroy import taking
 from ..ownership import ours
 from ..rollout import membership
 from ..rollout.membership import Target
 from ..rollout.restart_member import led_by_another
+from ..rollout.uninstall import taking
 from ..session import Session
 
 

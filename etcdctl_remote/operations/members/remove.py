@@ -27,12 +27,12 @@ from ...pki.reading import was_node
 from ...plan.permit import planned
 from ...plan.step import Fact, Plan, Stage
 from ..consent import Consent
-from ..deploy.destroy import installed, logged
 from ..ownership import refuse_other_store
 from ..rollout import lost_certificates, membership, pending_change
 from ..rollout.membership import Target
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.stability import settled
+from ..rollout.uninstall import installed, logged
 from ..session import Session
 from . import leave
 from .leave import Leaver

@@ -34,13 +34,13 @@ from ...plan.steps.node import ForgetUnit, MoveAside, Remove
 from ...preflight.packages import warned
 from ..backups.schedule import unscheduled
 from ..consent import Consent
-from ..deploy.destroy import OURS
 from ..ownership import identity_path, kept_path, ours
 from ..rollout import membership, pending_change
 from ..rollout.desired_state import Wish
 from ..rollout.membership import Target
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.plan_notes import with_unsigned
+from ..rollout.uninstall import OURS
 from ..rollout.verify import seen
 from ..session import Session
 from . import leave, new_hosts

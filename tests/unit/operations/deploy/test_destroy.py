@@ -11,9 +11,10 @@ import pytest
 from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.state import Data, PathState
-from etcdctl_remote.operations.deploy.destroy import installed, plan
+from etcdctl_remote.operations.deploy.destroy import plan
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.uninstall import installed
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import ForgetUnit, MoveAside, Remove, StopEtcd
 from tests.unit.operations.rollout.test_planner import bare, deployed, wish

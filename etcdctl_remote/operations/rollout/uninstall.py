@@ -1,0 +1,75 @@
+"""Take what deploy installed off a host: for `destroy`, and for a member that is removed. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from ...desired.etcd import logs
+from ...desired.host import schedule
+from ...desired.host.hostspec import INSTALL_ROOT, UNIT_PATH
+from ...desired.inventory.model import ClusterSpec
+from ...observed.data_loss import data_paths
+from ...observed.state import Data, HostState
+from ...plan.step import Step
+from ...plan.steps.node import ForgetUnit, MoveAside, Remove
+from ...plan.steps.timer import ForgetTimer
+from ...remote.as_owner import OWN
+from ..ownership import identity_path, kept_path
+from . import pending_change
+
+OURS = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)
+"""What deploy and etcd put into a data directory; anything else stays where it is."""
+
+
+def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
+    """Name what we put on a host, besides the release and the data."""
+    bin, config = cluster.paths.bin, cluster.paths.config
+    names = ("etcd", "etcdctl", "etcdutl", "etcdctl.sh")
+    paths = (
+        *(f"{bin}/{name}" for name in names),
+        f"{config}/pki/current",
+        f"{config}/etcdctl.env",
+        kept_path(cluster),
+        pending_change.PATH,
+        UNIT_PATH,
+        f"{config}/member",
+        identity_path(cluster),
+        *schedule.installed(cluster),
+    )
+    return {node.name: paths for node in cluster.nodes}
+
+
+def taking(cluster: ClusterSpec, host: HostState, stamp: str, delete_data: bool) -> list[Step]:
+    """Return the steps that clear one host. Data goes first and the unit last: a killed run can go on."""
+    steps: list[Step] = [*leaving(cluster, host)]
+    for path, data in data_paths(cluster, host):
+        if data in OURS:
+            aside = MoveAside(host.node, path, stamp, identity_path(cluster))
+            steps.append(Remove(host.node, f"delete {path}", (path,)) if delete_data else aside)
+    releases = tuple(f"/opt/etcd/v{version}" for version in sorted(host.releases))
+    others = (UNIT_PATH, *schedule.installed(cluster))
+    files = tuple(path for path in installed(cluster)[host.node] if path in host.paths and path not in others)
+    if files or releases:
+        taken, pki = (*releases, *files), f"{cluster.paths.config}/pki"
+        title = f"remove {', '.join(path.removesuffix('/current') for path in taken)}"
+        parents = (pki, cluster.paths.config, INSTALL_ROOT, OWN)
+        steps.append(Remove(host.node, title, taken, parents, certificates=pki))
+    if UNIT_PATH in host.paths:
+        steps.append(ForgetUnit(host.node))
+    return steps
+
+
+def leaving(cluster: ClusterSpec, host: HostState) -> Iterator[ForgetTimer]:
+    """Return the step that takes the schedule off a host; none if it has none."""
+    files = schedule.installed(cluster)
+    if any(path in host.paths for path in files):
+        yield ForgetTimer(host.node, files, schedule.folder(cluster))
+
+
+def logged(cluster: ClusterSpec, names: Collection[str]) -> Iterator[str]:
+    """Name the log files that stay: they tell what was, and the next cluster writes on in them."""
+    found = dict.fromkeys(
+        path for node in cluster.nodes if node.name in names for path in logs.files(node.settings)
+    )
+    if found:
+        yield f"etcd's log stays where it is: {', '.join(found)}"
