@@ -96,12 +96,7 @@ def _refuse_elsewhere(wanted: Application, signer: Authority, csr: str) -> None:
 
 def held_by(cluster: ClusterSpec, keys: Keyring | None = None) -> Generation:
     """Read the certificates beside the inventory: a CA is never made by the way."""
-    held = Store.beside(cluster, keys).load()
-    if held is None:
-        raise Refused(
-            f"there is no CA of {cluster.name} beside {cluster.source}; nothing was changed",
-            f"{lost_certificates.way(cluster)}; for a new cluster `certs.init` makes one, or `deploy`",
-        )
+    held = lost_certificates.required(cluster, Store.beside(cluster, keys).load())
     refuse_other_nodes(held, cluster, "if its hosts have other addresses by now, `readdress` first")
     return held
 

@@ -20,6 +20,7 @@ from ...plan import gates
 from ...plan.step import Plan, Stage
 from ..consent import Consent
 from ..ownership import ours, refuse_other_store
+from ..rollout.lost_certificates import kept
 from ..rollout.misplaced_data import moved
 from ..rollout.restart_member import all_stopping
 from ..rollout.safety_checks import refuse_unseen
@@ -31,12 +32,7 @@ STRANGE = {Data.OTHER: "files that are not etcd"}
 
 def destroy(session: Session, consent: Consent, *, confirm: str, delete_data: bool) -> Plan:
     """Destroy, after the operator has named the cluster; look again before saying that it is gone."""
-    cluster, held = session.cluster, session.held()
-    if held is None:
-        raise Refused(
-            f"there is no certs/{cluster.name} folder beside the inventory: this laptop did not deploy the cluster",
-            "put the folder there that it was deployed with; a name alone does not say whose data it is",
-        )
+    cluster, held = session.cluster, kept(session)
 
     def planned(now: ClusterState) -> Plan:
         return plan(cluster, now, datetime.now(UTC), token=held.token, delete_data=delete_data)
@@ -92,7 +88,11 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
         if delete_data
         else "data directories are moved aside with a date; the CAs on this laptop stay"
     )
-    notes = (note, *(line for host in mine.values() for line in _kept(cluster, host)), *logged(cluster, mine))
+    notes = (
+        note,
+        *(line for host in mine.values() for line in _staying(cluster, host)),
+        *logged(cluster, mine),
+    )
     return Plan(
         f"destroy {cluster.name}",
         tuple(stage for stage in stages if stage.steps),
@@ -110,13 +110,15 @@ def _refuse_moved(cluster: ClusterSpec, mine: Mapping[str, HostState]) -> None:
         )
 
 
-def _kept(cluster: ClusterSpec, host: HostState) -> list[str]:
+def _staying(cluster: ClusterSpec, host: HostState) -> list[str]:
     """Name what stays because it may be somebody else's, and what cannot be kept."""
-    kept = [
+    notes = [
         f"{host.node}: {path} stays: it holds {STRANGE.get(data, data)}"
         for path, data in data_paths(cluster, host)
         if data not in (Data.ABSENT, *OURS)
     ]
     if hollow(cluster, host):
-        kept.append(f"{host.node} runs, but {gone(cluster, host)}: its data ends with it, none of it is kept")
-    return kept
+        notes.append(
+            f"{host.node} runs, but {gone(cluster, host)}: its data ends with it, none of it is kept"
+        )
+    return notes

@@ -12,15 +12,16 @@ from ...plan.step import Fact, Gate, Plan, Stage
 from ...plan.steps.leadership import MoveLeader
 from ..consent import Consent
 from ..rollout import membership
+from ..rollout.lost_certificates import kept
+from ..rollout.observe_members import observe_members
 from ..rollout.restart_member import HAND_OVER
 from ..session import Session
-from .remove import looked_at, owned
 
 
 def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:
     """Move leadership to `to`, or to the follower that has applied the most."""
     cluster = session.cluster
-    now = looked_at(session, owned(session))
+    now = observe_members(session, kept(session))
     todo = membership.told_risks(plan(cluster, now, to))
     if todo and consent.given(todo):
         membership.execute(session, todo)

@@ -14,8 +14,9 @@ from ...plan.step import Fact, Gate, Plan, Stage
 from ...plan.steps.membership import PromoteMember
 from ..consent import Consent
 from ..rollout import membership
+from ..rollout.lost_certificates import kept
+from ..rollout.observe_members import observe_members
 from ..session import Session
-from .remove import looked_at, owned
 
 DEADLINE = 120.0
 """Seconds for a promoted member to serve; etcd promotes nobody that is far behind."""
@@ -23,7 +24,7 @@ DEADLINE = 120.0
 
 def promote(session: Session, consent: Consent, name: str = "") -> Plan:
     """Promote a learner, or every one there is."""
-    now = looked_at(session, owned(session))
+    now = observe_members(session, kept(session))
     todo = membership.told_risks(plan(session.cluster, now, name))
     if todo and consent.given(todo):
         membership.execute(session, todo)

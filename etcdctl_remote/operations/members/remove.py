@@ -20,19 +20,19 @@ from datetime import UTC, datetime
 
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Refused, UsageError
+from ...errors import UsageError
 from ...observed.state import ClusterState, Member
 from ...pki.generation import Generation
 from ...pki.reading import was_node
 from ...plan.permit import planned
 from ...plan.step import Fact, Plan, Stage
 from ..consent import Consent
-from ..ownership import refuse_other_store
-from ..rollout import lost_certificates, membership, pending_change
+from ..rollout import membership, pending_change
+from ..rollout.lost_certificates import kept
 from ..rollout.membership import Target
+from ..rollout.observe_members import observe_members
 from ..rollout.pending_change import PendingChange, Task
-from ..rollout.stability import settled
-from ..rollout.uninstall import installed, logged
+from ..rollout.uninstall import logged
 from ..session import Session
 from . import leave
 from .leave import Leaver
@@ -40,8 +40,8 @@ from .leave import Leaver
 
 def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     """Remove a node, or a member of no node by its name or id."""
-    cluster, held = session.cluster, owned(session)
-    now = looked_at(session, held)
+    cluster, held = session.cluster, kept(session)
+    now = observe_members(session, held)
     if membership.nobody(cluster, now, name) and was_node(session.store().root, name):
         return _removed_already(cluster, held, name)
 
@@ -56,7 +56,7 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
         membership.execute(session, todo)
 
     if node := leaver.target.node:
-        now = looked_at(session, held)
+        now = observe_members(session, held)
         remains = replace(leaver, target=Target(name, node, membership.member_of(cluster, now, node)))
         membership.verify_done(plan(remains, now), "the member is not all gone")
         pending_change.clear(session, now, [name])
@@ -75,28 +75,6 @@ def _removed_already(cluster: ClusterSpec, held: Generation, name: str) -> Plan:
         )
     done = Fact(f"{name} was removed already: it is no member, and not in {source}")
     return Plan(f"remove {name} from {cluster.name}", notes=(done,))
-
-
-def owned(session: Session) -> Generation:
-    """Return the certificates of the cluster; Refused on a laptop that does not have them."""
-    held = session.held()
-    if held is None:
-        raise Refused(
-            f"there is no certs/{session.cluster.name} folder beside the inventory: this laptop did not deploy the "
-            "cluster; nothing was changed",
-            lost_certificates.way(session.cluster),
-        )
-    return held
-
-
-def looked_at(session: Session, held: Generation) -> ClusterState:
-    """Observe all that decides about members, their links too, once it stands still."""
-    cluster = session.cluster
-    dials = tuple(session.fleet.hosts)
-    now = settled(lambda: session.observe(installed(cluster), dials), len(cluster.nodes))
-    refuse_other_store(cluster, held, now)
-    membership.refuse_no_quorum(cluster, now)
-    return now
 
 
 def plan(leaver: Leaver, now: ClusterState) -> Plan:

@@ -37,6 +37,7 @@ from ..consent import Consent
 from ..ownership import identity_path, kept_path, ours
 from ..rollout import membership, pending_change
 from ..rollout.desired_state import Wish
+from ..rollout.lost_certificates import kept
 from ..rollout.membership import Target
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.plan_notes import with_unsigned
@@ -46,7 +47,6 @@ from ..session import Session
 from . import leave, new_hosts
 from .join import Joiner, join, unaddable
 from .leave import Leaver
-from .remove import owned
 
 
 @dataclass(frozen=True)
@@ -78,7 +78,7 @@ class Replacement:
 def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan:
     """Replace the member `old` by a new one on the node `new`, which may be the same."""
     new_hosts.refuse_unreachable(session, [new])
-    held = owned(session)
+    held = kept(session)
     if old != new:
         editing.refuse_uneditable(editing.drop_node, session.cluster.source, old)
     want = new_hosts.desired(session, [new])

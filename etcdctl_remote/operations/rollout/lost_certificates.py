@@ -43,11 +43,15 @@ def way(cluster: ClusterSpec) -> str:
 
 def kept(session: Session) -> Generation:
     """Return the certificates this laptop has; Refused if it has none."""
-    held = session.held()
+    return required(session.cluster, session.held())
+
+
+def required(cluster: ClusterSpec, held: Generation | None) -> Generation:
+    """Return what a store has loaded; Refused, with the way to get them back, if it has no certificates."""
     if held is None:
         raise Refused(
-            f"there are no certificates of {session.cluster.name} here",
-            f"{way(session.cluster)}; for a new cluster `deploy` makes them",
+            f"there are no certificates of {cluster.name} here, in certs/{cluster.name}; nothing was changed",
+            f"{way(cluster)}; for a new cluster `certs.init` makes them, or `deploy`",
         )
     return held
 

@@ -27,8 +27,9 @@ from ...plan.steps.upkeep import Compact, asked
 from ...remote.host import Command
 from ..consent import Consent
 from ..laptop_clock import denied, refuse_wrong_clock
-from ..members.remove import looked_at, owned
 from ..rollout import membership
+from ..rollout.lost_certificates import kept
+from ..rollout.observe_members import observe_members
 from ..session import Session
 from . import revision_times
 
@@ -49,8 +50,8 @@ class Wanted:
 
 def compact(session: Session, consent: Consent, wanted: Wanted) -> Plan:
     """Compact to a revision, or to what was current at an age; return what was planned."""
-    held = owned(session)
-    now = looked_at(session, held)
+    held = kept(session)
+    now = observe_members(session, held)
     current, revision, by = _revision(session, now, wanted)
     todo = Plan(f"compact {session.cluster.name} to revision {revision}{by}")
     if compacted(session, now, revision):
@@ -64,7 +65,7 @@ def compact(session: Session, consent: Consent, wanted: Wanted) -> Plan:
     )
     if consent.insisting(owner).given(todo):
         session.execute(todo)
-        if not compacted(session, looked_at(session, held), revision):
+        if not compacted(session, observe_members(session, held), revision):
             raise Failed(f"there is history before revision {revision} still", "run it again")
     return todo
 

@@ -21,9 +21,10 @@ from ...plan.permit import risks
 from ...plan.step import Fact, Plan
 from ...quantities import size
 from ..consent import Consent
-from ..members.remove import looked_at, owned
 from ..rollout import membership
 from ..rollout.canary import watched
+from ..rollout.lost_certificates import kept
+from ..rollout.observe_members import observe_members
 from ..session import Session
 from . import defrag_time
 from .defrag_steps import (
@@ -65,8 +66,8 @@ def defrag(
     session: Session, consent: Consent, worth: Worth, budget: float, nodes: Collection[str] = ()
 ) -> Plan:
     """Defragment who is worth it, of all members or of those named; return what was planned."""
-    held = owned(session)
-    now = looked_at(session, held)
+    held = kept(session)
+    now = observe_members(session, held)
     asked = nodes or [node.name for node in session.cluster.nodes]
     at = sight(session, now, asked, Known.of(session, budget))
     todo = membership.told_risks(plan(session.cluster, at, worth, asked))
@@ -80,7 +81,7 @@ def defrag(
         if tidy := Plan(todo.title, tuple(tidying(at))):
             session.execute(tidy)
         names = [each.host for each in due]
-        one_by_one(session, lambda: looked_at(session, held), names, at.known, risks(todo))
+        one_by_one(session, lambda: observe_members(session, held), names, at.known, risks(todo))
     return todo
 
 

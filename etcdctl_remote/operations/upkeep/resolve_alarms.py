@@ -31,8 +31,9 @@ from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.upkeep import DisarmAlarms, ProveWrites
 from ...quantities import size
 from ..consent import Consent
-from ..members.remove import looked_at, owned
 from ..rollout import membership
+from ..rollout.lost_certificates import kept
+from ..rollout.observe_members import observe_members
 from ..rollout.restart_member import order
 from ..session import Session
 from . import compact
@@ -54,8 +55,8 @@ class Case:
 
 def resolve(session: Session, consent: Consent) -> Plan:
     """Resolve every alarm that stands; return what was planned."""
-    held = owned(session)
-    now = looked_at(session, held)
+    held = kept(session)
+    now = observe_members(session, held)
     case = judged(session.cluster, now)
     if not case.kinds:
         return Plan(_title(session.cluster, case), notes=(Fact("no alarm stands"),))
@@ -70,8 +71,8 @@ def resolve(session: Session, consent: Consent) -> Plan:
     if consent.insisting(doubt, owner).given(todo):
         if first := Plan(todo.title, tuple(_first(at, case))):
             session.execute(first)
-        _shrink(session, lambda: looked_at(session, held), order(case.full, now), risks(todo))
-        session.execute(Plan(todo.title, tuple(freeing(looked_at(session, held), case))))
+        _shrink(session, lambda: observe_members(session, held), order(case.full, now), risks(todo))
+        session.execute(Plan(todo.title, tuple(freeing(observe_members(session, held), case))))
         if doubt:
             session.ways.tell(doubt)
     return todo

@@ -242,7 +242,7 @@ def test_the_line_that_makes_another_repeats_what_was_asked_for(spec: ClusterSpe
 def test_without_a_ca_nothing_is_made(tmp_path: Path) -> None:
     """A CA that nobody trusts would be worse than none."""
     spec = replace(cluster(), source=tmp_path / "inventory.yaml")
-    with pytest.raises(Refused, match="there is no CA") as caught:
+    with pytest.raises(Refused, match="there are no certificates of demo here") as caught:
         issue(spec, Asked("app"), NOW)
     first = caught.value.hint.split("`")[1]
     assert first == "certs.restore --from-hosts"

@@ -1,0 +1,23 @@
+"""Observe a cluster that has to have a quorum: for tasks that change its members or maintain its data."""
+
+from __future__ import annotations
+
+from ...observed.state import ClusterState
+from ...pki.generation import Generation
+from ..ownership import refuse_other_store
+from ..session import Session
+from .membership import refuse_no_quorum
+from .stability import settled
+from .uninstall import installed
+
+
+def observe_members(session: Session, held: Generation) -> ClusterState:
+    """Observe members, links and installed files, once no election or start is under way.
+
+    Refused where the hosts are not those of the `held` certificates, or have no quorum.
+    """
+    cluster, dials = session.cluster, tuple(session.fleet.hosts)
+    now = settled(lambda: session.observe(installed(cluster), dials), len(cluster.nodes))
+    refuse_other_store(cluster, held, now)
+    refuse_no_quorum(cluster, now)
+    return now
