@@ -35,7 +35,7 @@ def restore(
     from ..operations.recovery.restore import restore as operation
     from ..operations.recovery.restore_certificates import restore_certificates
     from ..operations.recovery.undo import undo as back
-    from ..operations.rollout.safety_checks import refuse_beyond_quota
+    from ..operations.rollout.quota_checks import refuse_beyond_quota
     from ..operations.session import spool_dir
     from ..pki.store import Store
     from .flags import inventory_path

@@ -31,7 +31,7 @@ from ..rollout import planner as planner
 from ..rollout.canary import watched
 from ..rollout.desired_state import Wish
 from ..rollout.plan_notes import SEALED, with_unsigned
-from ..rollout.safety_checks import lost_quorum
+from ..rollout.quorum_refusals import lost_quorum
 from ..rollout.verify import seen
 from ..session import Session, resolved
 from .revocation import Wanted, found, listed, where_listed

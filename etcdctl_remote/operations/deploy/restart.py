@@ -23,10 +23,11 @@ from ..consent import Consent
 from ..rollout.canary import watched
 from ..rollout.check_links import refuse_cutting_off
 from ..rollout.desired_state import Wish
+from ..rollout.host_checks import MASKED
 from ..rollout.lost_certificates import kept
 from ..rollout.planner import data_stayed
 from ..rollout.restart_member import order, turn
-from ..rollout.safety_checks import MASKED, refuse_strange
+from ..rollout.safety_checks import refuse_strange
 from ..rollout.verify import seen
 from ..session import Session, resolved
 

@@ -27,9 +27,10 @@ from ...plan import gates
 from ...plan.step import Plan, Stage
 from ..consent import Consent
 from ..ownership import identity_path, kept_path, ours, refuse_other_store
+from ..rollout.host_checks import MASKED
 from ..rollout.restart_member import all_stopping, in_turn
 from ..rollout.restore_state import ended_by, refuse_half_swapped
-from ..rollout.safety_checks import MASKED, refuse_unseen
+from ..rollout.safety_checks import refuse_unseen
 from ..rollout.stability import settled
 from ..session import Session
 

@@ -33,8 +33,9 @@ from ..consent import Consent
 from ..rollout.apply import archives
 from ..rollout.desired_state import Wish
 from ..rollout.plan_notes import with_unsigned
+from ..rollout.quota_checks import refuse_beyond_quota
 from ..rollout.restore_state import ending, noting, unfinished
-from ..rollout.safety_checks import refuse_beyond_quota, refuse_unrestorable
+from ..rollout.safety_checks import refuse_unrestorable
 from ..rollout.verify import seen
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions

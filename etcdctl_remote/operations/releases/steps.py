@@ -28,8 +28,9 @@ from ..rollout.check_settings import rehearsing
 from ..rollout.data_checks import left_out, refuse_divided, refuse_parted
 from ..rollout.desired_state import Wish
 from ..rollout.planner import rolling
+from ..rollout.quorum_refusals import denied
 from ..rollout.release_checks import version_of
-from ..rollout.safety_checks import denied, refuse_unsafe
+from ..rollout.safety_checks import refuse_unsafe
 from ..session import Session
 
 SNAPSHOTS = "snapshots"

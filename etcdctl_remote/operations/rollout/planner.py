@@ -39,8 +39,9 @@ from .first_start import clearing, failing, halted, halting, still_unformed, wen
 from .membership_checks import moving
 from .misplaced_data import staying, without
 from .plan_notes import notes, with_silent
+from .quorum_refusals import denied, lost_quorum
 from .restart_member import RESTART_DEADLINE, in_turn, order, telling, turn
-from .safety_checks import denied, lost_quorum, refuse_unsafe
+from .safety_checks import refuse_unsafe
 
 START_DEADLINE = 60.0
 """Seconds for a first election among members that all started: it takes one or two."""

@@ -1,0 +1,178 @@
+"""Find hosts whose etcd or data is not the member that the inventory names. Pure.
+
+Each check returns a sentence for every host that fails it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from ...observed.clusters import another, others
+from ...observed.data_loss import HOLDS, doomed, gone, hollow, way_back
+from ...observed.disk import unmounted
+from ...observed.foreign import STAYS
+from ...observed.matching import name_back
+from ...observed.state import ClusterState, Data
+from ..ownership import anothers, foreign, identity_path, installed_by_others, kept_path, token_of
+from .desired_state import Wish
+from .membership import member_of
+
+
+def undeployed(want: Wish, now: ClusterState) -> dict[str, str]:
+    return {
+        name: "no etcd of ours is installed there: `deploy` first"
+        for name, host in now.hosts.items()
+        if host.told is None
+    }
+
+
+def foreign_process(want: Wish, now: ClusterState) -> dict[str, str]:
+    installed = {name: installed_by_others(want.cluster, host) for name, host in now.hosts.items()}
+    return {
+        name: f"{what}: {STAYS}"
+        for name, host in now.hosts.items()
+        if (what := installed[name])
+        or (
+            host.unit.running
+            and host.unit.digest is None
+            and token_of(host) != want.generation.token
+            and (
+                what := f"etcd runs from a unit that is not ours ({host.unit.fragment}, {host.unit.program})"
+            )
+        )
+    }
+
+
+def foreign_data(want: Wish, now: ClusterState) -> dict[str, str]:
+    return {name: what for name in now.hosts if (what := _foreign(want, now, name))}
+
+
+def foreign_to_restore(want: Wish, now: ClusterState) -> dict[str, str]:
+    """Say of hosts that are another cluster's, or nobody knows whose, what lies there.
+
+    On a blank host a restore that was cut off leaves data, its note, and perhaps no unit yet.
+    """
+    token, cluster = want.generation.token, want.cluster
+    strange = {
+        name: _foreign(want, now, name)
+        for name, host in now.hosts.items()
+        if token_of(host) != token
+        and (kept_path(cluster) not in host.paths or Data.UNKNOWN in (host.data, host.wal))
+    }
+    others = {name: anothers(cluster, host, token) for name, host in now.hosts.items()}
+    return {name: what for name, what in (*strange.items(), *others.items()) if what}
+
+
+def _foreign(want: Wish, now: ClusterState, name: str) -> str:
+    """Say what lies on a host that is not, or may not be, ours, and what to do about it."""
+    return _reinstalled(want, now, name) or foreign(want.cluster, now.hosts[name], want.generation.token)
+
+
+def _reinstalled(want: Wish, now: ClusterState, name: str) -> str:
+    """Name the way back of a member whose host was installed anew, and has data that is not that member's."""
+    host, peer = now.hosts[name], want.cluster.peer_url(want.cluster.node(name))
+    listed = now.has_quorum and any(peer in member.peer_urls for member in now.members)
+    if not listed or host.data is not Data.MEMBER or host.told or host.marker or host.foreign:
+        return ""
+    paths = want.cluster.paths
+    old = {paths.data: "member"} | ({paths.wal: "[0-9]*"} if paths.wal else {})
+    aside = " && ".join(
+        f"mkdir -m 700 {path}/moved-aside.old && mv {path}/{what} {path}/moved-aside.old/"
+        for path, what in old.items()
+    )
+    return (
+        f"the cluster has a member there, and what lies in {' and '.join(old)} is another's, or an older one's: keep it "
+        f"aside, `sudo sh -c '{aside}'`, then `replace-node --name {name}`"
+    )
+
+
+def other_cluster(want: Wish, now: ClusterState) -> dict[str, str]:
+    identity, seen = identity_path(want.cluster), {}
+    fresh = want.generation.new_authorities
+    for name, host in now.hosts.items():
+        marker = host.marker
+        if marker and not marker.cluster:
+            seen[name] = (
+                f"{identity} is gone or unreadable, so nobody knows whose member it is: put the file back, or write it anew "
+                "with the ids that `status` shows"
+            )
+        elif marker and marker.cluster != want.cluster.name:
+            seen[name] = anothers(want.cluster, host, None)
+        elif marker and marker.name != name:
+            seen[name] = (
+                f"is the member {marker.name}, not {name}: {name_back(want.cluster, name, marker.name)}"
+            )
+        elif marker and not _known(want, now, name) and [host.cluster_id] != [marker.cluster_id]:
+            seen[name] = (
+                f"answers as cluster {host.cluster_id:x}, {identity} says {marker.cluster_id:x}: if it was restored "
+                f"from a snapshot, `sudo sed -i s/{marker.cluster_id:x}/{host.cluster_id:x}/ {identity}` there; "
+                "if not, stop etcd there and move its data aside"
+            )
+        elif not fresh and (whose := anothers(want.cluster, host, want.generation.token)):
+            seen[name] = whose
+    return seen
+
+
+def _known(want: Wish, now: ClusterState, name: str) -> bool:
+    """Whether the one cluster that answers on a host is known for ours by others: its own note is put right then."""
+    id, held = now.hosts[name].cluster_id, want.generation.formed
+    others = {host.marker.cluster_id for other, host in now.hosts.items() if host.marker and other != name}
+    return list(now.cluster_ids) != [id] or (held is not None and held.cluster_id == id) or others == {id}
+
+
+def other_members_data(want: Wish, now: ClusterState) -> dict[str, str]:
+    return {name: what for name, host in now.hosts.items() if (what := another(now, host))}
+
+
+def two_clusters(want: Wish, now: ClusterState) -> dict[str, str]:
+    return others(now)
+
+
+def former_member(names: Collection[str], want: Wish, now: ClusterState) -> dict[str, str]:
+    """A member that was removed, or whose data is gone, does not come back as it was."""
+    seen = {}
+    for name, host in ((name, now.hosts[name]) for name in names):
+        mine = next(
+            (m for m in now.members if want.cluster.peer_url(want.cluster.node(name)) in m.peer_urls), None
+        )
+        marked = host.marker.member_id if host.marker else host.member_id
+        if host.data is Data.MEMBER and marked is not None and (mine is None or mine.id != marked):
+            seen[name] = (
+                f"holds the data of member {marked:x}, which is not listed (any more): "
+                f"`replace-node --name {name}` moves that aside and adds it anew"
+            )
+        elif mine and mine.started and not mine.learner and host.data is not Data.MEMBER:
+            seen[name] = (
+                f"was member {mine.id:x}, but {gone(want.cluster, host)}: `replace-node --name {name}`; if its disk is "
+                "only not mounted, mount it"
+            )
+    return seen
+
+
+def wiped(want: Wish, now: ClusterState) -> dict[str, str]:
+    """Members whose data or log is gone: by their own marker, or, reinstalled, by the member list."""
+    paths, seen = want.cluster.paths, {}
+    for name, host in now.hosts.items():
+        lost = [(paths.data, host.data)] if host.data is not Data.MEMBER else []
+        lost += [(paths.wal, host.wal)] if paths.wal and host.wal is not Data.MEMBER else []
+        id = host.marker.member_id if host.marker else _published(want, now, name)
+        if lost and hollow(want.cluster, host):
+            seen[name] = doomed(name, gone(want.cluster, host))
+        elif lost and (way := unmounted(host)):
+            seen[name] = f"was a member, and {way}"
+        elif lost and id is not None:
+            what = " and ".join(f"{path} {HOLDS[data]}" for path, data in lost)
+            way = f"be replaced, never started (`replace-node --name {name}`)"
+            if not (now.has_quorum or now.uncertain):
+                way = f"never be started; get the quorum back first: {way_back(want.cluster, now)}"
+            seen[name] = (
+                f"was member {id:x}, but {what}: a member without its data must {way}; if its disk is only not mounted, "
+                "mount it"
+            )
+    return seen
+
+
+def _published(want: Wish, now: ClusterState, name: str) -> int | None:
+    """Return the id of a node's listed member, wherever that is listed, if it has ever been ready."""
+    member = member_of(want.cluster, now, want.cluster.node(name))
+    return member.id if member and member.started else None

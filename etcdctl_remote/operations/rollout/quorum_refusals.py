@@ -1,0 +1,47 @@
+"""Say why a change cannot go on where the quorum is lost, or cannot be seen. Pure."""
+
+from __future__ import annotations
+
+from ...errors import Refused
+from ...observed import auth
+from ...observed.data_loss import rescue, scattered, way_back
+from ...observed.state import ClusterState, Data, quorum
+from ...plan import gates
+from .desired_state import Wish
+
+
+def denied(want: Wish, now: ClusterState) -> Refused:
+    """Say that nobody sees who has caught up: so members cannot be restarted one after the other."""
+    return Refused(
+        f"{want.cluster.name}: members have to restart, and etcd's auth does not let us see how they fare; "
+        "nothing was changed",
+        auth.way_out(now.denied, want.cluster.paths.etcdctl),
+        {name: auth.denial(name, now.hosts[name]) for name in now.denied},
+    )
+
+
+def lost_quorum(want: Wish, now: ClusterState) -> Refused:
+    """Say who is silent and why, and whose task that is; what cannot be told is said to be so."""
+    reasons = {name: why for name in sorted(now.hosts) if (why := gates.silence(now, name))}
+    if now.uncertain:
+        hint = "`health` and `logs` tell more; a client certificate, a permission or time may be missing"
+        if now.denied:
+            hint = f"`start` starts who is down; {auth.way_out(now.denied, want.cluster.paths.etcdctl)}"
+        return Refused(
+            f"{want.cluster.name}: it cannot be told whether there is a quorum; nothing was changed",
+            hint,
+            reasons,
+        )
+    if scattered(want.cluster, now):
+        hint = way_back(want.cluster, now)
+        return Refused(f"{want.cluster.name} has lost its quorum; nothing was changed", hint, reasons)
+    alive = sum(host.data is Data.MEMBER for host in now.hosts.values())
+    enough = alive >= quorum(now.size(len(want.cluster.nodes)))
+    hint = "`start`" if enough else rescue(want.cluster, now)
+    if enough and any(host.data is Data.MEMBER and host.told is None for host in now.hosts.values()):
+        gone = " ".join(sorted(name for name, host in now.hosts.items() if host.data is not Data.MEMBER))
+        hint = (
+            f"put back the data of {gone}, then `deploy`; if it is lost, take {gone} out of the inventory for one "
+            "deploy, which installs and starts the others, and replace that member then"
+        )
+    return Refused(f"{want.cluster.name} has lost its quorum; nothing was changed", hint, reasons)
