@@ -1,8 +1,8 @@
 """Clear unfinished first starts: no record in the log, and no marker. Pure.
 
 Nothing was acknowledged in them and no vote given, so they are moved aside and started again. systemd
-restarts a failing unit every few seconds, so the unit is stopped first, and the host checks its log
-once more right before the move.
+restarts a failing unit every few seconds, so the unit is stopped first. Right before the move the host
+itself checks that the log has no record, and that no etcd runs or is about to (`SetAside`).
 """
 
 from __future__ import annotations
@@ -58,27 +58,8 @@ def clearing(
     stop = tuple(map(StopEtcd, stopping))
     return (
         Stage("Stop first starts that do not get on", stop, gate=over(stop, also=may_stop)),
-        Stage("Set unfinished first starts aside", aside, gate=_all_idle(names)),
+        Stage("Set unfinished first starts aside", aside),
     )
-
-
-def _all_idle(nodes: Collection[str]) -> Gate:
-    """systemd neither runs etcd on any of `nodes` nor is about to."""
-
-    def gate(later: ClusterState) -> str | None:
-        seen = [(name, later.hosts.get(name)) for name in sorted(nodes)]
-        up = [
-            f"{name}: {_at_work(host) if host else later.unreachable.get(name, 'not observed')}"
-            for name, host in seen
-            if host is None or not idle(host)
-        ]
-        return "; ".join(up) or None
-
-    return gate
-
-
-def _at_work(host: HostState) -> str:
-    return "etcd runs" if host.unit.running else f"etcd is {host.unit.active} ({host.unit.sub})"
 
 
 def still_unformed(later: ClusterState) -> str | None:

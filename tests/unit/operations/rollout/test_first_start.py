@@ -109,19 +109,14 @@ def test_a_member_that_began_since_the_plan_was_made_is_not_stopped(tmp_path: Pa
     assert "n1: the members no longer say" in (gate(world.observe()) or "")
 
 
-def test_nothing_is_set_aside_under_a_process(tmp_path: Path) -> None:
-    """The stop has to have worked, and nobody may have been elected meanwhile."""
+def test_nobody_is_stopped_once_there_is_a_leader(tmp_path: Path) -> None:
+    """The others may have elected one since the plan was made."""
     want = wish(tmp_path)
     running = left(want, Data.NO_LOG, replace(LOOPING, pid=7))
-    stop, aside = plan(want, running).stages[:2]
+    stop = plan(want, running).stages[0]
     assert stop.gate
-    assert aside.gate
-    assert "n1: etcd runs" in (aside.gate(running) or "")
-    assert aside.gate(left(want, Data.NO_LOG, LOOPING)) == "n1: etcd is activating (auto-restart)"
-    assert aside.gate(replace(running, hosts={}, unreachable={"n1": "no route"})) == "n1: no route"
-    assert aside.gate(replace(running, hosts={})) == "n1: not observed"
-    assert aside.gate(left(want, Data.NO_LOG)) is None
     assert stop.gate(running) is None
+    assert "elected a leader" in (stop.gate(formed_without(want, "n1").observe()) or "")
 
 
 @pytest.mark.parametrize(
