@@ -20,7 +20,7 @@ from ..session import Session, cache_dir
 from .canary import watched
 from .check_certificates import refuse_misfit
 from .check_settings import refuse_unstartable
-from .desired_state import Wish, formed
+from .desired_state import Wish
 from .membership_checks import moving
 from .plan_notes import with_unsigned
 from .safety_checks import refuse_unsafe
@@ -119,10 +119,10 @@ def _refuse_unready(session: Session, want: Wish, now: ClusterState, todo: Plan)
 
     written = {step.host for stage in todo.stages for step in stage.steps if isinstance(step, InstallUnit)}
     away = bool(moving(want, now))
-    scope = checks.Scope(not formed(now) or away, away, units=unit.customised(want.cluster, written))
+    scope = checks.Scope(not now.formed or away, away, units=unit.customised(want.cluster, written))
     checks.refuse_failing(want.cluster, want.generation, session.fleet, scope)
     refuse_recorded(session.fleet, todo)
-    if formed(now):
+    if now.formed:
         refuse_cut_off(session, want.generation, now)
         if not away:
             refuse_cutting_off(session, want.generation, now, restarting(todo), leaves=False)

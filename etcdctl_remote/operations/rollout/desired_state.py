@@ -10,7 +10,7 @@ from ...desired.host.hostspec import BOOTSTRAP_ONLY, UNIT_PATH, Membership, host
 from ...desired.host.identity import Marker, cluster_id, member_id
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...observed.state import ClusterState, HostState, PathState, UnitState
+from ...observed.state import HostState, PathState, UnitState
 from ...pki.generation import Generation
 
 _FOUNDING = "--initial-cluster-state=new"
@@ -66,11 +66,6 @@ class Wish:
         token = self.generation.token
         members = {n.name: member_id([self.cluster.peer_url(n)], token) for n in self.cluster.nodes}
         return cluster_id(list(members.values())), members[node.name]
-
-
-def formed(now: ClusterState) -> bool:
-    """Whether this cluster has ever had a leader: from then on nobody is new."""
-    return now.formed
 
 
 def stale(spec: HostSpec, unit: UnitState) -> bool:

@@ -34,7 +34,7 @@ from ...plan.steps.membership import MoveMember
 from ...plan.steps.node import CreateUser, InstallRelease, RestartEtcd, StartEtcd, WriteFiles
 from . import membership, switch_certificates
 from .check_settings import installed
-from .desired_state import Wish, as_paths, formed, stale
+from .desired_state import Wish, as_paths, stale
 from .first_start import clearing, failing, halted, halting, still_unformed, went_on
 from .membership_checks import moving
 from .misplaced_data import staying, without
@@ -54,7 +54,7 @@ def plan(want: Wish, now: ClusterState) -> Plan:
     who is down for what its unit says is mended by nobody else.
     """
     refuse_unsafe(want, now)
-    if not formed(now):
+    if not now.formed:
         return together(want, now)
     todo = without(rolling(want, now) if now.has_quorum else revive(want, now), staying(want, now))
     return replace(todo, notes=(*todo.notes, *under_way(now)))
@@ -316,7 +316,7 @@ def _may_begin(want: Wish, now: ClusterState, start: Iterable[Step]) -> Gate:
     def gate(later: ClusterState) -> str | None:
         if changed := stayed(later):
             return changed
-        late = [step.host for step in start if formed(later) and not _joins(want, step, later)]
+        late = [step.host for step in start if later.formed and not _joins(want, step, later)]
         if late:
             return f"the members have elected a leader since the plan was made, and don't wait for {' '.join(late)}"
         return None

@@ -10,7 +10,7 @@ from ...errors import Refused, Unreachable
 from ...observed.data_loss import HOLDS, data_paths
 from ...observed.state import ClusterState
 from . import host_checks, lost_certificates
-from .desired_state import Wish, formed
+from .desired_state import Wish
 from .identity_checks import (
     foreign_data,
     foreign_process,
@@ -119,7 +119,7 @@ def refuse_unseen(now: ClusterState) -> None:
 def refuse_vanished(want: Wish, now: ClusterState) -> None:
     """A cluster that has served, and of which no host knows, is lost or not mounted: never new."""
     ran = want.generation.formed
-    if ran is None or formed(now):
+    if ran is None or now.formed:
         return
     config = want.cluster.paths.config
     raise Refused(
