@@ -95,7 +95,7 @@ def test_a_reinstalled_host_does_not_come_back_as_the_member_it_was(lab3: Lab) -
 
 @pytest.mark.stocked
 def test_killed_right_after_the_first_start_a_member_is_guarded_too(lab3: Lab) -> None:
-    """The tool recorded nothing yet: systemd did, the moment etcd was ready."""
+    """Its unit says `new`, and the tool recorded nothing yet: systemd did, the moment etcd was ready."""
     second = lab3.node("n2")
     _deploy_killed_after_start(lab3)
     for node in lab3.nodes:

@@ -1,0 +1,61 @@
+"""Run the program, and write down what it asks of one host.
+
+`python -m tests.cluster.counted FILE HOST TASK …` writes JSON: what each command but an observation is
+about, and how often the cluster was observed. How long hosts take must not change either: so no
+observation is too old here, and one that is repeated after a pause counts once.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import sys
+from collections import Counter
+from pathlib import Path
+
+from etcdctl_remote.operations.rollout import stability
+from etcdctl_remote.operations.session import Session
+from etcdctl_remote.plan import execute
+from etcdctl_remote.program import main
+from etcdctl_remote.remote.ssh_host import SshHost
+
+commands: list[str] = []
+calls: Counter[str] = Counter()
+
+
+def listen(owner, name, note) -> None:
+    """Have `note` see the result and the arguments of every call of a function."""
+    real = getattr(owner, name)
+
+    def listening(*args, **options):
+        result = real(*args, **options)
+        note(result, *args)
+        return result
+
+    setattr(owner, name, listening)
+
+
+def count(node: str) -> None:
+    """Listen to all that costs `node` a round trip."""
+
+    def command(_, host, sent, *rest) -> None:
+        if host.name == node and sent.about != "observe":
+            commands.append(sent.about)
+
+    execute.FRESH = math.inf
+    listen(SshHost, "run", command)
+    listen(SshHost, "hold", command)
+    listen(Session, "observe", lambda *_: calls.update(observed=1))
+    listen(execute.Executor, "_pause", lambda *_: calls.update(repeated=1))
+    listen(stability, "_moves", lambda moves, *_: calls.update(repeated=int(moves)))
+
+
+if __name__ == "__main__":
+    _, result, target, *words = sys.argv
+    count(target)
+    sys.argv = ["etcdctl-remote", *words]
+    try:
+        main()
+    finally:
+        found = {"commands": commands, "observations": calls["observed"] - calls["repeated"]}
+        Path(result).write_text(json.dumps(found), "utf-8")

@@ -1,0 +1,35 @@
+"""What a first deploy asks of a host, counted: `python -m bench --first-deploy` measures what that takes."""
+
+from __future__ import annotations
+
+import json
+import sys
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import Lab
+from tests.cluster import drive
+
+pytestmark = pytest.mark.cluster
+
+COUNTED = (sys.executable, "-m", "tests.cluster.counted")
+COMMANDS = 15
+"""Lock 1, preflight 4, whether keys may be sent 3, user 1, release 2, files 1, unit 1, start 2."""
+OBSERVATIONS = 4
+"""For the plan, for the gate of the start, until all serve, and to verify."""
+
+
+def test_a_first_deploy_does_nothing_twice(lab3: Lab, tmp_path: Path) -> None:
+    """With a default inventory: one write of the unit, one reload, no trial start."""
+    result, first = tmp_path / "counted.json", lab3.nodes[0]
+    since = execute(first, "date +@%s.%6N").strip()
+    drive.must(lab3, str(result), first.name, "deploy", "-y", program=COUNTED)
+    found = json.loads(result.read_text("utf-8"))
+    assert len(found["commands"]) == COMMANDS, found["commands"]
+    assert found["commands"].count("write /etc/systemd/system/etcd.service") == 1
+    assert found["observations"] == OBSERVATIONS
+    said = execute(first, 'journalctl -q -o cat --no-pager _PID=1 --since "$1"', since).splitlines()
+    assert said.count("Reloading.") == 1, said
+    drive.settle_nothing(lab3)
