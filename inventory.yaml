@@ -43,7 +43,7 @@ release:
   sha256:
     etcd-v3.6.14-linux-amd64.tar.gz: "0000000000000000000000000000000000000000000000000000000000000000"
 
-# etcd's flags by name, without the dashes, checked against what the release above knows.
+# etcd's flags by name, without the dashes. A flag that etcd renamed may have either name.
 # Names, URLs, certificates and initial-* are ours. null takes a default of ours back.
 settings:
   auto-compaction-mode: periodic

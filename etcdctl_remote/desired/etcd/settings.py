@@ -2,16 +2,19 @@
 
 etcd answers an unknown flag with a usage line and exit 2, after the node was already touched;
 so the same verdict is reached here, from a table extracted from the sources of every release.
+
+A setting may be written under the name that any release has for it: an old flag, a new flag or a
+feature gate. It is translated when it is read, so the same inventory serves before and after an upgrade.
 """
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 
-from ..inventory.model import Version
+from ..inventory.model import ClusterSpec, Version
 from ..inventory.suggest import meant
 from . import versions
 from .owned import OWNED
@@ -19,6 +22,8 @@ from .owned import OWNED
 GATES = "feature-gates"
 Value = object
 """What YAML gives for a setting: text, number, true/false, null, a list, or a map of gates."""
+ON_BY_DEFAULT = frozenset({"TxnModeWriteWithSharedBuffer"})
+"""Feature gates that etcd itself has on; it has the others off."""
 
 
 @dataclass(frozen=True)
@@ -35,13 +40,6 @@ class Flag:
     def known_to(self, version: Version) -> bool:
         """Whether this release has the flag."""
         return version.line in self.lines and version.patch >= self.lines[version.line]
-
-    @property
-    def successor(self) -> str:
-        """The sentence that names what to write instead; empty if nothing took its place."""
-        if self.gate:
-            return f"write `{GATES}: {{{self.gate}: true}}`"
-        return f"write `{self.becomes}`" if self.becomes else ""
 
 
 @dataclass(frozen=True)
@@ -107,7 +105,7 @@ def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:
     merged = defaults(version)
     on = split_gates(merged.pop(GATES, ""))
     for layer in layers:
-        for name, value in layer.items():
+        for name, value in translated(layer, version).items():
             if name == GATES:
                 on = {} if value is None else on | split_gates(value)
                 continue
@@ -120,6 +118,56 @@ def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:
     if on:
         merged[GATES] = ",".join(f"{gate}={state}" for gate, state in sorted(on.items()))
     return dict(sorted(merged.items()))
+
+
+def at_release(cluster: ClusterSpec, version: Version) -> ClusterSpec:
+    """Return the cluster as it would be with another release, without settings that this release lacks."""
+    has = known(version)
+    nodes = []
+    for node in cluster.nodes:
+        merged = resolve(version, *node.written_settings)
+        nodes.append(replace(node, settings={name: value for name, value in merged.items() if name in has}))
+    return replace(cluster, version=version, nodes=tuple(nodes))
+
+
+def translated(written: Mapping[str, Value], version: Version) -> dict[str, Value]:
+    """Give settings the names that a release knows; one that it has under no name stays as it is."""
+    found: dict[str, Value] = {}
+    as_gates: dict[str, str] = {}
+    for name, value in written.items():
+        flag = flags().get(name)
+        if flag is None or flag.known_to(version):
+            found[name] = value
+        elif name == GATES:
+            states = split_gates(value or "")
+            found |= {_flag_of_gate(gate, version) or gate: state for gate, state in states.items()}
+        elif flag.gate and flag.gate in gates(version):
+            # A gate has no null: the state that etcd has by default stands for it.
+            as_gates[flag.gate] = as_text(flag.gate in ON_BY_DEFAULT if value is None else value)
+        else:
+            found[_renamed(flag, version) or name] = value
+    if as_gates:
+        found[GATES] = split_gates(found.get(GATES) or "") | as_gates
+    return found
+
+
+def _renamed(flag: Flag, version: Version) -> str | None:
+    """Name the later or earlier flag that a release has instead, if it takes the same values."""
+    others = [flags()[flag.becomes]] if flag.becomes else _ancestors(flag.name)
+    alike = (other for other in others if (other.kind, other.choices) == (flag.kind, flag.choices))
+    return next((other.name for other in alike if other.known_to(version)), None)
+
+
+def _flag_of_gate(gate: str, version: Version) -> str | None:
+    return next(
+        (flag.name for flag in flags().values() if flag.gate == gate and flag.known_to(version)), None
+    )
+
+
+def _available(flag: Flag, version: Version) -> bool:
+    """Whether a release has this setting under any name; feature gates are checked one by one."""
+    as_gate = flag.name == GATES or flag.gate in gates(version)
+    return flag.known_to(version) or as_gate or _renamed(flag, version) is not None
 
 
 def check(settings: Mapping[str, Value], version: Version) -> list[Complaint]:
@@ -172,16 +220,10 @@ def _check(name: str, value: Value, version: Version) -> Iterator[Complaint]:
     elif flag is None:
         hint = meant(name, (other for other in known(version) if other not in OWNED), "a flag of etcd --help")
         yield Complaint(name, f"unknown etcd setting `{name}`; {hint}")
-    elif not flag.known_to(version):
+    elif not _available(flag, version):
         yield Complaint(name, _absent(flag, version))
     elif value is not None:
         yield from _check_value(flag, value, version)
-    if flag and name not in OWNED and flag.known_to(version):
-        later = versions.after(version.line)
-        if later and later not in flag.lines and (flag.becomes or flag.gate):
-            text = f"`{name}` is deprecated, etcd {later} no longer has it; {flag.successor}"
-            if flag.gate is None or gates(version):
-                yield Complaint(name, text, warning=True)
 
 
 def _check_value(flag: Flag, value: Value, version: Version) -> Iterator[Complaint]:
@@ -213,9 +255,10 @@ def _unit(name: str) -> str:
 
 
 def _check_gates(value: Value, version: Version) -> Iterator[Complaint]:
+    has = gates(version) or [flag.gate for flag in flags().values() if flag.gate and flag.known_to(version)]
     for gate, state in split_gates(value).items():
-        if gate not in gates(version):
-            hint = meant(gate, gates(version), f"one of {', '.join(gates(version))}")
+        if gate not in has:
+            hint = meant(gate, has, f"one of {', '.join(has)}")
             yield Complaint(GATES, f"etcd {version.line} has no feature gate `{gate}`; {hint}")
         elif state not in ("true", "false"):
             yield Complaint(GATES, f"feature gate `{gate}` is {state!r}; expected true or false")
@@ -228,11 +271,9 @@ def _absent(flag: Flag, version: Version) -> str:
         return f"`{flag.name}` needs etcd {version.line}.{flag.lines[version.line]} or newer, not {version}"
     earlier = [line for line in lines if (3, int(line.split(".")[1])) < (version.major, version.minor)]
     if earlier:
-        gone = versions.after(earlier[-1])
-        return f"`{flag.name}` was removed in etcd {gone}; {flag.successor or 'expected it to be left out'}"
-    older = [f"`{other.name}`" for other in _ancestors(flag.name) if other.known_to(version)]
-    instead = f"; {version.line} calls it {older[0]}" if older else "; expected it to be left out"
-    return f"`{flag.name}` appears in etcd {lines[0]}, {version} does not have it{instead}"
+        instead = f"write `{flag.becomes}`" if flag.becomes else "expected it to be left out"
+        return f"`{flag.name}` was removed in etcd {versions.after(earlier[-1])}; {instead}"
+    return f"`{flag.name}` appears in etcd {lines[0]}, {version} does not have it; expected it to be left out"
 
 
 def _ancestors(name: str) -> list[Flag]:

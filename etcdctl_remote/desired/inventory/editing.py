@@ -21,6 +21,7 @@ from ... import errors
 from . import reader, yamltext, yamltree
 from .encoding import Encoding, decoded
 from .init import quoted
+from .model import Version
 from .yamltext import Cut, Entry
 
 if TYPE_CHECKING:
@@ -28,7 +29,6 @@ if TYPE_CHECKING:
 
 
 Data = dict[str, Any]
-UTF8 = Encoding()
 
 
 @dataclass(frozen=True)
@@ -49,21 +49,21 @@ class Page:
     text: str
     data: Data
     root: MappingNode
-    encoding: Encoding = UTF8
+    encoding: Encoding
     """How the file was saved, and will be."""
 
     def top(self, key: str) -> Entry | None:
         """Find a key of the file itself."""
-        return find_entry(self.root, key)
+        return _find_entry(self.root, key)
 
     @property
     def nodes(self) -> MappingNode | None:
         """The map of nodes, where it is written as one."""
-        return map_of(self.top("nodes"))
+        return _map_of(self.top("nodes"))
 
     def node(self, name: str) -> Entry | None:
         """Find where a node is written."""
-        return find_entry(self.nodes, name) or self.top("nodes")
+        return _find_entry(self.nodes, name) or self.top("nodes")
 
 
 def refuse_uneditable(edit: Callable[..., bool], *args: Any) -> None:
@@ -76,6 +76,23 @@ def refuse_uneditable(edit: Callable[..., bool], *args: Any) -> None:
             f"write it so that it can be, in block style and one key a line, say; then run the task again "
             f"({problem.hint})",
         ) from problem
+
+
+def set_version(path: Path, version: Version, *, trial: bool = False) -> bool:
+    """Write `version`, in the quotes it has; tell whether that was a change.
+
+    A `trial` writes nothing, and fails where the edit would.
+    """
+    page = read_page(path)
+    if Version.parse(page.data["version"]) == version:
+        return False
+
+    def meant(data: Data) -> None:
+        data["version"] = str(version)
+
+    place = page.top("version")
+    edit = Edit(meant, _reworded(place, str(version)), place, f'version: "{version}"')
+    return _write_page(page, edit, trial=trial)
 
 
 def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
@@ -92,8 +109,8 @@ def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
         del data["nodes"][name]
 
     place, nodes = page.node(name), page.nodes
-    cuts = yamltext.dropped(page.text, nodes, name) if nodes and find_entry(nodes, name) else []
-    return write_page(page, Edit(meant, cuts, place, f"`nodes` without `{name}`"), trial=trial)
+    cuts = yamltext.dropped(page.text, nodes, name) if nodes and _find_entry(nodes, name) else []
+    return _write_page(page, Edit(meant, cuts, place, f"`nodes` without `{name}`"), trial=trial)
 
 
 def set_address(
@@ -121,19 +138,19 @@ def set_address(
     changed = wanted if wanted != _names(node) else None
     cuts = _readdressed(page.text, place, address, changed) if place and name in page.data["nodes"] else []
     edit = Edit(meant, cuts, place, f"`{name}` with the address {quoted(address)}{more}")
-    return write_page(page, edit, trial=trial)
+    return _write_page(page, edit, trial=trial)
 
 
 def _readdressed(text: str, place: Entry, address: str, names: Sequence[str] | None) -> Sequence[Cut]:
     """Change what stands there: a bare address, or a map; None leaves the names as they are."""
-    inner, listed = map_of(place), yamltext.listed(names or ())
+    inner, listed = _map_of(place), yamltext.listed(names or ())
     if inner is None:
         new = f"{{address: {quoted(address)}, names: {listed}}}"
-        return [Cut(place.value.start_mark.index, place.end, new)] if names else reworded(place, address)
-    cuts = reworded(find_entry(inner, "address"), address)
+        return [Cut(place.value.start_mark.index, place.end, new)] if names else _reworded(place, address)
+    cuts = _reworded(_find_entry(inner, "address"), address)
     if names is None:
         return cuts
-    found = find_entry(inner, "names")
+    found = _find_entry(inner, "names")
     if found and not names:
         return [*cuts, *yamltext.dropped(text, inner, "names")]
     if found:
@@ -150,20 +167,20 @@ def line_of(path: Path, name: str) -> str:
     return f"{path.name}:{place.key.start_mark.line + 1}" if place else path.name
 
 
-def find_entry(node: MappingNode | None, key: str) -> Entry | None:
+def _find_entry(node: MappingNode | None, key: str) -> Entry | None:
     """Find a key of a map; None if it has none such."""
     found = yamltext.entries(node) if node else []
     return next((entry for entry in found if entry.key.value == key), None)
 
 
-def map_of(entry: Entry | None) -> MappingNode | None:
+def _map_of(entry: Entry | None) -> MappingNode | None:
     """Return the map that is the value of a key; None if it is none."""
     from yaml.nodes import MappingNode
 
     return entry.value if entry and isinstance(entry.value, MappingNode) else None
 
 
-def reworded(entry: Entry | None, text: str) -> list[Cut]:
+def _reworded(entry: Entry | None, text: str) -> list[Cut]:
     """Give a key another value, if it has one plain value."""
     from yaml.nodes import ScalarNode
 
@@ -181,24 +198,20 @@ def _address(node: object) -> object:
 
 def read_page(path: Path) -> Page:
     """Read the file as it is now; UsageError if it is no inventory any more."""
-    reader.load(path)
-    return page_of(path, *decoded(path.read_bytes()))
-
-
-def page_of(path: Path, text: str, encoding: Encoding = UTF8) -> Page:
-    """Take a text as what the file says."""
     import yaml
 
+    reader.load(path)
+    text, encoding = decoded(path.read_bytes())
     root = yaml.compose(text, Loader=yaml.SafeLoader)
     if not isinstance(root, yaml.MappingNode):
         raise errors.UsageError(f"{path} was changed meanwhile, and is no inventory now")
     return Page(path, text, yamltree.parse(text).data, root, encoding)
 
 
-def write_page(page: Page, edit: Edit, *, trial: bool = False) -> bool:
+def _write_page(page: Page, edit: Edit, *, trial: bool = False) -> bool:
     """Write the edited text if it means exactly what was meant; in a `trial` only see whether it could be."""
-    text = edited(page, edit)
-    if trial and (why := irreplaceable(page.path)):
+    text = _edited(page, edit)
+    if trial and (why := _irreplaceable(page.path)):
         raise _by_hand(page, edit, why)
     if trial:
         return True
@@ -209,7 +222,7 @@ def write_page(page: Page, edit: Edit, *, trial: bool = False) -> bool:
     return True
 
 
-def irreplaceable(path: Path) -> str:
+def _irreplaceable(path: Path) -> str:
     """Say why no other file can be put in the place of this one; empty if one can."""
     target = path.resolve()
     folder = target.parent
@@ -221,7 +234,7 @@ def irreplaceable(path: Path) -> str:
     return f"{target} is somebody else's, in a folder where only its owner may replace it" if sticky else ""
 
 
-def edited(page: Page, edit: Edit) -> str:
+def _edited(page: Page, edit: Edit) -> str:
     """Return the edited text if it means exactly what was meant; nothing is written."""
     wanted = copy.deepcopy(page.data)
     edit.meant(wanted)

@@ -81,6 +81,8 @@ class NodeSpec:
     settings: Mapping[str, str] = field(default_factory=dict)
     """All etcd settings of this node: defaults < cluster < node, checked for the wanted version."""
     ssh: SshSpec = SshSpec()
+    written_settings: tuple[Mapping[str, object], ...] = field(default=(), compare=False, repr=False)
+    """The cluster's and the node's own, as the inventory has them: `settings.at_release` starts from these."""
 
     @property
     def bind(self) -> str:

@@ -10,6 +10,7 @@ import copy
 import os
 import re
 from collections.abc import Iterable, Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -34,6 +35,7 @@ from .model import (
     PortsSpec,
     ReleaseSpec,
     SshSpec,
+    Version,
 )
 from .suggest import meant
 from .yamltree import Mistake, Tree
@@ -48,8 +50,25 @@ HINT = f"correct it there; {page('README.md')} has every key"
 
 def load(path: Path) -> ClusterSpec:
     """Read an inventory file; UsageError lists everything wrong with it."""
+    return parse(_text(path), path)
+
+
+def mistakes_at(path: Path, releases: Iterable[Version]) -> list[str]:
+    """List what would be wrong with an inventory if its `version` were one of these, each with its line."""
+    text = _text(path)
+    parse(text, path)
+    tree = yamltree.parse(text)
+    first: dict[tuple[int, int], Mistake] = {}
+    for version in releases:
+        tree.data["version"] = str(version)
+        for found in checks.mistakes(tree)[0]:
+            first.setdefault((found.line, found.column), replace(found, text=f"etcd {version}: {found.text}"))
+    return list(_lines(path, first.values()))
+
+
+def _text(path: Path) -> str:
     try:
-        text, _ = decoded(whole(path, LARGEST))
+        return decoded(whole(path, LARGEST))[0]
     except FileNotFoundError as error:
         hint = "write one with `init`, or name it with `--inventory`"
         raise errors.UsageError(f"{path}: there is no such inventory", hint) from error
@@ -57,7 +76,6 @@ def load(path: Path) -> ClusterSpec:
         raise errors.UsageError(f"{path}:{_undecoded(error)}", "save it as UTF-8") from error
     except OSError as error:
         raise errors.UsageError(f"{path}: cannot be read: {error.strerror}") from error
-    return parse(text, path)
 
 
 def _undecoded(error: UnicodeDecodeError) -> str:
@@ -311,6 +329,7 @@ def _node(model: schema.Inventory, name: str, home: Path) -> NodeSpec:
         names=tuple(node.names),
         settings=settings.resolve(versions.wanted(model.version), model.settings, node.settings),
         ssh=_ssh(model.ssh, node.ssh, home),
+        written_settings=(model.settings, node.settings),
     )
 
 

@@ -8,7 +8,7 @@ and no other: it may as well head a group.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
@@ -99,83 +99,6 @@ def relisted(text: str, entry: Entry, line: str) -> list[Cut]:
     """Give a key another list, in one line; nothing where comments stand inside the old one."""
     start = entry.value.start_mark.index
     return [] if "#" in text[start : entry.end] else [Cut(start, entry.end, line)]
-
-
-def commented(text: str, entry: Entry) -> bool:
-    """Whether an entry of a block has comments: directly above it, or on its lines."""
-    return "#" in text[_comments_above(text, _line(text, entry.start)) : _behind(text, entry)]
-
-
-def nested(text: str, entry: Entry, key: str, line: str) -> list[Cut]:
-    """Put an entry of a block, spelled anew, below a new key in its place, with its comments."""
-    start, end = _comments_above(text, _line(text, entry.start)), _behind(text, entry)
-    indent = _indent(text, entry.start)
-    return [
-        Cut(
-            start,
-            end,
-            f"{indent}{key}:{_newline(text)}{_deeper(_respelled(text, start, end, {entry: line}), 2)}",
-        )
-    ]
-
-
-def moved(text: str, entry: Entry, into: Entry, lines: Sequence[str]) -> list[Cut]:
-    """Put an entry of a block behind what is below another key, with its comments; the last of `lines` spells it.
-
-    The other lines are for what stands there in one: nothing is done where comments stand inside it.
-    """
-    start, end = _comments_above(text, _line(text, entry.start)), _behind(text, entry)
-    while start and _blank(text, _previous(text, start)):
-        start = _previous(text, start)
-    newline, at, there = _newline(text), _behind(text, into), block(into)
-    piece = _respelled(text, start, end, {entry: lines[-1]})
-    cuts, deeper = [Cut(start, end)], 2
-    if there:
-        deeper = _column(text, entries(there)[0].start) - _column(text, into.start)
-    elif "#" in text[into.start : into.end]:
-        return []
-    else:
-        cuts.append(Cut(into.key.end_mark.index, into.end, ":"))
-        piece = "".join(f"{_indent(text, into.start)}{line}{newline}" for line in lines[:-1]) + piece
-    first = "" if text[:at].endswith("\n") else newline
-    last = "" if piece.endswith("\n") else newline
-    return [*cuts, Cut(at, at, first + _deeper(piece, deeper) + last)]
-
-
-def unnested(text: str, entry: Entry, lines: Mapping[str, str], *, flow: bool) -> list[Cut]:
-    """Put what is below a key in the place of that key, each entry spelled as `lines` says, with its comments."""
-    indent, there = _indent(text, entry.start), block(entry)
-    if there is None:
-        apart = ", " if flow else f"{_newline(text)}{indent}"
-        inside = "#" in text[entry.start : entry.end]
-        return [] if inside else [Cut(entry.start, entry.end, apart.join(lines.values()))]
-    begin, end, inner = _next(text, entry.start), _behind(text, entry), entries(there)
-    _, comment, said = text[entry.key.end_mark.index : begin].partition("#")
-    piece = _respelled(text, begin, end, {each: lines[each.key.value] for each in inner})
-    deeper = _column(text, inner[0].start) - len(indent)
-    shallower = re.sub(rf"(?m)^ {{1,{deeper}}}", "", piece)
-    return [Cut(_line(text, entry.start), end, f"{indent}#{said}{shallower}" if comment else shallower)]
-
-
-def block(entry: Entry) -> MappingNode | None:
-    """Return the map that an entry holds in block style; None where it is written otherwise."""
-    from yaml.nodes import MappingNode
-
-    there = entry.value
-    return there if isinstance(there, MappingNode) and not there.flow_style else None
-
-
-def _respelled(text: str, start: int, end: int, lines: Mapping[Entry, str]) -> str:
-    """Return a part of the text with some of its entries spelled anew."""
-    found = ""
-    for entry, line in lines.items():
-        found += text[start : entry.start] + line
-        start = entry.end
-    return found + text[start:end]
-
-
-def _deeper(lines: str, by: int) -> str:
-    return re.sub(r"(?m)^(?=[^\r\n])", " " * by, lines)
 
 
 def _newline(text: str) -> str:

@@ -11,7 +11,7 @@ from collections.abc import Collection
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...desired.etcd import advisories, translate, upgrade_path
+from ...desired.etcd import advisories, upgrade_path
 from ...desired.host.hostspec import release_dir
 from ...desired.inventory.model import Version
 from ...errors import Failed
@@ -30,7 +30,7 @@ from ..rollout.switch_certificates import refuse_unlisted
 from ..rollout.verify import prove, refuse_silent, seen
 from ..session import Session, resolved
 from .auth_check import refuse_hidden
-from .inventory_version import note, refuse_unwritable, unspelled
+from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import refuse_repeated, returned, take_turn, under_way
 from .steps import Road, begin, certificates, next_turn, ready, refuse_unfit, releases, said_of_data, staged
 
@@ -41,8 +41,7 @@ ENDS = 60.0
 def downgrade(session: Session, consent: Consent, target: Version) -> Plan:
     """Downgrade to a line, to what members run of it or else the newest known, or go on where a former run stopped."""
     cluster = resolved(session.cluster)
-    spelling = translate.written(cluster.source)
-    road = Road(cluster, certificates(session), spelling, {})
+    road = Road(cluster, certificates(session), {})
     want = road.wish(target)
     now = seen(want, session)
     refuse_unfit(want, now)
@@ -53,8 +52,7 @@ def downgrade(session: Session, consent: Consent, target: Version) -> Plan:
     todo = Plan(f"downgrade {cluster.name}")
     if upgrade_path.downward(running, target):
         target = upgrade_path.back_to(running, target)
-        translate.refuse_wrong(spelling, (target,))
-        refuse_unwritable(cluster.source, (target,))
+        refuse_unfit_inventory(cluster.source, (target,))
         refuse_hidden(session, now, (target,))
         road = replace(road, archives=all_archives(session, (target,), now, consent.dry_run))
         todo = plan(road, target, now, datetime.now(UTC))
@@ -64,9 +62,9 @@ def downgrade(session: Session, consent: Consent, target: Version) -> Plan:
         with watched(session, todo, on=now.has_quorum), under_way(session, cluster, now):
             begin(session, road, now, _beginning(road, target, now, datetime.now(UTC)), todo)
             _bring(session, road, target, risks(todo))
-        note(session, spelling, target)
+        record_version(session, target)
     elif cluster.version.line != target.line:
-        note(session, spelling, max(running.values()))
+        record_version(session, max(running.values()))
     return todo
 
 
@@ -78,10 +76,6 @@ def plan(road: Road, target: Version, now: ClusterState, clock: datetime) -> Pla
     notes = [
         "until the last member runs the older release this can be taken back: `upgrade --to "
         f"{from_}`, which cancels the downgrade first",
-        *(
-            f"the inventory changes when the cluster runs it: {line}"
-            for line in unspelled(road.spelling, target)
-        ),
     ]
     notes += advisories.known(target)
     notes += said_of_data(road, now, releases(road.cluster, now), clock)

@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from ...acquire import Archive
-from ...desired.etcd.translate import Written
+from ...desired.etcd import settings
 from ...desired.host import hostspec
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Refused, unchanged
@@ -42,18 +42,17 @@ RECENT = timedelta(days=1)
 
 @dataclass(frozen=True)
 class Road:
-    """A cluster, its certificates, and its settings in the spelling of any release."""
+    """A cluster, its certificates, and the archives of its releases."""
 
     cluster: ClusterSpec
     generation: Generation
-    spelling: Written
     archives: Mapping[tuple[str, Version], Archive]
     """By architecture and release, where some host lacks it."""
 
     def wish(self, version: Version) -> Wish:
         """Say what is wanted at a release."""
         there = {arch: archive for (arch, release), archive in self.archives.items() if release == version}
-        return Wish(self.spelling.at(self.cluster, version), self.generation, there)
+        return Wish(settings.at_release(self.cluster, version), self.generation, there)
 
 
 def certificates(session: Session) -> Generation:

@@ -20,7 +20,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 
-from ...desired.etcd import advisories, translate, upgrade_path, versions
+from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.host.hostspec import release_dir
 from ...desired.inventory.model import Version
 from ...errors import Failed, Interrupted, Locked, Problem, Unreachable
@@ -41,7 +41,7 @@ from ..rollout.switch_certificates import refuse_unlisted
 from ..rollout.verify import prove, refuse_silent, seen
 from ..session import Session, resolved
 from .auth_check import refuse_hidden
-from .inventory_version import note, refuse_unwritable, unspelled
+from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import GO_ON, refuse_repeated, returned, spec_of, take_turn, under_way
 from .steps import Road, begin, certificates, next_turn, ready, refuse_unfit, releases, said_of_data, staged
 
@@ -63,8 +63,7 @@ class Task:
 def upgrade(session: Session, consent: Consent, task: Task) -> Plan:
     """Upgrade, or go on where a former run stopped; return all that was planned."""
     cluster = resolved(session.cluster)
-    spelling = translate.written(cluster.source)
-    road = Road(cluster, certificates(session), spelling, {})
+    road = Road(cluster, certificates(session), {})
     now = seen(road.wish(task.target), session)
     refuse_unfit(road.wish(task.target), now)
     refuse_unlisted(road.wish(task.target), now)
@@ -72,8 +71,7 @@ def upgrade(session: Session, consent: Consent, task: Task) -> Plan:
         return back if consent.dry_run else upgrade(session, consent, task)
     running = releases(cluster, now)
     stops = upgrade_path.upward(running, task.target, back=task.back)
-    translate.refuse_wrong(spelling, stops)
-    refuse_unwritable(cluster.source, stops)
+    refuse_unfit_inventory(cluster.source, stops)
     refuse_hidden(session, now, stops)
     road = replace(
         road,
@@ -88,7 +86,7 @@ def upgrade(session: Session, consent: Consent, task: Task) -> Plan:
             begin(session, road, now, _ready(road, stops, now, datetime.now(UTC)), todo)
             if not all(_bring(session, road, stop, task, risks(todo)) for stop in stops):
                 return replace(todo, title=f"{todo.title} (paused: the same command goes on)")
-    note(session, spelling, task.target)
+    record_version(session, task.target)
     return todo
 
 
@@ -152,10 +150,6 @@ def _notes(road: Road, stops: tuple[Version, ...], running: Mapping[str, Version
         lines += [
             f"etcd {stops[-1]} is newer than what is known here ({known}): its faults are not known either"
         ]
-    lines += [
-        f"the inventory changes when the cluster runs it: {line}"
-        for line in unspelled(road.spelling, stops[-1])
-    ]
     lines += [*filter(None, [advisories.cost(stops[-1])]), *advisories.known(stops[-1])]
     return (*lines, "who leads, and so restarts last, is looked at anew before each restart")
 
@@ -226,7 +220,7 @@ def _agreed_before(session: Session, road: Road, want: Wish) -> ClusterState:
 def _noted_on_the_way(session: Session, road: Road, stop: Version) -> None:
     """Have the inventory say where the cluster is; what stands in the way is told at the end again."""
     try:
-        note(session, road.spelling, stop)
+        record_version(session, stop)
     except Failed as problem:
         session.ways.tell(str(problem))
 

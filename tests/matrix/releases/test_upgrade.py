@@ -47,7 +47,8 @@ def test_from_3_4_to_3_7_and_back_to_3_5(
     record_property(TOLD, f"upgrade: stop to ready {each} s; {clients.told(found)}")
     text = lab.inventory.read_text(encoding="utf-8")
     assert 'version: "3.7.1"' in text
-    assert "settings: {corrupt-check-time: 5m, snapshot-count: 10000}  # ours" in text
+    assert f"settings: {SETTINGS}" in text
+    assert "--corrupt-check-time=5m" in execute(lab.nodes[0], "cat /etc/systemd/system/etcd.service")
     drive.settle_nothing(lab)
     proof.settled_on(lab, "3.7")
     back(lab, folder, record_property)
@@ -68,7 +69,7 @@ def back(lab: Lab, folder: Path, record_property: Tell) -> None:
     assert set(proof.running(lab).values()) == {"3.5.33"}
     record_property(TOLD, f"downgrade: {clients.told(found)}")
     text = lab.inventory.read_text(encoding="utf-8")
-    assert "settings: {experimental-corrupt-check-time: 5m, snapshot-count: 10000}  # ours" in text
+    assert f"settings: {SETTINGS}" in text
     refused(lab, 4, "from 3.5 to 3.4 is not supported here", "downgrade", "--to", "3.4")
     drive.settle_nothing(lab)
 

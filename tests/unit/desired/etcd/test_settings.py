@@ -15,28 +15,22 @@ def errors(wish: dict[str, object], version: str) -> list[str]:
     return [one.text for one in settings.check(wish, versions.wanted(version)) if not one.warning]
 
 
-def warnings(wish: dict[str, object], version: str) -> list[str]:
-    return [one.text for one in settings.check(wish, versions.wanted(version)) if one.warning]
-
-
 @pytest.mark.parametrize(
     ("wish", "version", "said"),
     [
         ({"enable-v2": True}, "3.6.14", "`enable-v2` was removed in etcd 3.6; expected it to be left out"),
         ({"debug": True}, "3.5.33", "`debug` was removed in etcd 3.5; write `log-level`"),
-        ({"log-output": "x"}, "3.7.1", "`log-output` was removed in etcd 3.5; write `log-outputs`"),
+        ({"experimental-corrupt-check-time": 5}, "3.7.1", "`experimental-corrupt-check-time` is '5'"),
+        ({"log-package-levels": "a=b"}, "3.5.33", "was removed in etcd 3.5; write `log-level`"),
+        ({"feature-gates": {"SetMemberLocalAddr": True}}, "3.5.33", "3.5 has no feature gate `SetMember"),
+        ({"feature-gates": {"CompactHashCheck": True}}, "3.5.4", "3.5 has no feature gate `CompactHash"),
+        ({"feature-gates": {"LeaseCheckpoint": 1}}, "3.5.33", "is '1'; expected true or false"),
         (
-            {"experimental-corrupt-check-time": "1m"},
+            {"memory-mlock": True, "experimental-memory-mlock": False},
             "3.7.1",
-            "`experimental-corrupt-check-time` was removed in etcd 3.7; write `corrupt-check-time`",
-        ),
-        (
-            {"experimental-initial-corrupt-check": True},
-            "3.7.1",
-            "was removed in etcd 3.7; write `feature-gates: {InitialCorruptCheck: true}`",
+            "`experimental-memory-mlock` and `memory-mlock` are the same setting",
         ),
         ({"max-learners": 2}, "3.5.33", "`max-learners` appears in etcd 3.6, 3.5.33 does not have it"),
-        ({"compact-hash-check-time": "1m"}, "3.5.33", "3.5 calls it `experimental-compact-hash-check-time`"),
         ({"tls-min-version": "TLS1.2"}, "3.5.7", "`tls-min-version` needs etcd 3.5.8 or newer, not 3.5.7"),
         ({"tls-min-version": "TLS1.1"}, "3.6.14", "is 'TLS1.1'; expected TLS1.2 or TLS1.3"),
         ({"max_txn_ops": 3}, "3.6.14", "unknown etcd setting `max_txn_ops`; did you mean `max-txn-ops`?"),
@@ -87,6 +81,8 @@ def test_what_this_release_would_refuse(wish: dict[str, object], version: str, s
     [
         ({"enable-v2": False}, "3.5.33"),
         ({"debug": True}, "3.4.45"),
+        ({"log-output": "stderr", "experimental-initial-corrupt-check": True}, "3.7.1"),
+        ({"compact-hash-check-time": "1m", "feature-gates": {"LeaseCheckpoint": True}}, "3.5.33"),
         ({"experimental-corrupt-check-time": "1h30m"}, "3.6.14"),
         ({"corrupt-check-time": "0"}, "3.7.1"),
         ({"logger": "capnslog"}, "3.4.45"),
@@ -108,15 +104,6 @@ def test_the_flags_we_own_name_the_key_to_use(flag: str) -> None:
     assert flag in settings.flags()
     for version in LINES:
         assert any(f"`{flag}` is set by this tool; expected" in text for text in errors({flag: "x"}, version))
-
-
-def test_a_deprecated_flag_warns_before_it_is_removed() -> None:
-    """3.6 still knows the experimental spellings; the next minor does not."""
-    assert (
-        "etcd 3.7 no longer has it; write `memory-mlock`"
-        in warnings({"experimental-memory-mlock": True}, "3.6.14")[0]
-    )
-    assert warnings({"memory-mlock": True}, "3.6.14") == []
 
 
 @pytest.mark.parametrize("version", LINES)

@@ -1,4 +1,4 @@
-"""Settings in the spelling of every release on the way."""
+"""A setting is accepted under the name of any release, and etcd gets the name that it knows."""
 
 from __future__ import annotations
 
@@ -7,11 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.etcd import settings, translate, versions
+from etcdctl_remote.desired.etcd import settings, versions
 from etcdctl_remote.desired.etcd.owned import OWNED
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import Version
-from etcdctl_remote.errors import UsageError
 
 NEWEST = [versions.newest(line) for line in versions.lines()]
 VALUES = {
@@ -27,28 +26,47 @@ def value(flag: settings.Flag) -> object:
 
 @pytest.mark.parametrize(("start", "end"), list(product(NEWEST, repeat=2)), ids=str)
 def test_every_flag_from_every_line_to_every_other(start: Version, end: Version) -> None:
-    """It is known there, or refused; what was renamed says to what, and its value is kept."""
+    """It is refused, or the release gets a name that it knows, with the same value."""
     for flag in settings.flags().values():
         if flag.name in OWNED or flag.kind == "gates" or not flag.known_to(start):
             continue
-        found = translate.spelled({flag.name: value(flag)}, end)
-        if found.complaints:
-            assert not flag.known_to(end) or flag.name == "logger"
+        written = {flag.name: value(flag)}
+        if settings.check(written, end):
+            assert not flag.known_to(end)
             continue
-        assert all(settings.flags()[name].known_to(end) for name in found.settings)
-        assert bool(found.renamed) is (flag.name not in found.settings)
-        if settings.GATES in found.settings:
-            assert found.settings[settings.GATES] == {flag.gate: "true"}
+        found = settings.translated(written, end)
+        assert all(settings.flags()[name].known_to(end) for name in found)
+        assert (found == written) is flag.known_to(end)
+        if settings.GATES in found:
+            assert found[settings.GATES] == {flag.gate: "true"}
         else:
-            assert list(found.settings.values()) == [value(flag)]
+            assert list(found.values()) == [value(flag)]
+
+
+def test_every_renamed_flag_is_accepted_by_the_newest_release() -> None:
+    """But for the two of 3.4 whose values mean something else than those of `log-level`."""
+    renamed = [flag for flag in settings.flags().values() if flag.becomes or flag.gate]
+    refused = {flag.name for flag in renamed if settings.check({flag.name: value(flag)}, NEWEST[-1])}
+    assert refused == {"debug", "log-package-levels"}
+
+
+def test_null_under_an_old_name_takes_our_default_back() -> None:
+    """A feature gate gets the state that etcd has by default."""
+    written = {
+        "experimental-initial-corrupt-check": None,
+        "experimental-txn-mode-write-with-shared-buffer": None,
+    }
+    assert settings.resolve(NEWEST[-1], written)["feature-gates"] == (
+        "CompactHashCheck=true,InitialCorruptCheck=false,TxnModeWriteWithSharedBuffer=true"
+    )
 
 
 def test_there_and_back() -> None:
     """What was renamed on the way up is found again on the way down."""
     old = {"experimental-corrupt-check-time": "5m", "experimental-enable-lease-checkpoint": "true"}
-    new = translate.spelled(old, Version(3, 7, 1)).settings
+    new = settings.translated(old, Version(3, 7, 1))
     assert new == {"corrupt-check-time": "5m", "feature-gates": {"LeaseCheckpoint": "true"}}
-    assert translate.spelled(new, Version(3, 5, 33)).settings == old
+    assert settings.translated(new, Version(3, 5, 33)) == old
 
 
 INVENTORY = """\
@@ -70,13 +88,11 @@ def test_all_mistakes_of_all_stops_at_once(tmp_path: Path) -> None:
     path = tmp_path / "inventory.yaml"
     path.write_text(INVENTORY, encoding="utf-8")
     reader.load(path)
-    with pytest.raises(UsageError) as error:
-        translate.refuse_wrong(translate.written(path), tuple(NEWEST[1:]))
-    text = str(error.value)
-    assert f"{path}:5:3: etcd 3.6.14 does not have `enable-v2`: take the line out" in text
-    assert f"{path}:6:3: capnslog was removed in 3.5" in text
-    assert f"{path}:10:38: etcd 3.5.33 does not have `debug`: write `log-level` instead" in text
-    assert "corrupt-check" not in text
+    assert reader.mistakes_at(path, NEWEST[1:]) == [
+        f"{path}:5:3: etcd 3.6.14: `enable-v2` was removed in etcd 3.6; expected it to be left out",
+        f"{path}:6:3: etcd 3.5.33: capnslog was removed in 3.5; expected zap",
+        f"{path}:10:38: etcd 3.5.33: `debug` was removed in etcd 3.5; write `log-level`",
+    ]
 
 
 def test_a_cluster_at_another_release(tmp_path: Path) -> None:
@@ -86,13 +102,16 @@ def test_a_cluster_at_another_release(tmp_path: Path) -> None:
         INVENTORY.replace("  enable-v2: false\n  logger: capnslog\n", "").replace("debug: true", ""), "utf-8"
     )
     cluster = reader.load(path)
-    found = translate.written(path)
-    old = found.at(cluster, cluster.version)
-    assert old == cluster
-    new = found.at(cluster, Version(3, 7, 1))
-    assert new.node("n1").settings["corrupt-check-time"] == "5m"
-    assert "feature-gates" in new.node("n1").settings
-    assert found.renamed(Version(3, 7, 1)) == {
-        ("settings", "experimental-corrupt-check-time"): "corrupt-check-time"
-    }
-    assert not found.renamed(Version(3, 6, 14)), "3.6 still knows the old name"
+    for version in (cluster.version, *NEWEST):
+        text = path.read_text("utf-8").replace("3.4.23", str(version))
+        assert settings.at_release(cluster, version).nodes == reader.parse(text, path).nodes
+    assert settings.at_release(cluster, Version(3, 7, 1)).node("n1").settings["corrupt-check-time"] == "5m"
+
+
+def test_an_older_release_gets_no_setting_that_it_lacks(tmp_path: Path) -> None:
+    """A member that is put back has to start, whatever the inventory asks of the newer release."""
+    text = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.1}\n"
+    plain = reader.parse(text, tmp_path / "inventory.yaml")
+    newer = "settings: {max-learners: 2, feature-gates: {SetMemberLocalAddr: true}}"
+    cluster = reader.parse(text + newer, plain.source)
+    assert settings.at_release(cluster, NEWEST[1]) == settings.at_release(plain, NEWEST[1])

@@ -14,7 +14,6 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.desired.inventory import editing, reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
-from etcdctl_remote.desired.inventory.respelling import respell
 from etcdctl_remote.errors import Failed, UsageError
 
 EXAMPLE = Path(__file__).parents[4] / "inventory.yaml"
@@ -197,7 +196,7 @@ def test_a_node_has_a_line(scratch: Path, layout: tuple[str, list[str]], data: s
 def test_the_version_changes(scratch: Path, layout: tuple[str, list[str]]) -> None:
     """In the quotes that stand there."""
     text, _ = layout
-    before, after, now = edited(scratch, text, lambda path: respell(path, Version(3, 7, 1)))
+    before, after, now = edited(scratch, text, lambda path: editing.set_version(path, Version(3, 7, 1)))
     assert (str(after.version), addresses(after)) == ("3.7.1", addresses(before))
     assert now == re.sub(r"(version: ['\"]?)v?3[.]6[.]14", r"\g<1>3.7.1", text)
 
@@ -210,7 +209,7 @@ def test_the_example(tmp_path: Path) -> None:
     assert editing.drop_node(path, "kube-node2")
     start, end = text.index("  kube-node2:"), text.index("  kube-node3:")
     assert path.read_text() == text[:start] + text[end:]
-    assert respell(path, Version(3, 6, 13))
+    assert editing.set_version(path, Version(3, 6, 13))
     assert path.read_text() == (text[:start] + text[end:]).replace('version: "3.6.14"', 'version: "3.6.13"')
 
 
@@ -231,7 +230,7 @@ def test_a_second_time_is_no_change(file: Callable[[str], Path]) -> None:
     """What is there already, or gone already, leaves the file alone: its very inode."""
     path = file("nodes:\n  n1: 10.0.0.1\n  n2: {address: 10.0.0.2}\n")
     inode = path.stat().st_ino
-    assert not respell(path, Version(3, 6, 14))
+    assert not editing.set_version(path, Version(3, 6, 14))
     assert not editing.drop_node(path, "n9")
     assert not editing.set_address(path, "n1", "10.0.0.1")
     assert path.stat().st_ino == inode
@@ -301,8 +300,19 @@ def test_a_release_that_does_not_know_a_setting(file: Callable[[str], Path]) -> 
     path = file("nodes:\n  n1: 10.0.0.1\n")
     path.write_text(path.read_text().replace("3.6.14", "3.5.33") + "settings: {enable-v2: true}\n")
     with pytest.raises(Failed, match="enable-v2"):
-        respell(path, Version(3, 6, 14))
+        editing.set_version(path, Version(3, 6, 14))
     assert "3.5.33" in path.read_text()
+
+
+@pytest.mark.parametrize("trial", [True, False])
+def test_a_version_that_cannot_be_changed_safely_is_left(file: Callable[[str], Path], trial: bool) -> None:
+    """The message names the line, and the file is as it was."""
+    path = file("nodes:\n  n1: 10.0.0.1\n")
+    text = path.read_text().replace("3.6.14", ">-\n  3.6.14")
+    path.write_text(text)
+    with pytest.raises(Failed, match=rf"{path}:2: could not be changed"):
+        editing.set_version(path, Version(3, 7, 1), trial=trial)
+    assert path.read_text() == text
 
 
 def test_a_file_that_broke_meanwhile(file: Callable[[str], Path]) -> None:
@@ -392,6 +402,6 @@ def test_a_file_stays_in_its_encoding(mark: bytes, encoding: str, newline: str, 
     assert addresses(reader.load(path)) == {"n1": "10.0.0.1", "n2": "10.0.0.2"}
     assert editing.set_address(path, "n2", "10.0.0.9")
     assert editing.drop_node(path, "n1")
-    assert respell(path, Version(3, 7, 1))
+    assert editing.set_version(path, Version(3, 7, 1))
     wanted = 'cluster: demo\nversion: "3.7.1" # für alle\nnodes:\n  n2: 10.0.0.9 # Keller\n'
     assert path.read_bytes() == mark + wanted.replace("\n", newline).encode(encoding)

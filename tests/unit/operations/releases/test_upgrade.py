@@ -247,14 +247,16 @@ def test_settings_are_refused_before_anything(at: Found) -> None:
 
 
 def test_settings_change_their_names_on_the_way(at: Found) -> None:
-    """Each release gets the name it knows, and the inventory the one of the last."""
+    """Each release gets the name it knows, and only `version` changes in the inventory."""
     town = at(
         "3.5.33", settings="experimental-corrupt-check-time: 5m, experimental-enable-lease-checkpoint: true"
     )
+    before = town.cluster.source.read_text()
     upgrade(town)
-    text = town.cluster.source.read_text()
-    assert "corrupt-check-time: 5m, feature-gates: {LeaseCheckpoint: true}" in text
-    assert "experimental" not in text
+    assert town.cluster.source.read_text() == before.replace("3.5.33", "3.7.1")
+    unit = town.world.machines["n1"].unit
+    assert "--corrupt-check-time=5m" in unit
+    assert "LeaseCheckpoint=true" in unit
     whole(town, NEWEST)
 
 

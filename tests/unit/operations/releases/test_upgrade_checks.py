@@ -10,7 +10,6 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.desired.etcd import translate
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import HostState
@@ -60,13 +59,13 @@ def test_an_inventory_that_could_not_follow_is_refused_before_anything(at: Found
 
 
 def test_gates_go_down_and_up_again(at: Found) -> None:
-    """The inventory follows, and `deploy` has nothing to do."""
+    """The units follow, and `deploy` has nothing to do."""
     town = at("3.6.14", settings="feature-gates: {LeaseCheckpoint: true}")
     downgrade(town, "3.5")
-    assert "settings: {experimental-enable-lease-checkpoint: true}" in town.cluster.source.read_text()
+    assert "--experimental-enable-lease-checkpoint=true" in town.world.machines["n1"].unit
     whole(town, Version(3, 5, 33))
     upgrade(town)
-    assert "settings: {feature-gates: {LeaseCheckpoint: true}}" in town.cluster.source.read_text()
+    assert "LeaseCheckpoint=true" in town.world.machines["n1"].unit
     whole(town, NEWEST)
 
 
@@ -132,7 +131,7 @@ def test_members_that_disagree_on_who_is_one_end_an_upgrade(at: Found) -> None:
 def test_without_a_leader_in_sight_somebody_else_is_asked(at: Found) -> None:
     """Whoever has applied most; where nobody can be asked it is refused."""
     town = at("3.5.33")
-    want = Road(town.cluster, town.held, translate.written(town.cluster.source), {})
+    want = Road(town.cluster, town.held, {})
     now = town.world.observe()
     running = dict.fromkeys(now.hosts, Version(3, 5, 33))
     blind = {name: _seen(host, leader=1, raft_index=999) for name, host in now.hosts.items()}

@@ -63,8 +63,7 @@ def test_putting_back_costs_no_more_than_was_agreed_to(two: Town, monkeypatch: p
     monkeypatch.setattr(put_back, "plan", lambda *args: Plan("put n1 back", (THIN,)))
     monkeypatch.setattr(put_back, "_tried", lambda *args: True)
     monkeypatch.setattr(Worldly, "execute", lambda self, todo: done.append(todo))
-    spelling = _Same()
-    road = Road(two.cluster, two.held, spelling, {})  # type: ignore[arg-type]
+    road = Road(two.cluster, two.held, {})
     version = Version(3, 6, 14)
     change = put_back.Change(
         version, version, put_back.spec_of(road.wish(version), two.world.observe(), "n1")
@@ -72,10 +71,3 @@ def test_putting_back_costs_no_more_than_was_agreed_to(two: Town, monkeypatch: p
     with pytest.raises(Failed, match="was put back on"):
         put_back.put_back(two.session(), road, change, Failed("it is gone"), (Risk.SPARE,))
     assert [risks(todo) for todo in done] == [(Risk.SPARE,)]
-
-
-class _Same:
-    """Settings that every release spells alike."""
-
-    def at(self, cluster: object, version: Version) -> object:
-        return cluster
