@@ -22,6 +22,7 @@ from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import EnableDowngrade
 from ..consent import Consent
+from ..progression import refuse_repeated, take_turn, under_way
 from ..rollout.apply import all_archives
 from ..rollout.canary import watched
 from ..rollout.planner import rolling
@@ -31,7 +32,7 @@ from ..rollout.verify import prove, refuse_silent, seen
 from ..session import Session, resolved
 from .auth_check import refuse_hidden
 from .inventory_version import record_version, refuse_unfit_inventory
-from .put_back import refuse_repeated, returned, take_turn, under_way
+from .put_back import put_back_stranded, stranded
 from .steps import Road, begin, certificates, next_turn, ready, refuse_unfit, releases, said_of_data, staged
 
 ENDS = 60.0
@@ -46,8 +47,8 @@ def downgrade(session: Session, consent: Consent, target: Version) -> Plan:
     now = seen(want, session)
     refuse_unfit(want, now)
     refuse_unlisted(want, now)
-    if back := returned(session, consent, road, now):
-        return back if consent.dry_run else downgrade(session, consent, target)
+    if back := stranded(road, now, target):
+        return put_back_stranded(session, consent, road, back)
     running = releases(cluster, now)
     todo = Plan(f"downgrade {cluster.name}")
     if upgrade_path.downward(running, target):
@@ -59,6 +60,7 @@ def downgrade(session: Session, consent: Consent, target: Version) -> Plan:
     if (todo and not consent.given(todo)) or consent.dry_run:
         return todo
     if todo:
+        road = replace(road, agreed=risks(todo))
         with watched(session, todo, on=now.has_quorum), under_way(session, cluster, now):
             begin(session, road, now, _beginning(road, target, now, datetime.now(UTC)), todo)
             _bring(session, road, target, risks(todo))
@@ -119,7 +121,7 @@ def _bring(session: Session, road: Road, target: Version, taken: Collection[Risk
         if not todo:
             break
         refuse_repeated(todo, last)
-        take_turn(session, road, want, last := todo, now, taken)
+        take_turn(session, road, want.cluster.version, last := todo, now)
     nodes = tuple(node.name for node in road.cluster.nodes)
     over = gates.every(agreed.agreed_on(target.line, nodes), agreed.no_downgrade)
     awaited(lambda: session.observe(dials=nodes), over, ENDS, f"all members run {target}")

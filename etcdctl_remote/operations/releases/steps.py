@@ -10,6 +10,7 @@ from pathlib import Path
 from ...acquire import Archive
 from ...desired.etcd import settings
 from ...desired.host import hostspec
+from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Refused, unchanged
 from ...observed import rows
@@ -38,6 +39,8 @@ SNAPSHOTS = "snapshots"
 STAMP = "%Y%m%dT%H%M%SZ"
 RECENT = timedelta(days=1)
 """How old the snapshot may be with which an upgrade goes on that was cut off or paused."""
+GO_ON = "run the same command again: it goes on from here"
+NO_QUORUM = "`version` in the inventory has to name the last release that all members ran"
 
 
 @dataclass(frozen=True)
@@ -48,11 +51,18 @@ class Road:
     generation: Generation
     archives: Mapping[tuple[str, Version], Archive]
     """By architecture and release, where some host lacks it."""
+    agreed: tuple[Risk, ...] = ()
+    """The risks that the operator saw in the plan and accepted."""
 
     def wish(self, version: Version) -> Wish:
         """Say what is wanted at a release."""
         there = {arch: archive for (arch, release), archive in self.archives.items() if release == version}
         return Wish(settings.at_release(self.cluster, version), self.generation, there)
+
+    def spec(self, version: Version, now: ClusterState, node: str) -> HostSpec:
+        """Say what the host of a member holds at a release."""
+        want = self.wish(version)
+        return want.spec(want.cluster.node(node), now.hosts[node], formed=True)
 
 
 def certificates(session: Session) -> Generation:
@@ -70,11 +80,13 @@ def certificates(session: Session) -> Generation:
 def releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
     """Name what each member runs; Refused where one does not serve, or does not tell."""
     if hosts := {name: why for name in sorted(now.hosts) if (why := gates.silence(now, name))}:
+        ways = " and ".join(f"`replace-node --name {name}`" for name in hosts)
         raise unchanged(
             Refused(
                 f"not every member of {cluster.name} serves",
-                "`health` and `logs` say more; `start` starts who is down; what the inventory has wrong, mend there. "
-                "Then run the task again",
+                "`health` and `logs` say more; `start` starts who is down; "
+                + (f"if it does not start with its release: {ways}" if replaceable(cluster) else NO_QUORUM)
+                + ". Then run the task again",
                 hosts,
             )
         )
@@ -90,6 +102,11 @@ def releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
     if unknown := {name: "its release cannot be told" for name in now.hosts if name not in found}:
         raise unchanged(Refused(f"what {cluster.name} runs is not known", "`status`", unknown))
     return found
+
+
+def replaceable(cluster: ClusterSpec) -> bool:
+    """Whether the other members are a quorum, which `replace-node` needs."""
+    return len(cluster.nodes) > 2
 
 
 def installed(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
@@ -162,11 +179,6 @@ def saved(road: Road, running: Mapping[str, Version], clock: datetime) -> Path |
     if low == max(running.values()):
         return None
     return next((path for path, version in _recent(road.cluster, clock) if version == str(low)), None)
-
-
-def began_with(cluster: ClusterSpec, clock: datetime) -> str:
-    """Name the release that a course began with which has not ended, by its snapshot; empty if there is none."""
-    return next((version for _, version in _recent(cluster, clock)), "")
 
 
 def _recent(cluster: ClusterSpec, clock: datetime) -> Iterator[tuple[Path, str]]:

@@ -31,6 +31,7 @@ from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade, ListAnew
 from ..consent import Consent
+from ..progression import refuse_repeated, take_turn, under_way
 from ..rollout import membership
 from ..rollout.apply import all_archives
 from ..rollout.canary import watched
@@ -42,8 +43,19 @@ from ..rollout.verify import prove, refuse_silent, seen
 from ..session import Session, resolved
 from .auth_check import refuse_hidden
 from .inventory_version import record_version, refuse_unfit_inventory
-from .put_back import GO_ON, refuse_repeated, returned, spec_of, take_turn, under_way
-from .steps import Road, begin, certificates, next_turn, ready, refuse_unfit, releases, said_of_data, staged
+from .put_back import put_back_stranded, stranded
+from .steps import (
+    GO_ON,
+    Road,
+    begin,
+    certificates,
+    next_turn,
+    ready,
+    refuse_unfit,
+    releases,
+    said_of_data,
+    staged,
+)
 
 RISE = 60.0
 """Seconds for the members to agree on a version: the leader looks every four."""
@@ -67,8 +79,8 @@ def upgrade(session: Session, consent: Consent, task: Task) -> Plan:
     now = seen(road.wish(task.target), session)
     refuse_unfit(road.wish(task.target), now)
     refuse_unlisted(road.wish(task.target), now)
-    if back := returned(session, consent, road, now):
-        return back if consent.dry_run else upgrade(session, consent, task)
+    if back := stranded(road, now, task.target):
+        return put_back_stranded(session, consent, road, back)
     running = releases(cluster, now)
     stops = upgrade_path.upward(running, task.target, back=task.back)
     refuse_unfit_inventory(cluster.source, stops)
@@ -82,6 +94,7 @@ def upgrade(session: Session, consent: Consent, task: Task) -> Plan:
     if (todo and not insisting.given(todo)) or consent.dry_run:
         return todo
     if todo:
+        road = replace(road, agreed=risks(todo))
         with watched(session, todo, on=now.has_quorum), under_way(session, cluster, now):
             begin(session, road, now, _ready(road, stops, now, datetime.now(UTC)), todo)
             if not all(_bring(session, road, stop, task, risks(todo)) for stop in stops):
@@ -134,7 +147,7 @@ def _pending(road: Road, now: ClusterState) -> Iterator[str]:
     late = [
         name
         for name, version in releases(road.cluster, now).items()
-        if stale(spec_of(road.wish(version), now, name), now.hosts[name].unit)
+        if stale(road.spec(version, now, name), now.hosts[name].unit)
     ]
     if late:
         yield f"what the inventory has changed since the last `deploy` comes with these restarts ({', '.join(late)})"
@@ -172,7 +185,7 @@ def _bring(session: Session, road: Road, stop: Version, task: Task, taken: Colle
         if not todo:
             break
         refuse_repeated(todo, last)
-        take_turn(session, road, want, last := todo, now, taken)
+        take_turn(session, road, want.cluster.version, last := todo, now)
         if task.pause and next_turn(want, seen(want, session), taken):
             session.ways.tell(f"paused after {todo.stages[-1].hosts[0]}")
             return False

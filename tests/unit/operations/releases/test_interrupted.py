@@ -9,11 +9,8 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import CommandFailed, Failed, Problem, Refused
-from etcdctl_remote.observed.state import ClusterState, HostState, UnitState
 from etcdctl_remote.operations.releases import steps as road
 from etcdctl_remote.operations.releases import upgrade as up
-from etcdctl_remote.operations.releases.put_back import loaded
-from etcdctl_remote.operations.rollout.restart_member import RESTART_DEADLINE
 from etcdctl_remote.operations.status.versions import looked_up
 from etcdctl_remote.plan.steps.node import InstallRelease, RestartEtcd
 from etcdctl_remote.plan.steps.release import EnableDowngrade
@@ -55,9 +52,28 @@ def dies_after(town: Town, node: str, other: str) -> None:
     there._do = do  # type: ignore[method-assign]
 
 
-@pytest.mark.parametrize(("size", "node"), [(3, "n2"), (3, "n1"), (1, "n1")])
-def test_whoever_a_killed_run_left_on_a_broken_release_is_put_back(at: Found, size: int, node: str) -> None:
-    """By the same command, which goes on; `n1` leads, and so is the last."""
+@pytest.mark.parametrize("node", ["n2", "n1"])
+def test_a_member_that_a_killed_run_left_down_is_to_be_replaced(at: Found, node: str) -> None:
+    """Later runs touch nothing and name the task; a member that is mended on its host needs none."""
+    town = at("3.5.33")
+    there = world(town)
+    there.broken = {(node, "3.6.14")}
+    cut_off(town, node, lambda: upgrade(town, NEW))
+    there.done.clear()
+    for run in (lambda: upgrade(town, NEW), lambda: downgrade(town, "3.5")):
+        with pytest.raises(Refused, match="not every member of demo serves") as error:
+            run()
+        assert f"`replace-node --name {node}`" in error.value.hint
+    assert there.done == []
+    there.broken = set()
+    there.start(node)
+    upgrade(town, NEW)
+    whole(town, NEW)
+
+
+@pytest.mark.parametrize(("size", "node"), [(2, "n2"), (2, "n1"), (1, "n1")])
+def test_without_a_quorum_to_replace_it_a_later_run_puts_it_back(at: Found, size: int, node: str) -> None:
+    """By the same command; `n1` leads, and so is the last."""
     town = at("3.5.33", size=size)
     there = world(town)
     there.broken = {(node, "3.6.14")}
@@ -96,7 +112,7 @@ def test_who_comes_up_with_neither_release_keeps_the_new_one(at: Found) -> None:
     there = world(town)
     there.broken = {("n1", "3.6.14"), ("n1", "3.5.33")}
     cut_off(town, "n1", lambda: upgrade(town, NEW))
-    with pytest.raises(Failed, match=r"n1 does not come up with etcd 3\.6\.14, nor with 3\.5\.33: "):
+    with pytest.raises(Failed, match=r"n1 did not come back with etcd 3\.6\.14: .*; nor on 3\.5\.33: "):
         upgrade(town, NEW)
     assert "v3.6.14/" in (there.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
     there.broken = set()
@@ -107,7 +123,7 @@ def test_who_comes_up_with_neither_release_keeps_the_new_one(at: Found) -> None:
 
 def test_a_killed_downgrade_puts_back_too(at: Found) -> None:
     """On the newer release: the downgrade stays under way."""
-    town = at("3.7.1")
+    town = at("3.7.1", size=2)
     there = world(town)
     there.broken = {("n2", "3.6.14")}
     cut_off(town, "n2", lambda: downgrade(town, "3.6"))
@@ -115,7 +131,7 @@ def test_a_killed_downgrade_puts_back_too(at: Found) -> None:
         downgrade(town, "3.6")
     there.broken = set()
     downgrade(town, "3.6")
-    whole(town, NEW)
+    assert (set(there.runs.values()), there.downgrade) == ({NEW}, "")
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
@@ -227,20 +243,6 @@ def test_a_bad_patch_is_taken_back(at: Found) -> None:
     whole(town, good)
     with pytest.raises(Refused, match="is `upgrade`"):
         up.upgrade(town.session(), agreed, up.Task(NEW, back=True))
-
-
-def test_who_still_reads_its_data_is_given_the_time_of_a_turn() -> None:
-    """A large database takes minutes; a process that ended, or had five minutes, is waited for no longer."""
-
-    def at(pid: int, age: float, *, active: str = "activating") -> ClusterState:
-        unit = UnitState(active=active, pid=pid, age=age)
-        return ClusterState({"n2": HostState("n2", unit=unit)}, {}, 0.0)
-
-    gate = loaded(["n2"], at(7, 1.0))
-    assert gate(at(7, 60.0)) == "n2: etcd was started a moment ago"
-    assert gate(at(7, RESTART_DEADLINE)) is None
-    assert gate(at(8, 1.0)) is None
-    assert gate(at(0, 0.0, active="failed")) is None
 
 
 def fails_at(town: Town, node: str, kind: type, problem: Problem) -> None:

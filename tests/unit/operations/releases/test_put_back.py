@@ -50,21 +50,34 @@ def test_what_was_never_deployed_is_not_put_back(at: Found, node: str) -> None:
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
-def test_a_mended_inventory_reaches_who_is_down(at: Found, task: str) -> None:
-    """A killed run has written over what n3 had: it stays down until the inventory is mended, and the task goes on."""
-    town = at("3.5.33")
-    heavy(town, "n3")
-    cut_off(town, "n3", lambda: upgrade(town, NEW))
-    with pytest.raises(Failed) as first:
+def test_a_mended_inventory_reaches_a_member_of_two(at: Found, task: str) -> None:
+    """A killed run has overwritten its files: it stays down until the inventory is mended."""
+    town = at("3.5.33", size=2)
+    heavy(town, "n2")
+    cut_off(town, "n2", lambda: upgrade(town, NEW))
+    with pytest.raises(Failed, match=r"nor on 3\.5\.33") as first:
         upgrade(town, NEW)
-    assert "`logs --node n3`" in first.value.hint
-    assert "run the same command again" in first.value.hint
-    with pytest.raises(Refused, match="not every member") as second:
-        upgrade(town, NEW)
-    assert "what the inventory has wrong, mend there" in second.value.hint
+    assert "mend the inventory; then run the same command again" in first.value.hint
     edit(town, HEAVY, "max-concurrent-streams: 900")
-    upgrade(town, NEW) if task == "upgrade" else downgrade(town, "3.5")
-    whole(town, NEW if task == "upgrade" else OLD)
+    run = (lambda: upgrade(town, NEW)) if task == "upgrade" else (lambda: downgrade(town, "3.5"))
+    with pytest.raises(Failed, match=r"was put back on 3\.5\.33, and serves"):
+        run()
+    run()
+    assert set(world(town).runs.values()) == {NEW if task == "upgrade" else OLD}
+
+
+def test_a_release_written_in_advance_is_not_gone_to_by_putting_back(at: Found) -> None:
+    """It would start without the stop-over, the checks and the snapshot that come before it."""
+    town = at("3.5.16", size=1)
+    there = world(town)
+    there.machines["n1"].releases.add(str(NEW))
+    edit(town, "3.5.16", str(NEW))
+    there.broken = {("n1", "3.5.16")}
+    there.stop("n1")
+    there.start("n1")
+    with pytest.raises(Refused, match="not every member"):
+        upgrade(town, NEW)
+    assert there.done == []
 
 
 def test_who_was_stopped_gets_nothing_new(at: Found) -> None:
@@ -108,6 +121,8 @@ def test_a_member_alone_keeps_a_line_it_has_agreed_on(at: Found) -> None:
     assert "`logs --node n1`" in error.value.hint
     assert "v3.6.14/" in (world(town).machines["n1"].paths["/usr/local/bin/etcd"].target or "")
     world(town).broken = set()
+    with pytest.raises(Failed, match=r"it serves with 3\.6\.14 by now"):
+        upgrade(town, NEW)
     upgrade(town, NEW)
     assert set(world(town).runs.values()) == {NEW}
 
@@ -117,16 +132,20 @@ def patch(town: Town, version: Version) -> None:
     up.upgrade(reloaded(town).session(), consent(town.shown, confirm="demo"), up.Task(version, back=True))
 
 
-@pytest.mark.parametrize("size", [1, 3])
+@pytest.mark.parametrize("size", [1, 2])
 @pytest.mark.parametrize("ahead", [False, True])
 def test_a_killed_step_to_an_older_patch_is_taken_back(at: Found, size: int, ahead: bool) -> None:
-    """Whatever the inventory says by then."""
+    """To the inventory's release; if that was changed meanwhile, the refusal says what belongs there."""
     town, older = at("3.6.14", size=size), Version(3, 6, 13)
     there = world(town)
     there.broken = {("n1", "3.6.13")}
     cut_off(town, "n1", lambda: patch(town, older))
     if ahead:
         edit(town, "3.6.14", "3.6.13")
+        with pytest.raises(Refused) as error:
+            patch(town, older)
+        assert "has to name the last release that all members ran" in error.value.hint
+        edit(town, "3.6.13", "3.6.14")
     with pytest.raises(Failed, match=r"n1 did not come back with etcd 3\.6\.13, was put back on 3\.6\.14"):
         patch(town, older)
     assert there.machines["n1"].ready

@@ -343,5 +343,5 @@ def test_too_late_to_put_back(at: Found) -> None:
         Failed, match=r"cannot be put back on 3\.5\.33: the cluster has agreed on 3\.6\.0"
     ) as error:
         upgrade(town)
-    assert "replace the member" in error.value.hint
+    assert "`replace-node --name n3`" in error.value.hint
     assert not any("3.5.33" in end for end in there.ends)

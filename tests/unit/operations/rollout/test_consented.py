@@ -63,11 +63,9 @@ def test_putting_back_costs_no_more_than_was_agreed_to(two: Town, monkeypatch: p
     monkeypatch.setattr(put_back, "plan", lambda *args: Plan("put n1 back", (THIN,)))
     monkeypatch.setattr(put_back, "_tried", lambda *args: True)
     monkeypatch.setattr(Worldly, "execute", lambda self, todo: done.append(todo))
-    road = Road(two.cluster, two.held, {})
+    road = Road(two.cluster, two.held, {}, (Risk.SPARE,))
     version = Version(3, 6, 14)
-    change = put_back.Change(
-        version, version, put_back.spec_of(road.wish(version), two.world.observe(), "n1")
-    )
+    change = put_back.Fallback(version, version, road.spec(version, two.world.observe(), "n1"))
     with pytest.raises(Failed, match="was put back on"):
-        put_back.put_back(two.session(), road, change, Failed("it is gone"), (Risk.SPARE,))
+        put_back.put_back(two.session(), road, change, Failed("it is gone"))
     assert [risks(todo) for todo in done] == [(Risk.SPARE,)]
