@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from pathlib import Path
 
 from ...acquire import Archive
@@ -17,8 +17,6 @@ from ...observed import rows
 from ...observed.state import ClusterState, HostState
 from ...pki.generation import Generation
 from ...plan import gates
-from ...plan.entries import entries
-from ...plan.journal import beside, read
 from ...plan.may import Risk
 from ...plan.permit import within
 from ...plan.step import Plan, Stage, Step
@@ -174,37 +172,14 @@ def saving(road: Road, now: ClusterState, running: Mapping[str, Version], clock:
 
 
 def saved(road: Road, running: Mapping[str, Version], clock: datetime) -> Path | None:
-    """Find the snapshot that this course began with, not a day ago: members are on their way since then."""
-    low = min(running.values())
-    if low == max(running.values()):
+    """Find the snapshot that a half-done change began with: the newest, if it is recent and of a running release."""
+    releases = set(map(str, running.values()))
+    newest = max(_snapshots(road.cluster).glob("[0-9]*Z-etcd-*.db"), default=None)
+    if len(releases) == 1 or newest is None:
         return None
-    return next((path for path, version in _recent(road.cluster, clock) if version == str(low)), None)
-
-
-def _recent(cluster: ClusterSpec, clock: datetime) -> Iterator[tuple[Path, str]]:
-    """Find the snapshots of a course that is not a day old and has not ended, each with the release of who gave it.
-
-    The newest first. One has ended once all members ran one release: what was before is no way on any more.
-    """
-    ended = None
-    for path in sorted(_snapshots(cluster).glob("*-etcd-*.db"), reverse=True):
-        stamp, _, version = path.stem.partition("-etcd-")
-        try:
-            made = datetime.strptime(stamp, STAMP).replace(tzinfo=UTC)
-        except ValueError:
-            continue
-        if timedelta(0) <= clock - made < RECENT:
-            ended = ended or _ended(cluster)
-            if made <= ended:
-                return
-            yield path, version
-
-
-def _ended(cluster: ClusterSpec) -> datetime:
-    """Say when all members were last brought to one release, as the journal has it; long ago if never."""
-    lines = (line for line in read(beside(cluster.source)) if '"reached"' in line)
-    ends = (entry["at"] for entry in entries(lines) if entry.get("event") == "reached")
-    return max(map(datetime.fromisoformat, ends), default=datetime.min.replace(tzinfo=UTC))
+    stamp, _, release = newest.stem.partition("-etcd-")
+    recent = f"{clock - RECENT:{STAMP}}" < stamp <= f"{clock:{STAMP}}"
+    return newest if recent and release in releases else None
 
 
 def said_of_data(

@@ -17,6 +17,7 @@ from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.releases.steps import Road, saving
 from etcdctl_remote.operations.rollout.data_checks import refuse_divided
 from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.releases.test_interrupted import cut_off
 from tests.unit.operations.releases.test_upgrade import NEWEST, Found, downgrade, upgrade, whole, world
 from tests.unit.operations.rotating import Town
 
@@ -110,6 +111,15 @@ def test_a_course_that_goes_on_keeps_its_snapshot_and_says_so(at: Found) -> None
     todo = upgrade(town, Version(3, 6, 14))
     assert len(world(town).snapshots) == 2
     assert not any("snapshot from before" in note for note in todo.notes)
+
+
+def test_a_downgrade_that_goes_on_keeps_its_snapshot_without_the_journal(at: Found) -> None:
+    """The members and the folder of snapshots say all that is needed."""
+    town = at("3.7.1")
+    cut_off(town, "n2", lambda: downgrade(town, "3.6"))
+    town.cluster.source.with_suffix(".journal.jsonl").unlink(missing_ok=True)
+    downgrade(town, "3.6")
+    assert len(world(town).snapshots) == 1
 
 
 def test_members_that_disagree_on_who_is_one_end_an_upgrade(at: Found) -> None:
