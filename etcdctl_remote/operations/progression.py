@@ -1,34 +1,89 @@
-"""Restart the members with another release, one at a time, and say how far that got when it fails."""
+"""Restart the members with another release, one at a time; verify the end, or say how far it got."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import replace
 
 from ..desired.inventory.model import ClusterSpec, Version
 from ..errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, UsageError
 from ..observed.state import ClusterState
-from ..plan import agreed
-from ..plan.step import Plan
+from ..plan import agreed, gates
+from ..plan.permit import within
+from ..plan.step import Plan, Stage
+from ..plan.steps.node import RestartEtcd
 from .releases.put_back import fallback, put_back
-from .releases.steps import GO_ON, Road, installed
+from .releases.steps import GO_ON, ReleaseChange, installed, refuse_unfit, running_releases
+from .rollout.planner import rolling
+from .rollout.stability import awaited
+from .rollout.verify import prove, refuse_silent, seen
 from .session import Session
 
+AGREEMENT = 60.0
+"""Seconds for the members to agree on a cluster version: the leader looks every four."""
 
-def take_turn(session: Session, road: Road, version: Version, todo: Plan, now: ClusterState) -> None:
-    """Restart one member with another release; put it back on what it ran if it does not come back."""
-    back = fallback(road, version, now, todo.stages[-1].hosts[0])
-    try:
-        session.execute(todo, now)
-    except Interrupted:
-        raise
-    except Problem as problem:
-        put_back(session, road, back, problem)
+
+def restart_members(session: Session, change: ReleaseChange, version: Version) -> bool:
+    """Bring each member to a release, the leader last; False if the run paused before the last one.
+
+    Each restart is planned from a new observation. A member that does not come back is put back, and the run ends.
+    """
+    last: Plan | None = None
+    while True:
+        now = observe_serving(session, change, version)
+        todo = _next_restart(change, version, now)
+        if not todo:
+            return True
+        if last and change.pause:
+            session.ways.tell(f"paused after {last.stages[-1].hosts[0]}")
+            return False
+        _refuse_repeated(todo, last)
+        back = fallback(change, version, now, todo.stages[-1].hosts[0])
+        try:
+            session.execute(todo, now)
+        except Interrupted:
+            raise
+        except Problem as problem:
+            put_back(session, change, back, problem)
+        last = todo
+
+
+def observe_serving(session: Session, change: ReleaseChange, version: Version) -> ClusterState:
+    """Observe again in the middle of a change; Refused unless all members serve and it is safe to go on."""
+    want = change.desired(version)
+    now = seen(want, session, links=True)
+    refuse_unfit(want, now)
+    running_releases(change.cluster, now)
+    return now
+
+
+def await_cluster_version(session: Session, change: ReleaseChange, version: Version) -> None:
+    """Wait until the members have agreed on the line of a release, and no downgrade is under way."""
+    gate = gates.every(agreed.agreed_on(version.line, change.nodes), agreed.no_downgrade)
+    awaited(lambda: session.observe(dials=change.nodes), gate, AGREEMENT, f"all members run {version}")
+
+
+def verify(session: Session, change: ReleaseChange, version: Version) -> None:
+    """Prove that the cluster is of this release, every member serves, and a deploy has nothing to do."""
+    await_cluster_version(session, change, version)
+    refuse_silent(prove(change.desired(version), session, change.agreed))
+
+
+def _next_restart(change: ReleaseChange, version: Version, now: ClusterState) -> Plan:
+    """Plan up to the end of the next restart, with no risks but those that were agreed to."""
+    todo = within(rolling(change.desired(version), now), change.agreed)
+    kept: list[Stage] = []
+    for stage in todo.stages:
+        kept.append(stage)
+        if any(isinstance(step, RestartEtcd) for step in stage.steps):
+            break
+    return replace(todo, title=f"bring {change.cluster.name} to etcd {version}", stages=tuple(kept))
 
 
 @contextmanager
-def under_way(session: Session, cluster: ClusterSpec, before: ClusterState) -> Iterator[None]:
-    """Say of whatever ends a course who runs what by then, and how to go on; not where all is as it was `before`."""
+def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterState) -> Iterator[None]:
+    """Add to an error which member runs which release by then, unless all is as it was `before`."""
     try:
         yield
     except (Locked, Interrupted):
@@ -48,7 +103,7 @@ def under_way(session: Session, cluster: ClusterSpec, before: ClusterState) -> I
         said = f"a later step was refused ({problem.what})" if refused else problem.message
         raise kind(
             f"{said}; by now it is "
-            + told(installed(cluster, now), now.unreachable)
+            + _by_release(installed(cluster, now), now.unreachable)
             + (f", and a downgrade to {back} is under way" if back else ""),
             problem.with_rerun(GO_ON),
             problem.hosts,
@@ -67,8 +122,8 @@ def _releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, tuple[Versio
     return {name: (runs.get(name), link.target if link else None) for name, link in links.items()}
 
 
-def told(runs: Mapping[str, Version], unseen: Collection[str]) -> str:
-    """Say who has which release, the oldest first."""
+def _by_release(runs: Mapping[str, Version], unseen: Collection[str]) -> str:
+    """Say which member has which release, the oldest first."""
     by = {
         version: [name for name in sorted(runs) if runs[name] == version] for version in sorted(runs.values())
     }
@@ -76,7 +131,7 @@ def told(runs: Mapping[str, Version], unseen: Collection[str]) -> str:
     return ", ".join([*said, *(f"{name} is not seen" for name in sorted(unseen))])
 
 
-def refuse_repeated(todo: Plan, last: Plan | None) -> None:
+def _refuse_repeated(todo: Plan, last: Plan | None) -> None:
     """End a run whose last turn has left all that it did to be done again: it would go on for ever."""
     if last and [stage.steps for stage in todo.stages] == [stage.steps for stage in last.stages]:
         steps = {step.host: str(step) for stage in todo.stages for step in stage.steps}

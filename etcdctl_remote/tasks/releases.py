@@ -38,10 +38,10 @@ def upgrade(context: Context, asked: Asked, to: str = "", pause: bool = False) -
     load(inventory_path(asked.inventory))
 
     def run(opened: Session, consent: Consent) -> Plan:
-        from ..operations.releases.upgrade import Task
+        from ..operations.releases.upgrade import Request
         from ..operations.releases.upgrade import upgrade as operation
 
-        return operation(opened, consent, Task(target, pause))
+        return operation(opened, consent, Request(target, pause))
 
     change("upgrade", run, asked, "done", noted={"to": to, "pause": pause})
 
@@ -58,10 +58,10 @@ def downgrade(context: Context, asked: Asked, to: str = "") -> None:
 
     def run(opened: Session, consent: Consent) -> Plan:
         from ..operations.releases.downgrade import downgrade as operation
-        from ..operations.releases.upgrade import Task, upgrade
+        from ..operations.releases.upgrade import Request, upgrade
 
         if patch:
-            return upgrade(opened, consent, Task(target, back=True))
+            return upgrade(opened, consent, Request(target, back=True))
         return operation(opened, consent, target)
 
     change("downgrade", run, asked, "done", noted={"to": to})

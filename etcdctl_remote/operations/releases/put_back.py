@@ -29,7 +29,7 @@ from ..rollout.planner import data_stayed
 from ..rollout.restart_member import turn
 from ..rollout.verify import paths
 from ..session import Session
-from .steps import GO_ON, Road, installed, replaceable
+from .steps import GO_ON, ReleaseChange, installed, replaceable
 
 
 @dataclass(frozen=True)
@@ -46,84 +46,86 @@ class Fallback:
         return self.spec.node
 
 
-def fallback(road: Road, new: Version, now: ClusterState, node: str) -> Fallback:
+def fallback(change: ReleaseChange, new: Version, now: ClusterState, node: str) -> Fallback:
     """Note what a member runs with, before its files are overwritten."""
-    old = installed(road.cluster, now)[node]
-    proven = _files_in_use(road.spec(new, now, node), now.hosts[node], old)
-    return Fallback(new, old, proven or road.spec(old, now, node))
+    old = installed(change.cluster, now)[node]
+    proven = _files_in_use(change.spec(new, now, node), now.hosts[node], old)
+    return Fallback(new, old, proven or change.spec(old, now, node))
 
 
-def put_back(session: Session, road: Road, back: Fallback, problem: Problem) -> NoReturn:
+def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: Problem) -> NoReturn:
     """End a run whose restart failed with `problem`; first put the member back if the new release is the cause."""
-    now = _observe(session, road, back)
+    now = _observe(session, change, back)
     host = now.hosts.get(back.node)
-    if host is None or host.serving or not _tried(host, back.new, road.spec(back.new, now, back.node)):
+    if host is None or host.serving or not _tried(host, back.new, change.spec(back.new, now, back.node)):
         raise problem
-    refuse_cut_off(session, road.generation, now)
+    refuse_cut_off(session, change.generation, now)
     if why := _too_late(now, back):
         raise Failed(
             f"{back.node} does not come back with etcd {back.new}, and cannot be put back on {back.old}: {why}; "
             f"{problem.message}",
-            _advice(road, back.node),
+            _advice(change, back.node),
         ) from problem
-    _start_old(session, road, back, problem)
+    _start_old(session, change, back, problem)
 
 
-def stranded(road: Road, now: ClusterState, target: Version) -> Fallback | None:
+def stranded(change: ReleaseChange, now: ClusterState, target: Version) -> Fallback | None:
     """Find a member of one or two that a killed run left on a release with which it fails.
 
     It goes back to the inventory's release, the last that all members ran. That may be a newer one only
     in a downgrade: else it is one that was written there in advance, and is reached by the whole procedure.
     """
-    old = road.cluster.version
-    if replaceable(road.cluster):
+    old = change.cluster.version
+    if replaceable(change.cluster):
         return None
-    for node, has in installed(road.cluster, now).items():
+    for node, has in installed(change.cluster, now).items():
         host = now.hosts[node]
         stopped = (host.unit.active, host.unit.result) == ("inactive", "success")
         failed = not (host.unit.running or stopped)
         behind = old < has or (has < old and target < old)
         if failed and behind and str(old) in host.releases:
-            return Fallback(has, old, road.spec(old, now, node))
+            return Fallback(has, old, change.spec(old, now, node))
     return None
 
 
-def put_back_stranded(session: Session, consent: Consent, road: Road, back: Fallback) -> Plan:
+def put_back_stranded(session: Session, consent: Consent, change: ReleaseChange, back: Fallback) -> Plan:
     """Show the plan for a `stranded` member and ask; unless it is a dry run, the run ends with what came of it."""
-    now = _observe(session, road, back)
+    now = _observe(session, change, back)
     note = f"{back.node} does not start with etcd {back.new}: it is put back; then {GO_ON}"
-    todo = replace(plan(road, back, now), notes=(note,))
+    todo = replace(plan(change, back, now), notes=(note,))
     if consent.given(todo):
         problem = Failed(f"`logs --node {back.node}` says why")
-        _start_old(session, replace(road, agreed=risks(todo)), back, problem)
+        _start_old(session, replace(change, agreed=risks(todo)), back, problem)
     return todo
 
 
-def plan(road: Road, back: Fallback, now: ClusterState) -> Plan:
+def plan(change: ReleaseChange, back: Fallback, now: ClusterState) -> Plan:
     """Plan to write a member's former files and to restart it."""
     node = back.node
-    stayed = data_stayed(road.wish(back.old), now, [node])
+    stayed = data_stayed(change.desired(back.old), now, [node])
     restarted = gates.restarted(node, lambda unit: unit.digest != back.spec.digest)
     stages = turn(node, now, files(back.spec, now.hosts[node]), stayed, restarted)
     return Plan(f"put {node} back on etcd {back.old}", tuple(stage for stage in stages if stage.steps))
 
 
-def _start_old(session: Session, road: Road, back: Fallback, problem: Problem) -> NoReturn:
+def _start_old(session: Session, change: ReleaseChange, back: Fallback, problem: Problem) -> NoReturn:
     """Restart the member with its former release, and end the run with both results."""
     node, new, old = back.node, back.new, back.old
     session.ways.tell(f"{node} does not come back with etcd {new}; it is put back on {old}")
-    now = _observe(session, road, back)
+    now = _observe(session, change, back)
     try:
-        session.execute(within(plan(road, back, now), road.agreed))
+        session.execute(within(plan(change, back, now), change.agreed))
     except Interrupted:
         raise
     except Problem as second:
         serves = (
-            "" if now.has_quorum or not _start_new(session, road, back) else f"; it serves with {new} by now"
+            ""
+            if now.has_quorum or not _start_new(session, change, back)
+            else f"; it serves with {new} by now"
         )
         raise Failed(
             f"{node} did not come back with etcd {new}: {problem.message}; nor on {old}: {second.message}{serves}",
-            GO_ON if serves else _advice(road, node),
+            GO_ON if serves else _advice(change, node),
         ) from problem
     raise Failed(
         f"{node} did not come back with etcd {new}, was put back on {old}, and serves: {problem.message}",
@@ -131,7 +133,7 @@ def _start_old(session: Session, road: Road, back: Fallback, problem: Problem) -
     ) from problem
 
 
-def _start_new(session: Session, road: Road, back: Fallback) -> bool:
+def _start_new(session: Session, change: ReleaseChange, back: Fallback) -> bool:
     """Give a member the new release again after the old one failed too; say whether it serves.
 
     Without a quorum the cluster version is not known. If it has risen, the old release never starts again,
@@ -139,11 +141,11 @@ def _start_new(session: Session, road: Road, back: Fallback) -> bool:
     """
     session.ways.tell(f"{back.node} does not come up with etcd {back.old}; it gets {back.new} again")
     try:
-        now = _observe(session, road, back)
+        now = _observe(session, change, back)
         if back.node not in now.hosts:
             return False
-        forward = Fallback(back.old, back.new, road.spec(back.new, now, back.node))
-        session.execute(plan(road, forward, now))
+        forward = Fallback(back.old, back.new, change.spec(back.new, now, back.node))
+        session.execute(plan(change, forward, now))
     except Interrupted:
         raise
     except Problem:
@@ -151,13 +153,13 @@ def _start_new(session: Session, road: Road, back: Fallback) -> bool:
     return True
 
 
-def _observe(session: Session, road: Road, back: Fallback) -> ClusterState:
-    return session.observe(paths(road.wish(back.new)), tuple(session.fleet.hosts))
+def _observe(session: Session, change: ReleaseChange, back: Fallback) -> ClusterState:
+    return session.observe(paths(change.desired(back.new)), tuple(session.fleet.hosts))
 
 
-def _advice(road: Road, node: str) -> str:
+def _advice(change: ReleaseChange, node: str) -> str:
     """Say how to go on with a member that stays down."""
-    other = f"`replace-node --name {node}`" if replaceable(road.cluster) else "mend the inventory"
+    other = f"`replace-node --name {node}`" if replaceable(change.cluster) else "mend the inventory"
     return f"`logs --node {node}` says why; mend the host and `start`, or {other}; then {GO_ON}"
 
 

@@ -1,24 +1,23 @@
-"""What upgrade and downgrade share: the cluster at each release on the way, and what is asked before one stops."""
+"""What `upgrade` and `downgrade` share before any member stops: the refusals and the preparation."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from pathlib import Path
 
 from ...acquire import Archive
 from ...desired.etcd import settings
-from ...desired.host import hostspec
+from ...desired.host.hostspec import release_dir
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, Version
-from ...errors import Refused, unchanged
+from ...errors import Failed, Refused, unchanged
 from ...observed import rows
-from ...observed.state import ClusterState, HostState
+from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...plan import gates
 from ...plan.may import Risk
-from ...plan.permit import within
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import InstallRelease, RestartEtcd
 from ...plan.steps.release import CheckV2Store, SaveSnapshot
@@ -26,7 +25,6 @@ from ..rollout.check_links import refuse_cutting_off
 from ..rollout.check_settings import rehearsing
 from ..rollout.data_checks import left_out, refuse_divided, refuse_parted
 from ..rollout.desired_state import Wish
-from ..rollout.planner import rolling
 from ..rollout.quorum_refusals import denied
 from ..rollout.release_checks import version_of
 from ..rollout.safety_checks import refuse_unsafe
@@ -42,24 +40,33 @@ NO_QUORUM = "`version` in the inventory has to name the last release that all me
 
 
 @dataclass(frozen=True)
-class Road:
-    """A cluster, its certificates, and the archives of its releases."""
+class ReleaseChange:
+    """One upgrade or downgrade of a cluster."""
 
     cluster: ClusterSpec
     generation: Generation
-    archives: Mapping[tuple[str, Version], Archive]
+    stops: tuple[Version, ...] = ()
+    """The releases that all members run one after the other, the target last."""
+    archives: Mapping[tuple[str, Version], Archive] = field(default_factory=dict)
     """By architecture and release, where some host lacks it."""
     agreed: tuple[Risk, ...] = ()
     """The risks that the operator saw in the plan and accepted."""
+    pause: bool = False
+    """Whether the run ends after one restart."""
 
-    def wish(self, version: Version) -> Wish:
-        """Say what is wanted at a release."""
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """The names of all nodes."""
+        return tuple(node.name for node in self.cluster.nodes)
+
+    def desired(self, version: Version) -> Wish:
+        """Return the desired state at a release."""
         there = {arch: archive for (arch, release), archive in self.archives.items() if release == version}
         return Wish(settings.at_release(self.cluster, version), self.generation, there)
 
     def spec(self, version: Version, now: ClusterState, node: str) -> HostSpec:
         """Say what the host of a member holds at a release."""
-        want = self.wish(version)
+        want = self.desired(version)
         return want.spec(want.cluster.node(node), now.hosts[node], formed=True)
 
 
@@ -75,7 +82,7 @@ def certificates(session: Session) -> Generation:
     return found
 
 
-def releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
+def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
     """Name what each member runs; Refused where one does not serve, or does not tell."""
     if hosts := {name: why for name in sorted(now.hosts) if (why := gates.silence(now, name))}:
         ways = " and ".join(f"`replace-node --name {name}`" for name in hosts)
@@ -121,90 +128,7 @@ def refuse_unfit(want: Wish, now: ClusterState) -> None:
     refuse_divided(want.cluster, now)
 
 
-def bringing(road: Road, stops: Iterable[Version], now: ClusterState) -> Iterator[Step]:
-    """Bring the releases of all stops to every host: nothing is fetched once somebody is stopped."""
-    for version in stops:
-        for name, host in now.hosts.items():
-            if str(version) not in host.releases:
-                archive = road.archives[host.arch, version]
-                yield InstallRelease(name, str(version), archive.path, archive.sha256, archive.size)
-
-
-def asking(road: Road, stops: Iterable[Version], now: ClusterState) -> Iterator[Step]:
-    """Have each release of the way take its settings on each host."""
-    for version in stops:
-        want = road.wish(version)
-        yield from rehearsing(want, now, [node.name for node in want.cluster.nodes])
-
-
-def looking_for_v2(road: Road, stops: Iterable[Version], running: Mapping[str, Version]) -> Iterator[Step]:
-    """Look for v2 data in members that come to 3.6 from below."""
-    if not any(stop.line == "3.6" for stop in stops):
-        return
-    cluster = road.cluster
-    tool = next((stop for stop in stops if stop.line == "3.5"), None)
-    for name, version in running.items():
-        if version.line in ("3.4", "3.5"):
-            etcdutl = f"{hostspec.release_dir(tool or version)}/etcdutl"
-            wal = f"{cluster.paths.wal}/wal" if cluster.paths.wal else ""
-            yield CheckV2Store(name, cluster.user, etcdutl, cluster.paths.data, wal)
-
-
-def saving(road: Road, now: ClusterState, running: Mapping[str, Version], clock: datetime) -> Iterator[Step]:
-    """Save a snapshot before anybody goes: through the leader, or where none is seen who has kept up best.
-
-    Left out only where this course has one already, which `saved` names and the plan tells. Refused where
-    nobody can be asked for it.
-    """
-    if saved(road, running, clock):
-        return
-    able = {name: host for name, host in now.hosts.items() if host.told and host.endpoint and host.serving}
-    if not able:
-        raise Refused(
-            f"no member of {road.cluster.name} can be asked for a snapshot; nothing was changed",
-            "`health` and `status` say more; then run the task again",
-        )
-    node = min(able, key=lambda name: (name != now.leader, now.apart(name)))
-    told = able[node].told
-    if told:
-        name = f"{clock:{STAMP}}-etcd-{running[node]}.db"
-        yield SaveSnapshot(node, told.argv, _snapshots(road.cluster) / name, size=_size(able[node]))
-
-
-def saved(road: Road, running: Mapping[str, Version], clock: datetime) -> Path | None:
-    """Find the snapshot that a half-done change began with: the newest, if it is recent and of a running release."""
-    releases = set(map(str, running.values()))
-    newest = max(_snapshots(road.cluster).glob("[0-9]*Z-etcd-*.db"), default=None)
-    if len(releases) == 1 or newest is None:
-        return None
-    stamp, _, release = newest.stem.partition("-etcd-")
-    recent = f"{clock - RECENT:{STAMP}}" < stamp <= f"{clock:{STAMP}}"
-    return newest if recent and release in releases else None
-
-
-def said_of_data(
-    road: Road, now: ClusterState, running: Mapping[str, Version], clock: datetime
-) -> Iterator[str]:
-    """Say in the plan why no snapshot is saved, or nothing compared, where it is so."""
-    if found := saved(road, running, clock):
-        yield f"members are on their way: the snapshot from before stays ({found}), no other is saved"
-    elif why := left_out(now):
-        yield why
-
-
-def begin(session: Session, road: Road, now: ClusterState, first: Plan, todo: Plan) -> None:
-    """Do what comes before anybody stops, `first` of all there is to do.
-
-    Refused where members hold different data, unless they are on their way.
-    """
-    if first and len(set(releases(road.cluster, now).values())) == 1:
-        refuse_parted(session, now)
-    stopped = {step.host for stage in todo.stages for step in stage.steps if isinstance(step, RestartEtcd)}
-    refuse_cutting_off(session, road.generation, now, stopped)
-    session.execute(first)
-
-
-def refuse_alarmed(now: ClusterState) -> None:
+def _refuse_alarmed(now: ClusterState) -> None:
     """Refuse to begin while an alarm is raised: the cluster takes no writes, and another release mends none."""
     found = rows.raised(now)
     if found:
@@ -220,28 +144,82 @@ def refuse_alarmed(now: ClusterState) -> None:
         )
 
 
+def refuse_unready(session: Session, change: ReleaseChange, now: ClusterState, todo: Plan) -> None:
+    """Refuse members that hold different data, and restarts that would cut a member off from its peers.
+
+    The data is compared once, before the first member has another release.
+    """
+    if len(set(running_releases(change.cluster, now).values())) == 1:
+        refuse_parted(session, now)
+    restarts = {step.host for stage in todo.stages for step in stage.steps if isinstance(step, RestartEtcd)}
+    refuse_cutting_off(session, change.generation, now, restarts)
+
+
+def preparation(change: ReleaseChange, now: ClusterState, clock: datetime) -> Plan:
+    """Plan all that comes before the first restart: install and try the releases, save a snapshot."""
+    running = running_releases(change.cluster, now)
+    trials = [step for stop in change.stops for step in rehearsing(change.desired(stop), now, change.nodes)]
+    stages = [
+        Stage("Bring the releases to all hosts", tuple(_installs(change, now))),
+        Stage("Ask the new releases, while the old ones serve", (*trials, *_v2_checks(change, running))),
+    ]
+    if earlier := _earlier_snapshot(change.cluster, running, clock):
+        note = f"members are on their way: the snapshot from before stays ({earlier}), no other is saved"
+    else:
+        _refuse_alarmed(now)
+        stages.append(Stage("Save what there is", (snapshot(change.cluster, now, clock),)))
+        note = left_out(now)
+    return Plan("make ready", tuple(stage for stage in stages if stage.steps), (note,) if note else ())
+
+
+def _installs(change: ReleaseChange, now: ClusterState) -> Iterator[Step]:
+    """Bring all releases to every host first: nothing is fetched while a member is down."""
+    for version in change.stops:
+        for name, host in now.hosts.items():
+            if str(version) not in host.releases:
+                archive = change.archives[host.arch, version]
+                yield InstallRelease(name, str(version), archive.path, archive.sha256, archive.size)
+
+
+def _v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterator[Step]:
+    """Look for v2 data in members that come to 3.6 from below."""
+    if not any(stop.line == "3.6" for stop in change.stops):
+        return
+    cluster = change.cluster
+    tool = next((stop for stop in change.stops if stop.line == "3.5"), None)
+    for name, version in running.items():
+        if version.line in ("3.4", "3.5"):
+            etcdutl = f"{release_dir(tool or version)}/etcdutl"
+            wal = f"{cluster.paths.wal}/wal" if cluster.paths.wal else ""
+            yield CheckV2Store(name, cluster.user, etcdutl, cluster.paths.data, wal)
+
+
+def snapshot(cluster: ClusterSpec, now: ClusterState, clock: datetime) -> SaveSnapshot:
+    """Save a snapshot through the leader, or else the member that has applied most; Refused if none can."""
+    for node in sorted(now.hosts, key=lambda name: (name != now.leader, now.apart(name))):
+        host = now.hosts[node]
+        if host.told and host.endpoint and host.serving:
+            path = _snapshots(cluster) / f"{clock:{STAMP}}-etcd-{installed(cluster, now)[node]}.db"
+            return SaveSnapshot(node, host.told.argv, path, size=host.endpoint.db_size)
+    raise Refused(
+        f"no member of {cluster.name} can be asked for a snapshot; nothing was changed",
+        "`health` and `status` say more; then run the task again",
+    )
+
+
+def _earlier_snapshot(cluster: ClusterSpec, running: Mapping[str, Version], clock: datetime) -> Path | None:
+    """Find the snapshot that a half-done change began with: the newest, if it is recent and of a running release."""
+    releases = set(map(str, running.values()))
+    newest = max(_snapshots(cluster).glob("[0-9]*Z-etcd-*.db"), default=None)
+    if len(releases) == 1 or newest is None:
+        return None
+    stamp, _, release = newest.stem.partition("-etcd-")
+    recent = f"{clock - RECENT:{STAMP}}" < stamp <= f"{clock:{STAMP}}"
+    return newest if recent and release in releases else None
+
+
 def _snapshots(cluster: ClusterSpec) -> Path:
     return cluster.source.absolute().parent / SNAPSHOTS / cluster.name
-
-
-def _size(host: HostState) -> int:
-    return host.endpoint.db_size if host.endpoint else 0
-
-
-def ready(road: Road, stops: tuple[Version, ...], now: ClusterState, clock: datetime) -> Plan:
-    """Plan all that comes before anybody stops."""
-    running = releases(road.cluster, now)
-    if not saved(road, running, clock):
-        refuse_alarmed(now)
-    stages = (
-        Stage("Bring the releases to all hosts", tuple(bringing(road, stops, now))),
-        Stage(
-            "Ask the new releases, while the old ones serve",
-            (*asking(road, stops, now), *looking_for_v2(road, stops, running)),
-        ),
-        Stage("Save what there is", tuple(saving(road, now, running, clock))),
-    )
-    return Plan("make ready", tuple(stage for stage in stages if stage.steps))
 
 
 def staged(now: ClusterState, stops: Iterable[Version]) -> ClusterState:
@@ -253,16 +231,14 @@ def staged(now: ClusterState, stops: Iterable[Version]) -> ClusterState:
     )
 
 
-def next_turn(want: Wish, now: ClusterState, agreed: Collection[Risk]) -> Plan:
-    """Plan what brings the next member to a release, to the end of its restart.
+def newest_etcdctl(cluster: ClusterSpec, now: ClusterState) -> tuple[str, tuple[str, ...]]:
+    """Return a node with the newest running release, the leader if it has, and the etcdctl of that release.
 
-    No other risks are taken than those that the operator saw in the whole plan.
+    Only 3.6 and newer can begin or cancel a downgrade.
     """
-    todo = rolling(want, now)
-    kept: list[Stage] = []
-    for stage in within(todo, agreed).stages:
-        kept.append(stage)
-        if any(isinstance(step, RestartEtcd) for step in stage.steps):
-            break
-    title = f"bring {want.cluster.name} to etcd {want.cluster.version}"
-    return replace(todo, title=title, stages=tuple(kept))
+    running = running_releases(cluster, now)
+    node = max(running, key=lambda name: (running[name], name == now.leader))
+    told = now.hosts[node].told
+    if told is None:
+        raise Failed(f"{node}: no etcd of ours is installed there")
+    return node, (f"{release_dir(running[node])}/etcdctl", *told.argv[1:])

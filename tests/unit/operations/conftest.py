@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from etcdctl_remote.operations import progression
 from etcdctl_remote.operations.releases import downgrade as down
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.rollout import check_certificates, stability
@@ -56,8 +57,7 @@ def at(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Town]:
     monkeypatch.setattr(stability, "INTERVAL", 0.0)
     for module in (up, down):
         monkeypatch.setattr(module, "all_archives", lineage.given)
-    monkeypatch.setattr(up, "RISE", 0.0)
-    monkeypatch.setattr(down, "ENDS", 0.0)
+    monkeypatch.setattr(progression, "AGREEMENT", 0.0)
     count = iter(range(1000))
 
     def build(version: str, **more: object) -> Town:

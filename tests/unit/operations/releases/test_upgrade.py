@@ -17,6 +17,7 @@ from etcdctl_remote.errors import (
     Unreachable,
     UsageError,
 )
+from etcdctl_remote.operations import checkpoint, progression
 from etcdctl_remote.operations.releases import downgrade as down
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.plan.step import Plan, Stage
@@ -36,7 +37,7 @@ def world(town: Town) -> Lineage:
 
 def upgrade(town: Town, target: Version = NEWEST, *, pause: bool = False, dry_run: bool = False) -> Plan:
     agreed = consent(town.shown, dry_run=dry_run, confirm=town.cluster.name)
-    return up.upgrade(reloaded(town).session(), agreed, up.Task(target, pause))
+    return up.upgrade(reloaded(town).session(), agreed, up.Request(target, pause))
 
 
 def downgrade(town: Town, line: str) -> Plan:
@@ -123,7 +124,7 @@ def test_killed_before_the_members_agreed(
     at: Found, monkeypatch: pytest.MonkeyPatch, start: str, agreed: str
 ) -> None:
     """All run a line, or have just given a downgrade up: the next run waits until they say so before it goes on."""
-    monkeypatch.setattr(up, "RISE", 5.0)
+    monkeypatch.setattr(progression, "AGREEMENT", 5.0)
     town = at(start)
     there = world(town)
     there.agreed, there.slow = agreed, 4
@@ -198,7 +199,7 @@ def test_who_cannot_take_a_downgrade_back_says_so(problem: Problem, tries: int, 
             raise problem
 
     with pytest.raises(kind) as caught:
-        up.write_snapshots(Broken(), Plan("checkpoint", (Stage("Begin", ()), Stage("End", ()))))  # type: ignore[arg-type]
+        checkpoint.execute(Broken(), Plan("checkpoint", (Stage("Begin", ()), Stage("End", ()))))  # type: ignore[arg-type]
     assert len(ran) == tries
     assert ("the downgrade to 3.5" in caught.value.message) == (tries == 2)
 
@@ -206,7 +207,7 @@ def test_who_cannot_take_a_downgrade_back_says_so(problem: Problem, tries: int, 
 def test_without_a_checkpoint_3_7_would_not_start(at: Found, monkeypatch: pytest.MonkeyPatch) -> None:
     """What 3.5 wrote lately is in the log: the fake knows it, and the member is put back."""
     town = at("3.5.33")
-    monkeypatch.setattr(up, "checkpoint", lambda *args: Plan("none"))
+    monkeypatch.setattr(checkpoint, "plan", lambda *args: Plan("none"))
     with pytest.raises(Failed, match=r"was put back on 3\.6\.14"):
         upgrade(town)
     assert [end.partition(" ")[2] for end in world(town).ends] == ["3.7.1: unmarshal should never fail"]
@@ -221,7 +222,7 @@ def test_members_are_listed_anew_before_3_6_reads_them(at: Found, monkeypatch: p
     assert done[:anew].count("restart etcd") == 3
     whole(town, Version(3, 6, 14))
     town = at("3.5.33")
-    monkeypatch.setattr(up, "listing_anew", lambda now: Plan("none"))
+    monkeypatch.setattr(up, "_listing_anew", lambda now: Plan("none"))
     with pytest.raises(Failed, match=r"was put back on 3\.5\.33"):
         upgrade(town)
     assert [end.partition(" ")[2] for end in world(town).ends] == [

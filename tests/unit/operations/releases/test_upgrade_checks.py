@@ -14,7 +14,7 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.releases import upgrade as up
-from etcdctl_remote.operations.releases.steps import Road, saving
+from etcdctl_remote.operations.releases.steps import snapshot
 from etcdctl_remote.operations.rollout.data_checks import refuse_divided
 from tests.unit.operations.certificates.test_store import consent
 from tests.unit.operations.releases.test_interrupted import cut_off
@@ -26,7 +26,7 @@ from tests.unit.operations.rotating import Town
 def test_a_release_to_be_avoided_takes_the_name_of_the_cluster(at: Found, target: str) -> None:
     """And the plan says what breaks; nothing is done for a `--yes`."""
     town = at("3.5.33" if target == "3.6.0" else "3.4.45")
-    wanted = up.Task(Version.parse(target))
+    wanted = up.Request(Version.parse(target))
     with pytest.raises(UsageError, match="nobody to ask"):
         up.upgrade(town.session(), consent(town.shown), wanted)
     assert town.world.done == []
@@ -141,17 +141,14 @@ def test_members_that_disagree_on_who_is_one_end_an_upgrade(at: Found) -> None:
 def test_without_a_leader_in_sight_somebody_else_is_asked(at: Found) -> None:
     """Whoever has applied most; where nobody can be asked it is refused."""
     town = at("3.5.33")
-    want = Road(town.cluster, town.held, {})
     now = town.world.observe()
-    running = dict.fromkeys(now.hosts, Version(3, 5, 33))
     blind = {name: _seen(host, leader=1, raft_index=999) for name, host in now.hosts.items()}
     blind["n2"] = _seen(blind["n2"], raft_applied=999)
     assert replace(now, hosts=blind).leader is None
-    steps = saving(want, replace(now, hosts=blind), running, datetime.now(UTC))
-    assert {step.host for step in steps} == {"n2"}
+    assert snapshot(town.cluster, replace(now, hosts=blind), datetime.now(UTC)).host == "n2"
     mute = {name: replace(host, told=None) for name, host in blind.items()}
     with pytest.raises(Refused, match="can be asked for a snapshot"):
-        list(saving(want, replace(now, hosts=mute), running, datetime.now(UTC)))
+        snapshot(town.cluster, replace(now, hosts=mute), datetime.now(UTC))
 
 
 def _seen(host: HostState, **what: Any) -> HostState:

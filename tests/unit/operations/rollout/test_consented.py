@@ -10,7 +10,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.operations.releases import put_back
-from etcdctl_remote.operations.releases.steps import Road
+from etcdctl_remote.operations.releases.steps import ReleaseChange
 from etcdctl_remote.operations.rollout import stability, verify
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.plan.may import Act, Intent, Risk
@@ -63,7 +63,7 @@ def test_putting_back_costs_no_more_than_was_agreed_to(two: Town, monkeypatch: p
     monkeypatch.setattr(put_back, "plan", lambda *args: Plan("put n1 back", (THIN,)))
     monkeypatch.setattr(put_back, "_tried", lambda *args: True)
     monkeypatch.setattr(Worldly, "execute", lambda self, todo: done.append(todo))
-    road = Road(two.cluster, two.held, {}, (Risk.SPARE,))
+    road = ReleaseChange(two.cluster, two.held, agreed=(Risk.SPARE,))
     version = Version(3, 6, 14)
     change = put_back.Fallback(version, version, road.spec(version, two.world.observe(), "n1"))
     with pytest.raises(Failed, match="was put back on"):

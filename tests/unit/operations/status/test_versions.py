@@ -40,7 +40,7 @@ def test_the_way_out(at: Found) -> None:
     assert document["newest"] == {"3.4": "3.4.45", "3.5": "3.5.33", "3.6": "3.6.14", "3.7": "3.7.1"}
     assert "CVE-2026-73500" in str(versions_table(found))
     agreed = consent(town.shown, dry_run=False, confirm=town.cluster.name)
-    up.upgrade(reloaded(town).session(), agreed, up.Task(Version(3, 7, 1)))
+    up.upgrade(reloaded(town).session(), agreed, up.Request(Version(3, 7, 1)))
     after = looked_up(reloaded(town).session())
     assert (after.hits, after.way) == ((), ())
 
@@ -77,7 +77,7 @@ def test_a_paused_upgrade_is_gone_on_with(at: Found, start: str, target: str, sa
     """Or given up, as `deploy` says; no other line advises to take it back."""
     town = at(start)
     agreed = consent(town.shown, confirm="demo")
-    up.upgrade(town.session(), agreed, up.Task(Version.parse(target), pause=True))
+    up.upgrade(town.session(), agreed, up.Request(Version.parse(target), pause=True))
     first, *others = looked_up(reloaded(town).session()).way
     assert first == (
         f"the inventory wants {start}, members run {start} and {target}: {said} brings all to one release"
@@ -120,7 +120,7 @@ def test_what_is_no_release_is_shown_as_it_is(at: Found, all_of_them: bool) -> N
     assert odd in str(versions_table(found))
     agreed = consent(town.shown, dry_run=True)
     with pytest.raises(Refused) as caught:
-        up.upgrade(reloaded(town).session(), agreed, up.Task(Version(3, 7, 1)))
+        up.upgrade(reloaded(town).session(), agreed, up.Request(Version(3, 7, 1)))
     assert set(caught.value.hosts) == set(names)
 
 
