@@ -74,16 +74,20 @@ def back(lab: Lab, folder: Path, record_property: Tell) -> None:
     drive.settle_nothing(lab)
 
 
-# A release that takes its settings, and ends on real data.
+# A release that takes its settings, and ends on real data. Were it newer than `.complete`, it would be unpacked anew.
 BROKEN = r"""
 cd /opt/etcd/v3.6.14 && mv etcd etcd.real && cat >etcd <<'EOF' && chmod 755 etcd
 #!/bin/sh
 case "$*" in *--data-dir=/var/lib/etcd*) echo "broken on purpose" >&2; exit 1 ;; esac
 exec "$0.real" "$@"
 EOF
+touch .complete
 """
 MENDED = "cd /opt/etcd/v3.6.14 && mv -T etcd.real etcd"
-LAME = "cd /opt/etcd/v3.6.14 && mv etcd etcd.real && printf '#!/bin/sh\nexit 3\n' >etcd && chmod 755 etcd"
+LAME = r"""
+cd /opt/etcd/v3.6.14 && mv etcd etcd.real && printf '#!/bin/sh\nexit 3\n' >etcd && chmod 755 etcd
+touch .complete
+"""
 
 
 @pytest.mark.timeout(900)  # eleven runs of the program, most with all that comes before an upgrade
@@ -128,6 +132,40 @@ def test_a_release_that_fails_is_taken_back(
     proof.same_everywhere(lab)
     assert [proof.listed(node) for node in lab.nodes] == [voters] * 3
     assert set(proof.running(lab).values()) == {"3.6.14"}
+    drive.settle_nothing(lab)
+
+
+@pytest.mark.timeout(600)  # eight runs of the program
+def test_after_a_killed_run_a_member_that_is_down_is_replaced(
+    lab_factory: drive.Factory, release: Release, tmp_path: Path
+) -> None:
+    """On the way up and on the way down: the refusal names `replace-node`, and the same command goes on after it."""
+    release("3.6.14")
+    lab = lab_factory(3, version="3.5.33", disks=MEMORY)
+    drive.deploy(lab)
+    clients.equip(lab, tmp_path)
+    with clients.writing(lab, tmp_path, retry=True, pause=PACE) as found:
+        drive.must(lab, "upgrade", "--to", "3.6.14", "--pause", "-y")
+        for version, words in (
+            ("3.6.14", ("upgrade", "--to", "3.6.14")),
+            ("3.5.33", ("downgrade", "--to", "3.5")),
+        ):
+            stages = drive.document(lab, *words, "--dry-run")["stages"]
+            name = next(
+                each["host"] for stage in stages for each in stage["steps"] if each["step"] == "restart etcd"
+            )
+            (node,) = (node for node in lab.nodes if node.name == name)
+            execute(node, BROKEN.replace("3.6.14", version))
+            killed(lab, "restart etcd", *words)
+            done = drive.run(lab, *words, "-y")
+            assert done.code == 4, done
+            assert f"`replace-node --name {name}`" in done.err, done
+            drive.must(lab, "replace-node", "--name", name, "-y")
+            execute(node, MENDED.replace("3.6.14", version))
+            drive.must(lab, *words, "-y")
+            assert set(proof.running(lab).values()) == {version}
+    proof.nothing_lost(lab, found)
+    proof.same_everywhere(lab)
     drive.settle_nothing(lab)
 
 
