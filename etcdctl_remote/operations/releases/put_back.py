@@ -1,7 +1,7 @@
 """Put a member back on its former release when it does not start with the new one.
 
-The run that restarted the member does it, once. If that run was killed, `replace-node` helps. A cluster of one
-or two has no quorum for `replace-node`: only there a later run puts the member back.
+The run that restarted the member does it, once. If that run was killed, `replace-node` helps. Only where that
+task cannot, in a cluster of one or two and during a downgrade, a later run puts the member back.
 
 The former release starts only until the cluster has agreed on the new line. A member that runs and reaches no
 peer is left as it is: no other release would open its ports.
@@ -64,25 +64,26 @@ def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: P
         raise Failed(
             f"{back.node} does not come back with etcd {back.new}, and cannot be put back on {back.old}: {why}; "
             f"{problem.message}",
-            _advice(change, back.node),
+            _advice(change, now, back.node),
         ) from problem
     _start_old(session, change, back, problem)
 
 
 def stranded(change: ReleaseChange, now: ClusterState, target: Version) -> Fallback | None:
-    """Find a member of one or two that a killed run left on a release with which it fails.
+    """Find a member that a killed run left on a release with which it fails, if `replace-node` cannot help.
 
     It goes back to the inventory's release, the last that all members ran. That may be a newer one only
     in a downgrade: else it is one that was written there in advance, and is reached by the whole procedure.
     """
     old = change.cluster.version
-    if replaceable(change.cluster):
+    if replaceable(change.cluster, now):
         return None
+    downgrading = target < old or agreed.going_back(now)
     for node, has in installed(change.cluster, now).items():
         host = now.hosts[node]
         stopped = (host.unit.active, host.unit.result) == ("inactive", "success")
         failed = not (host.unit.running or stopped)
-        behind = old < has or (has < old and target < old)
+        behind = old < has or (has < old and downgrading)
         if failed and behind and str(old) in host.releases:
             return Fallback(has, old, change.spec(old, now, node))
     return None
@@ -118,14 +119,11 @@ def _start_old(session: Session, change: ReleaseChange, back: Fallback, problem:
     except Interrupted:
         raise
     except Problem as second:
-        serves = (
-            ""
-            if now.has_quorum or not _start_new(session, change, back)
-            else f"; it serves with {new} by now"
-        )
+        recovered = not replaceable(change.cluster, now) and _start_new(session, change, back)
+        serves = f"; it serves with {new} by now" if recovered else ""
         raise Failed(
             f"{node} did not come back with etcd {new}: {problem.message}; nor on {old}: {second.message}{serves}",
-            GO_ON if serves else _advice(change, node),
+            GO_ON if serves else _advice(change, now, node),
         ) from problem
     raise Failed(
         f"{node} did not come back with etcd {new}, was put back on {old}, and serves: {problem.message}",
@@ -136,8 +134,8 @@ def _start_old(session: Session, change: ReleaseChange, back: Fallback, problem:
 def _start_new(session: Session, change: ReleaseChange, back: Fallback) -> bool:
     """Give a member the new release again after the old one failed too; say whether it serves.
 
-    Without a quorum the cluster version is not known. If it has risen, the old release never starts again,
-    while the new one does as soon as the cause is gone.
+    If the cluster version has risen unseen, the old release never starts again, while the new one does as soon
+    as the cause is gone. And with the new one the member is `stranded`: the next run tries again.
     """
     session.ways.tell(f"{back.node} does not come up with etcd {back.old}; it gets {back.new} again")
     try:
@@ -157,9 +155,9 @@ def _observe(session: Session, change: ReleaseChange, back: Fallback) -> Cluster
     return session.observe(paths(change.desired(back.new)), tuple(session.fleet.hosts))
 
 
-def _advice(change: ReleaseChange, node: str) -> str:
+def _advice(change: ReleaseChange, now: ClusterState, node: str) -> str:
     """Say how to go on with a member that stays down."""
-    other = f"`replace-node --name {node}`" if replaceable(change.cluster) else "mend the inventory"
+    other = f"`replace-node --name {node}`" if replaceable(change.cluster, now) else "mend the inventory"
     return f"`logs --node {node}` says why; mend the host and `start`, or {other}; then {GO_ON}"
 
 

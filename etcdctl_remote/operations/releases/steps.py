@@ -16,7 +16,7 @@ from ...errors import Failed, Refused, unchanged
 from ...observed import rows
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
-from ...plan import gates
+from ...plan import agreed, gates
 from ...plan.may import Risk
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import InstallRelease, RestartEtcd
@@ -36,7 +36,6 @@ STAMP = "%Y%m%dT%H%M%SZ"
 RECENT = timedelta(days=1)
 """How old the snapshot may be with which an upgrade goes on that was cut off or paused."""
 GO_ON = "run the same command again: it goes on from here"
-NO_QUORUM = "`version` in the inventory has to name the last release that all members ran"
 
 
 @dataclass(frozen=True)
@@ -85,13 +84,17 @@ def certificates(session: Session) -> Generation:
 def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
     """Name what each member runs; Refused where one does not serve, or does not tell."""
     if hosts := {name: why for name in sorted(now.hosts) if (why := gates.silence(now, name))}:
-        ways = " and ".join(f"`replace-node --name {name}`" for name in hosts)
+        way = (
+            " and ".join(f"`replace-node --name {name}`" for name in hosts)
+            if replaceable(cluster, now)
+            else "the command that gave it that release puts it back on the inventory's `version`, which has to "
+            "name the last release that all members ran"
+        )
         raise unchanged(
             Refused(
                 f"not every member of {cluster.name} serves",
-                "`health` and `logs` say more; `start` starts who is down; "
-                + (f"if it does not start with its release: {ways}" if replaceable(cluster) else NO_QUORUM)
-                + ". Then run the task again",
+                f"`health` and `logs` say more; `start` starts who is down; if it does not start with its release: {way}. "
+                "Then run the task again",
                 hosts,
             )
         )
@@ -109,9 +112,14 @@ def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Versi
     return found
 
 
-def replaceable(cluster: ClusterSpec) -> bool:
-    """Whether the other members are a quorum, which `replace-node` needs."""
-    return len(cluster.nodes) > 2
+def replaceable(cluster: ClusterSpec, now: ClusterState) -> bool:
+    """Whether `replace-node` can help a member that is down: the others are a quorum, and no downgrade is half done.
+
+    During a downgrade etcd takes no new member ("incompatible with current running cluster": seen with 3.6.14).
+    Members of 3.5 do not tell of a downgrade: there a line below the inventory's shows it.
+    """
+    below = any(has.minor < cluster.version.minor for has in installed(cluster, now).values())
+    return len(cluster.nodes) > 2 and not (below or agreed.going_back(now))
 
 
 def installed(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:

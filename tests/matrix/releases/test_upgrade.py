@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.lab.model import Lab, Node
 from tests.cluster import clients, drive, proof
 from tests.cluster.killing import CUT, KILLED
 from tests.cluster.matrix import PACE
@@ -135,38 +135,47 @@ def test_a_release_that_fails_is_taken_back(
     drive.settle_nothing(lab)
 
 
-@pytest.mark.timeout(600)  # eight runs of the program
-def test_after_a_killed_run_a_member_that_is_down_is_replaced(
+@pytest.mark.timeout(600)  # a dozen runs of the program
+def test_a_member_that_a_killed_run_left_down(
     lab_factory: drive.Factory, release: Release, tmp_path: Path
 ) -> None:
-    """On the way up and on the way down: the refusal names `replace-node`, and the same command goes on after it."""
+    """On the way up it is replaced. On the way down etcd takes no new member, so the next run puts it back."""
     release("3.6.14")
     lab = lab_factory(3, version="3.5.33", disks=MEMORY)
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
+    up, down = ("upgrade", "--to", "3.6.14"), ("downgrade", "--to", "3.5")
     with clients.writing(lab, tmp_path, retry=True, pause=PACE) as found:
-        drive.must(lab, "upgrade", "--to", "3.6.14", "--pause", "-y")
-        for version, words in (
-            ("3.6.14", ("upgrade", "--to", "3.6.14")),
-            ("3.5.33", ("downgrade", "--to", "3.5")),
-        ):
-            stages = drive.document(lab, *words, "--dry-run")["stages"]
-            name = next(
-                each["host"] for stage in stages for each in stage["steps"] if each["step"] == "restart etcd"
-            )
-            (node,) = (node for node in lab.nodes if node.name == name)
-            execute(node, BROKEN.replace("3.6.14", version))
-            killed(lab, "restart etcd", *words)
-            done = drive.run(lab, *words, "-y")
-            assert done.code == 4, done
-            assert f"`replace-node --name {name}`" in done.err, done
-            drive.must(lab, "replace-node", "--name", name, "-y")
-            execute(node, MENDED.replace("3.6.14", version))
-            drive.must(lab, *words, "-y")
-            assert set(proof.running(lab).values()) == {version}
+        drive.must(lab, *up, "--pause", "-y")
+        node = left_down(lab, "3.6.14", *up)
+        done = drive.run(lab, *up, "-y")
+        assert done.code == 4, done
+        assert f"`replace-node --name {node.name}`" in done.err, done
+        drive.must(lab, "replace-node", "--name", node.name, "-y")
+        execute(node, MENDED)
+        drive.must(lab, *up, "-y")
+        assert set(proof.running(lab).values()) == {"3.6.14"}
+
+        node = left_down(lab, "3.5.33", *down)
+        done = drive.run(lab, *down, "-y")
+        assert done.code == 1, done
+        assert "did not come back with etcd 3.5.33, was put back on 3.6.14, and serves" in done.err, done
+        execute(node, MENDED.replace("3.6.14", "3.5.33"))
+        drive.must(lab, *down, "-y")
+        assert set(proof.running(lab).values()) == {"3.5.33"}
     proof.nothing_lost(lab, found)
     proof.same_everywhere(lab)
     drive.settle_nothing(lab)
+
+
+def left_down(lab: Lab, version: str, *words: str) -> Node:
+    """Break a release on the node that restarts next, and kill the task right after that restart."""
+    steps = [each for stage in drive.document(lab, *words, "--dry-run")["stages"] for each in stage["steps"]]
+    name = next(each["host"] for each in steps if each["step"] == "restart etcd")
+    node = next(node for node in lab.nodes if node.name == name)
+    execute(node, BROKEN.replace("3.6.14", version))
+    killed(lab, "restart etcd", *words)
+    return node
 
 
 def killed(lab: Lab, step: str, *words: str) -> None:

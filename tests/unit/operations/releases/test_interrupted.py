@@ -121,17 +121,21 @@ def test_who_comes_up_with_neither_release_keeps_the_new_one(at: Found) -> None:
     assert set(there.runs.values()) == {NEW}
 
 
-def test_a_killed_downgrade_puts_back_too(at: Found) -> None:
-    """On the newer release: the downgrade stays under way."""
-    town = at("3.7.1", size=2)
+@pytest.mark.parametrize(("size", "node"), [(2, "n2"), (3, "n2"), (3, "n1")])
+@pytest.mark.parametrize(("start", "older"), [("3.7.1", NEW), ("3.6.14", OLD)])
+def test_after_a_killed_downgrade_a_later_run_puts_it_back(
+    at: Found, size: int, node: str, start: str, older: Version
+) -> None:
+    """etcd takes no new member then, so none can be replaced; `n1` is the last, and members of 3.5 tell nothing."""
+    town = at(start, size=size)
     there = world(town)
-    there.broken = {("n2", "3.6.14")}
-    cut_off(town, "n2", lambda: downgrade(town, "3.6"))
-    with pytest.raises(Failed, match=r"n2 did not come back .* was put back on 3\.7\.1, and serves"):
-        downgrade(town, "3.6")
+    there.broken = {(node, str(older))}
+    cut_off(town, node, lambda: downgrade(town, older.line))
+    with pytest.raises(Failed, match=rf"{node} did not come back .* was put back on {start}, and serves"):
+        downgrade(town, older.line)
     there.broken = set()
-    downgrade(town, "3.6")
-    assert (set(there.runs.values()), there.downgrade) == ({NEW}, "")
+    downgrade(town, older.line)
+    assert (set(there.runs.values()), there.downgrade) == ({older}, "")
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
