@@ -25,16 +25,16 @@ from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import EnableDowngrade
 from ..consent import Consent
-from ..progression import progress_reported, restart_members, verify
+from ..rollout import apply
 from ..rollout.apply import all_archives
 from ..rollout.canary import watched
 from ..rollout.planner import rolling
 from ..rollout.switch_certificates import refuse_unlisted
-from ..rollout.verify import seen
 from ..session import Session, resolved
 from .auth_check import refuse_hidden
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import put_back_stranded, stranded
+from .restarts import progress_reported, restart_members, verify
 from .steps import (
     ReleaseChange,
     certificates,
@@ -52,7 +52,7 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
     cluster = resolved(session.cluster)
     change = ReleaseChange(cluster, certificates(session))
     want = change.desired(newest)
-    now = seen(want, session)
+    now = apply.observe(session, want)
 
     refuse_unfit(want, now)
     refuse_unlisted(want, now)
@@ -72,7 +72,7 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
     first = _preparation(change, target, now)
     todo = plan(change, first, now)
 
-    if consent.given(todo):
+    if apply.confirm(consent, todo):
         change = replace(change, agreed=risks(todo))
         with watched(session, todo, on=now.has_quorum), progress_reported(session, cluster, now):
             refuse_unready(session, change, now, todo)

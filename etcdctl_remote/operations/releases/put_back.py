@@ -65,6 +65,7 @@ def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: P
             f"{back.node} does not come back with etcd {back.new}, and cannot be put back on {back.old}: {why}; "
             f"{problem.message}",
             _advice(change, now, back.node),
+            rerun=True,
         ) from problem
     _start_old(session, change, back, problem)
 
@@ -124,10 +125,12 @@ def _start_old(session: Session, change: ReleaseChange, back: Fallback, problem:
         raise Failed(
             f"{node} did not come back with etcd {new}: {problem.message}; nor on {old}: {second.message}{serves}",
             GO_ON if serves else _advice(change, now, node),
+            rerun=True,
         ) from problem
     raise Failed(
         f"{node} did not come back with etcd {new}, was put back on {old}, and serves: {problem.message}",
         f"mend what stands there, then {GO_ON}",
+        rerun=True,
     ) from problem
 
 

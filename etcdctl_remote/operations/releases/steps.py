@@ -96,6 +96,7 @@ def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Versi
                 f"`health` and `logs` say more; `start` starts who is down; if it does not start with its release: {way}. "
                 "Then run the task again",
                 hosts,
+                rerun=True,
             )
         )
     if learners := [name for name, host in now.hosts.items() if host.learns]:

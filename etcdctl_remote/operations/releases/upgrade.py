@@ -29,21 +29,19 @@ from ...plan import agreed
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import CancelDowngrade, ListAnew
-from .. import checkpoint
-from ..certificates.replace_ca import imagined
 from ..consent import Consent
-from ..progression import await_cluster_version, observe_serving, progress_reported, restart_members, verify
-from ..rollout import membership
+from ..rollout import apply, membership
 from ..rollout.apply import all_archives
 from ..rollout.canary import watched
 from ..rollout.desired_state import stale
-from ..rollout.planner import rolling
+from ..rollout.planner import imagined, rolling
 from ..rollout.switch_certificates import refuse_unlisted
-from ..rollout.verify import seen
 from ..session import Session, resolved
+from . import checkpoint
 from .auth_check import refuse_hidden
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import put_back_stranded, stranded
+from .restarts import await_cluster_version, observe_serving, progress_reported, restart_members, verify
 from .steps import (
     ReleaseChange,
     certificates,
@@ -72,7 +70,7 @@ def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
     cluster, target = resolved(session.cluster), request.target
     change = ReleaseChange(cluster, certificates(session), pause=request.pause)
     want = change.desired(target)
-    now = seen(want, session)
+    now = apply.observe(session, want)
 
     refuse_unfit(want, now)
     refuse_unlisted(want, now)
@@ -88,7 +86,7 @@ def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
     first = _preparation(change, now)
     todo = plan(change, first, now)
 
-    if todo and consent.insisting(advisories.cost(target)).given(todo):
+    if apply.confirm(consent.insisting(advisories.cost(target)), todo):
         change = replace(change, agreed=risks(todo))
         with watched(session, todo, on=now.has_quorum), progress_reported(session, cluster, now):
             refuse_unready(session, change, now, todo)
@@ -121,9 +119,8 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
             stages += _listing_anew(then).stages
         if _enters_3_7(stop, before):
             stages += checkpoint.plan(change, then).stages
-        stages += [
-            replace(stage, title=f"etcd {stop}: {stage.title}") for stage in rolling(want, then).stages
-        ]
+        restarts = rolling(want, then).stages
+        stages += [replace(stage, title=f"etcd {stop}: {stage.title}") for stage in restarts]
         then, before = imagined(want, then), [stop]
     verb = "downgrade" if stops[-1] < running[-1] else "upgrade"
     way = " → ".join(dict.fromkeys(map(str, (*running, *stops))))

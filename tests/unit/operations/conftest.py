@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.operations import progression
 from etcdctl_remote.operations.releases import downgrade as down
+from etcdctl_remote.operations.releases import restarts
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.rollout import check_certificates, stability
 from etcdctl_remote.plan import execute
@@ -57,7 +57,7 @@ def at(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Town]:
     monkeypatch.setattr(stability, "INTERVAL", 0.0)
     for module in (up, down):
         monkeypatch.setattr(module, "all_archives", lineage.given)
-    monkeypatch.setattr(progression, "AGREEMENT", 0.0)
+    monkeypatch.setattr(restarts, "AGREEMENT", 0.0)
     count = iter(range(1000))
 
     def build(version: str, **more: object) -> Town:

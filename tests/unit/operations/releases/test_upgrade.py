@@ -17,7 +17,7 @@ from etcdctl_remote.errors import (
     Unreachable,
     UsageError,
 )
-from etcdctl_remote.operations import checkpoint, progression
+from etcdctl_remote.operations.releases import checkpoint, restarts
 from etcdctl_remote.operations.releases import downgrade as down
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.plan.step import Plan, Stage
@@ -124,7 +124,7 @@ def test_killed_before_the_members_agreed(
     at: Found, monkeypatch: pytest.MonkeyPatch, start: str, agreed: str
 ) -> None:
     """All run a line, or have just given a downgrade up: the next run waits until they say so before it goes on."""
-    monkeypatch.setattr(progression, "AGREEMENT", 5.0)
+    monkeypatch.setattr(restarts, "AGREEMENT", 5.0)
     town = at(start)
     there = world(town)
     there.agreed, there.slow = agreed, 4

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ..errors import Failed, Interrupted, Locked, Problem, Unreachable
-from ..observed.state import ClusterState
-from ..plan.agreed import agreed_on
-from ..plan.step import Plan, Stage
-from ..plan.steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade
-from .releases.steps import GO_ON, ReleaseChange, newest_etcdctl
-from .session import Session
+from ...errors import Failed, Interrupted, Locked, Problem, Unreachable
+from ...observed.state import ClusterState
+from ...plan.agreed import agreed_on
+from ...plan.step import Plan, Stage
+from ...plan.steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade
+from ..session import Session
+from .steps import GO_ON, ReleaseChange, newest_etcdctl
 
 
 def plan(change: ReleaseChange, now: ClusterState) -> Plan:
@@ -52,5 +52,6 @@ def execute(session: Session, todo: Plan) -> None:
                 f"{problem.message}; and the downgrade to 3.5 by which members write snapshots goes on: {second.message}",
                 f"{GO_ON}, and takes it back first; `status` tells whether it is under way",
                 problem.hosts,
+                rerun=True,
             ) from problem
         raise

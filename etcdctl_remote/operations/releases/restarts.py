@@ -6,19 +6,19 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 
-from ..desired.inventory.model import ClusterSpec, Version
-from ..errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, UsageError
-from ..observed.state import ClusterState
-from ..plan import agreed, gates
-from ..plan.permit import within
-from ..plan.step import Plan, Stage
-from ..plan.steps.node import RestartEtcd
-from .releases.put_back import fallback, put_back
-from .releases.steps import GO_ON, ReleaseChange, installed, refuse_unfit, running_releases
-from .rollout.planner import rolling
-from .rollout.stability import awaited
-from .rollout.verify import prove, refuse_silent, seen
-from .session import Session
+from ...desired.inventory.model import ClusterSpec, Version
+from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, UsageError
+from ...observed.state import ClusterState
+from ...plan import agreed, gates
+from ...plan.permit import within
+from ...plan.step import Plan, Stage
+from ...plan.steps.node import RestartEtcd
+from ..rollout.planner import rolling
+from ..rollout.stability import awaited
+from ..rollout.verify import prove, refuse_silent, seen
+from ..session import Session
+from .put_back import fallback, put_back
+from .steps import GO_ON, ReleaseChange, installed, refuse_unfit, running_releases
 
 AGREEMENT = 60.0
 """Seconds for the members to agree on a cluster version: the leader looks every four."""
@@ -135,4 +135,6 @@ def _refuse_repeated(todo: Plan, last: Plan | None) -> None:
     """End a run whose last turn has left all that it did to be done again: it would go on for ever."""
     if last and [stage.steps for stage in todo.stages] == [stage.steps for stage in last.stages]:
         steps = {step.host: str(step) for stage in todo.stages for step in stage.steps}
-        raise Failed("what was done did not last", f"see who changes it back; then {GO_ON}", steps)
+        raise Failed(
+            "what was done did not last", f"see who changes it back; then {GO_ON}", steps, rerun=True
+        )
