@@ -7,7 +7,6 @@ import os
 from dataclasses import dataclass, field
 from io import BufferedRandom
 from pathlib import Path
-from stat import S_IMODE
 
 from ..errors import Failed
 from .store import Sent, listed
@@ -38,15 +37,13 @@ class Folder:
             return listed({each.name: each.stat(follow_symlinks=False).st_size for each in regular})
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
-        """Store a file; see `Store.put`. One folder on its file system gets the file itself: do not change it afterwards."""
+        """Copy a file in, and read it back from the disk; see `Store.put`."""
         place = self.path / name
         try:
             self._make()
             sweep(self.path)
             if os.path.lexists(place):
                 return self._refuse_another(place, source)
-            if _linked(source, place):
-                return sent(place.stat().st_size)
             total = hashlib.sha256()
             with source.open("rb") as origin, writing(place) as file:
                 while piece := origin.read(PIECE):
@@ -89,27 +86,6 @@ class Folder:
         with place.open("rb") as there, source.open("rb") as here:
             if hashlib.file_digest(there, "sha256").digest() != hashlib.file_digest(here, "sha256").digest():
                 raise taken(self.url, place.name)
-
-
-def _linked(source: Path, place: Path) -> bool:
-    """Give a file of ours on the same file system a second name, if it is for its owner only, and never a third one.
-
-    Two folders with one file between them would lose it together.
-    """
-    found = source.stat()
-    if S_IMODE(found.st_mode) != 0o600 or found.st_uid != os.geteuid() or found.st_nlink > 1:
-        return False
-    with source.open("rb") as file:
-        os.fsync(file.fileno())
-    try:
-        os.link(source, place)
-    except OSError:
-        return False
-    if place.stat().st_nlink > 2:  # another folder was given it at the same instant
-        place.unlink()
-        return False
-    sync(place.parent)
-    return True
 
 
 def _sum_on_disk(file: BufferedRandom) -> bytes:

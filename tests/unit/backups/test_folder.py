@@ -55,16 +55,7 @@ def test_there_and_back(folder: Folder, source: Path, tmp_path: Path) -> None:
     assert names(folder) == []
 
 
-def test_a_file_of_our_own_gets_a_second_name(folder: Folder, source: Path) -> None:
-    """No second copy on the same disk; the source may go afterwards."""
-    source.chmod(0o600)
-    folder.put(NAME, source, nothing)
-    assert (folder.path / NAME).stat().st_ino == source.stat().st_ino
-    source.unlink()
-    assert folder.sizes() == {NAME: 3_000_000}
-
-
-def test_only_one_folder_gets_the_file_itself(folder: Folder, source: Path, tmp_path: Path) -> None:
+def test_every_folder_gets_a_copy(folder: Folder, source: Path, tmp_path: Path) -> None:
     """What damages one copy leaves the other as it was."""
     source.chmod(0o600)
     content, other = source.read_bytes(), Folder(tmp_path / "other")
@@ -72,26 +63,7 @@ def test_only_one_folder_gets_the_file_itself(folder: Folder, source: Path, tmp_
         each.put(NAME, source, nothing)
     with (folder.path / NAME).open("r+b") as file:
         file.write(b"damage")
-    assert (other.path / NAME).read_bytes() == content
-
-
-def test_two_folders_that_get_it_at_the_same_instant(
-    folder: Folder, source: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """The other one was given the file between our look and our link: ours is a copy then."""
-    source.chmod(0o600)
-    link = os.link
-
-    def both(origin: Path, place: Path) -> None:
-        if origin == source:
-            link(origin, tmp_path / "other")
-        link(origin, place)
-
-    monkeypatch.setattr(os, "link", both)
-    folder.put(NAME, source, nothing)
-    assert names(folder) == [NAME]
-    assert (folder.path / NAME).stat().st_nlink == 1
-    assert (folder.path / NAME).read_bytes() == source.read_bytes()
+    assert (other.path / NAME).read_bytes() == source.read_bytes() == content
 
 
 def test_never_over_another_file(folder: Folder, source: Path, tmp_path: Path) -> None:
