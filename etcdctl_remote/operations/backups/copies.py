@@ -183,24 +183,15 @@ def _seen(stores: Sequence[Store], cluster: str, now: datetime, by: Witness) -> 
 
 
 def latest(stores: Sequence[Store], cluster: str, now: datetime, by: Witness) -> Copies:
-    """Find the newest that could be restored.
+    """Find the newest backup that passed its drill; Refused where the operator has to choose.
 
-    Backups of former releases are not signed: so one of which nothing proves who made it is taken, and that is told.
-    But not where it takes the place of ours, newer than they or with all of them gone: somebody may have laid it there, or
-    a colleague made it whose key we lack, and the operator has to say which. A store that does not answer is told, and
-    does not hide the others. One that claims to be taken in the future is taken where the journal tells that it is the last.
+    Earlier releases did not sign, so an unproven backup is taken with a warning. It is not taken if it is newer than a
+    proven one, or if all proven ones are gone: a stranger may have stored it. A backup dated in the future is taken only
+    if the journal shows that it was made last.
     """
     seen = _seen(stores, cluster, now, by)
     if not seen.drilled:
-        untried = dict(sorted(seen.untried.items())[-SHOWN:])
-        ways = list(dict.fromkeys(problem.hint for problem in seen.silent.values() if problem.hint))
-        if untried or not ways:
-            ways.append("`backup.list` shows what there is; `--from NAME` takes one that was never tried")
-        raise Refused(
-            f"no store has a backup of {cluster} that could be restored when that was tried; {CHANGED}",
-            "; ".join(ways),
-            {**{url: bare(url, problem) for url, problem in seen.silent.items()}, **untried},
-        )
+        raise _none_drilled(seen, cluster)
     newest = seen.newest
     if newest not in seen.ours and (seen.last or (not seen.ours and (by.able or by.noted))):
         raise _unclear(seen)
@@ -213,16 +204,33 @@ def latest(stores: Sequence[Store], cluster: str, now: datetime, by: Witness) ->
         raise Refused(
             f"{newest} was changed while it was looked at; {CHANGED}", "`backup.list`; see who writes there"
         )
-    passed = [
-        f"{url} did not answer, and may have a newer one: {why.message}" for url, why in seen.silent.items()
-    ]
-    passed += some(f"{name} is newer, and was not taken: {why}" for name, why in seen.newer(newest).items())
-    passed += [f"{newest}: {seen.ahead[newest]}"] if newest in seen.ahead else []
-    passed += some(
+    passed = (*_passed_over(seen, newest), *copies.passed)
+    return replace(copies, silent={**seen.silent, **copies.silent}, passed=passed)
+
+
+def _passed_over(seen: Seen, newest: str) -> Iterator[str]:
+    """Name what may be newer than the backup that is taken, and why it was not."""
+    for url, why in seen.silent.items():
+        yield f"{url} did not answer, and may have a newer one: {why.message}"
+    yield from some(f"{name} is newer, and was not taken: {why}" for name, why in seen.newer(newest).items())
+    if newest in seen.ahead:
+        yield f"{newest}: {seen.ahead[newest]}"
+    yield from some(
         f"{name} was not taken: {why}" for name, why in seen.ahead.items() if name not in seen.known
     )
-    passed += some(seen.misdated(newest))
-    return replace(copies, silent={**seen.silent, **copies.silent}, passed=(*passed, *copies.passed))
+    yield from some(seen.misdated(newest))
+
+
+def _none_drilled(seen: Seen, cluster: str) -> Refused:
+    untried = dict(sorted(seen.untried.items())[-SHOWN:])
+    ways = list(dict.fromkeys(problem.hint for problem in seen.silent.values() if problem.hint))
+    if untried or not ways:
+        ways.append("`backup.list` shows what there is; `--from NAME` takes one that was never tried")
+    return Refused(
+        f"no store has a backup of {cluster} that could be restored when that was tried; {CHANGED}",
+        "; ".join(ways),
+        {**{url: bare(url, problem) for url, problem in seen.silent.items()}, **untried},
+    )
 
 
 def _unclear(seen: Seen) -> Refused:

@@ -11,6 +11,7 @@ from ...backups import drill
 from ...backups.drill import NoRoom, Restored
 from ...backups.manifest import Content, Drill
 from ...backups.programs import local
+from ...backups.store import Sent
 from ...desired.host.hostspec import release_dir
 from ...desired.inventory.model import Version
 from ...errors import Failed, Refused, Unreachable
@@ -19,8 +20,6 @@ from ...pki.generation import Generation
 from ...quantities import size
 from ..rollout.data_checks import LARGEST
 from ..session import Session, cache_dir, spool_dir
-
-Sent = Callable[[int], None]
 
 
 @dataclass(frozen=True)

@@ -132,13 +132,14 @@ class Fetching:
         pki = self._certificates(copy.store, found) if own and found and found.pki else None
         copy.store.get(copy.name, path, at_most(copy.size, copy.name, self.sent))
         if copy.name.endswith(SEALED):
-            _refuse_changed(path, found)
+            if found:
+                _refuse_changed(path, found.stored_sha256)
             sealed, path = path, self.folder / copy.name.removesuffix(SEALED)
             unseal(sealed, path, self.cluster.backup.identity, self.sent)
             sealed.unlink()
         if raw := found is None and is_database(path):
             complete(path)
-        refuse_damaged(path, found)
+        _refuse_damaged(path, found)
         members = {} if found else _listed(path)
         return Source(path, copy.name, found, pki, members=members, doubt=copy.doubt, raw=raw)
 
@@ -146,13 +147,10 @@ class Fetching:
         """Fetch them; they stay encrypted, but have to open, and to be those that were signed, if they were."""
         name, path = found.pki, self.folder / found.pki
         store.get(name, path, at_most(LARGEST, name, self.sent))
-        content = path.read_bytes()
-        if found.pki_sha256 and hashlib.sha256(content).hexdigest() != found.pki_sha256:
-            raise unchanged(
-                snapshot.Damaged(f"{name} is not what was stored", "take another backup: `backup.list`")
-            )
+        if found.pki_sha256:
+            _refuse_changed(path, found.pki_sha256)
         if self.cluster.backup.identity:
-            decrypt(content, name, self.cluster.backup.identity)
+            decrypt(path.read_bytes(), name, self.cluster.backup.identity)
         return path
 
     def _all(self) -> Iterator[Store]:
@@ -204,16 +202,16 @@ def _why(url: str, problem: Problem) -> str:
     return bare(url, Problem(problem.what))
 
 
-def _refuse_changed(path: Path, found: Manifest | None) -> None:
+def _refuse_changed(path: Path, sha256: str) -> None:
     """Refuse an encrypted file that is not the one that was stored: that it does not open may have other reasons."""
     with path.open("rb") as file:
-        if found and hashlib.file_digest(file, "sha256").hexdigest() != found.stored_sha256:
+        if hashlib.file_digest(file, "sha256").hexdigest() != sha256:
             raise unchanged(
                 snapshot.Damaged(f"{path.name} is not what was stored", "take another backup: `backup.list`")
             )
 
 
-def refuse_damaged(path: Path, found: Manifest | None) -> None:
+def _refuse_damaged(path: Path, found: Manifest | None) -> None:
     """Refuse a snapshot that is not whole, or not the one of which the manifest speaks."""
     sums = snapshot.read(path)
     if found and (sums.size, sums.sha256) != (found.size, found.sha256):

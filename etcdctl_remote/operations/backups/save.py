@@ -76,16 +76,18 @@ def backup(
         session.ways.tell(_misdated(apart))
     source = now.hosts[chosen(now, node)]
     doing = Doing(session, 2 + drill)
-    found, path = _fetched(session, doing, source, folder, datetime.now(UTC) - max(apart, timedelta(0)))
+    taken_at = datetime.now(UTC) - max(apart, timedelta(0))
+    path = folder / name_of(cluster.name, taken_at)
+    found = _save_snapshot(doing, source, path, taken_at)
     problems: tuple[str, ...] = ()
     if drill:
-        found, problems = _drilled(session, doing, now, found, path)
+        found, problems = _drill(doing, now, found, path)
     if cluster.backup.encrypt:
         found, path = _sealed(found, path, cluster.backup.encrypt)
     if pki:
         found = replace(found, pki=pki_of(path.name), pki_sha256=hashlib.sha256(pki).hexdigest())
     found = vouched(session, found)
-    stored, refused = _stored(doing, stores, found, path, pki)
+    stored, refused = _store(doing, stores, _files(found, path, pki))
     home = cluster.source.parent
     made = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
     return Saved(found, stored, (*problems, *refused), tuple(made))
@@ -108,11 +110,9 @@ def _misdated(apart: timedelta) -> str:
     )
 
 
-def _drilled(
-    session: Session, doing: Doing, now: ClusterState, found: Manifest, path: Path
-) -> tuple[Manifest, tuple[str, ...]]:
+def _drill(doing: Doing, now: ClusterState, found: Manifest, path: Path) -> tuple[Manifest, tuple[str, ...]]:
     """Restore it once; say what is wrong. It is stored whatever comes out: it may be the last there ever is."""
-    at = Range(session, now, Version.leading(found.version))
+    at = Range(doing.session, now, Version.leading(found.version))
     try:
         with doing.stage("restore it once, and compare", size=found.size) as sent:
             restored, result = compared(at, now.hosts[found.node], path, sent)
@@ -198,14 +198,11 @@ def _denied(nodes: Sequence[str], seen: Mapping[str, str], etcdctl: str) -> Refu
     )
 
 
-def _fetched(
-    session: Session, doing: Doing, host: HostState, folder: Path, taken_at: datetime
-) -> tuple[Manifest, Path]:
+def _save_snapshot(doing: Doing, host: HostState, path: Path, taken_at: datetime) -> Manifest:
     if host.told is None or host.endpoint is None:
         raise Failed(f"{host.node} does not tell how it is asked", "`status`")
-    began = time.monotonic()
-    path = folder / name_of(session.cluster.name, taken_at)
-    refuse_full(folder, host.endpoint.db_size)
+    session, began = doing.session, time.monotonic()
+    refuse_full(path.parent, host.endpoint.db_size)
     with doing.stage("save a snapshot", host.node, host.endpoint.db_size) as sent:
         try:
             there = session.fleet.hosts[host.node]
@@ -222,7 +219,7 @@ def _fetched(
             ) from error
     told = host.endpoint.version
     release = Version.leading(told) if told else session.cluster.version
-    found = Manifest(
+    return Manifest(
         name=path.name,
         cluster=session.cluster.name,
         cluster_id=host.endpoint.cluster_id,
@@ -236,17 +233,18 @@ def _fetched(
         stored_sha256=sums.sha256,
         seconds=round(time.monotonic() - began, 3),
     )
-    return found, path
 
 
-def _stored(
-    doing: Doing, stores: Sequence[backups.Store], found: Manifest, path: Path, pki: bytes
+def _files(found: Manifest, path: Path, pki: bytes) -> list[Path]:
+    """Write what goes with a snapshot. The manifest comes last: only with it does a store hold a backup."""
+    certificates = [write(path.with_name(found.pki), pki)] if pki else []
+    return [path, *certificates, write(path.with_name(f"{path.name}{SUFFIX}"), found.encode())]
+
+
+def _store(
+    doing: Doing, stores: Sequence[backups.Store], files: Sequence[Path]
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Bring it to every store, what says that it is one last; say where it lies, and which stores did not take it."""
-    files = [path]
-    if pki:
-        files.append(write(path.with_name(found.pki), pki))
-    files.append(write(path.with_name(f"{path.name}{SUFFIX}"), found.encode()))
+    """Put the files into every store; return the stores that took them, and what went wrong with the others."""
     whole = sum(file.stat().st_size for file in files)
     stored, problems = [], []
     with doing.stage("store it", size=whole * len(stores)) as sent:

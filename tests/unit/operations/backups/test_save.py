@@ -103,7 +103,7 @@ def test_auth_that_denies_us_a_snapshot(tmp_path: Path) -> None:
     host = Canned("n2", {"save a snapshot": told})
     opened = replace(session(host), ways=Ways())
     with pytest.raises(Refused, match="users with the role root only; nothing was saved") as caught:
-        operation._fetched(opened, Doing(opened, 1), now.hosts["n2"], tmp_path, datetime.now(UTC))
+        operation._save_snapshot(Doing(opened, 1), now.hosts["n2"], tmp_path / "x.db", datetime.now(UTC))
     assert caught.value.hosts == {"n2": "etcdctl-n2 has not that role (permission denied)"}
     assert f"{GRANT.format('n2')}; the same for etcdctl-n1, etcdctl-n3" in caught.value.hint
     silent = {name: replace(host, endpoint=None, endpoint_error=denial) for name, host in now.hosts.items()}
