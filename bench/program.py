@@ -13,8 +13,8 @@ from datetime import datetime
 from itertools import pairwise
 from pathlib import Path
 
+from etcdctl_remote.backups.listing import look
 from etcdctl_remote.backups.open import opened
-from etcdctl_remote.backups.shelf import look
 from etcdctl_remote.desired.inventory import reader as inventory
 from etcdctl_remote.plan.journal import beside
 

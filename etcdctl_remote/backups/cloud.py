@@ -22,10 +22,10 @@ from ..desired.inventory.places import Place
 from ..errors import Failed, Problem, UsageError
 from ..installed import adding
 from ..remote.fleet import Fleet
-from .answers import CREDENTIALS, Missing, told, wants_sums
+from .atomic_file import taken, taking, writing
+from .cloud_errors import CREDENTIALS, Missing, told, wants_sums
 from .credentials import options
 from .store import Sent, listed
-from .whole import taken, taking, writing
 
 if TYPE_CHECKING:
     from obstore import ObjectMeta

@@ -9,8 +9,8 @@ from io import BufferedRandom
 from pathlib import Path
 
 from ..errors import Failed
+from .atomic_file import PIECE, failed, sweep, sync, taken, taking, told, writing
 from .store import Sent, listed
-from .whole import PIECE, failed, sweep, sync, taken, taking, told, writing
 
 _READING = os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK
 """What was listed as a file may be a link by now, or a pipe: neither leads us elsewhere, nor has us wait."""

@@ -4,7 +4,7 @@ A file without its manifest is a snapshot, not yet a backup: nobody says whose i
 was ever restored.
 
 Whoever may write into a store can lay a manifest there. So each value is held to what it may be, and format 2 is
-format 1 with a signature (`witness`). Format 1 is read for ever, and written where nothing signs.
+format 1 with a signature (`provenance`). Format 1 is read for ever, and written where nothing signs.
 """
 
 from __future__ import annotations

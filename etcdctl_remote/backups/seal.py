@@ -13,8 +13,8 @@ from pathlib import Path
 
 from ..errors import Failed, UsageError
 from ..pki.keyring import identities, recipient
+from .atomic_file import writing
 from .store import Sent
-from .whole import writing
 
 SUFFIX = ".age"
 

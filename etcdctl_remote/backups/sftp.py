@@ -22,8 +22,8 @@ from ..desired.inventory.places import Place
 from ..errors import Failed, HostKeyRefused, LoginFailed, Unreachable
 from ..remote.ssh_config import route
 from ..secret import Secret
+from .atomic_file import PIECE, is_half, part_of, taken, taking, told, writing
 from .store import Sent, listed
-from .whole import PIECE, is_half, part_of, taken, taking, told, writing
 
 if TYPE_CHECKING:
     from ..remote.connection import Link

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 
 from ..backups.manifest import Manifest
-from ..operations.backups.drill import told
+from ..operations.backups.drill import describe
 from ..operations.backups.save import Saved
 from ..operations.backups.verify import Verification, Verified
 from ..quantities import seconds, size
@@ -26,7 +26,7 @@ def saved(found: Saved) -> str:
         proof = f"NOT GOOD: {drill.said}"
     lines = [f"{one.name}: {size(one.size)} from {one.node}; {proof}"]
     if one.content:
-        lines.append(told(one.content))
+        lines.append(describe(one.content))
     if drill and drill.ok and drill.said:
         lines.append(drill.said)
     places = [f"stored in {place}" for place in found.stored] or ["stored nowhere: there is no new backup"]

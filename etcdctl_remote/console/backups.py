@@ -72,9 +72,9 @@ def _said(report: Report, place: Place) -> Iterator[Cell]:
     if place.problem:
         yield Cell(place.problem.message, "red")
         return
-    for name, why in place.shelf.unknown.items():
+    for name, why in place.listing.unknown.items():
         yield Cell(f"no backup: {name}: {why}", "yellow")
-    if place.shelf.doubts:
+    if place.listing.doubts:
         yield Cell(_doubted(place), "yellow")
     for each in place.verdicts:
         if each.ahead:
@@ -90,7 +90,7 @@ def _said(report: Report, place: Place) -> Iterator[Cell]:
 
 def _doubted(place: Place) -> str:
     """Name the newest of those of which nothing proves who made them."""
-    names = sorted(place.shelf.doubts, reverse=True)
+    names = sorted(place.listing.doubts, reverse=True)
     more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
     told = f"nothing proves who made {', '.join(names[:SHOWN])}{more}"
     if not place.strange:
@@ -124,7 +124,7 @@ def document(report: Report) -> dict[str, object]:
                 "late": report.late(place),
                 "verdict": verdict(report, place),
                 "backups": [_document(each, place) for each in place.verdicts],
-                "unknown": dict(place.shelf.unknown),
+                "unknown": dict(place.listing.unknown),
             }
             for place in report.places
         ],
@@ -143,7 +143,7 @@ def _document(verdict: Verdict, place: Place) -> dict[str, object]:
         "drilled": found.drilled if found.drills else None,
         "kept_for": list(verdict.why),
         "ahead": verdict.ahead or None,
-        "doubt": place.shelf.doubts.get(found.name),
+        "doubt": place.listing.doubts.get(found.name),
     }
 
 

@@ -29,7 +29,7 @@ def restore(
     from ..console.arriving import arriving
     from ..desired.inventory import reader
     from ..errors import UsageError
-    from ..operations.backups.fetch import Fetching, located
+    from ..operations.backups.fetch import Fetcher, located
     from ..operations.recovery.backup_checks import refuse_newer
     from ..operations.recovery.rebuild import hint_on_lost_host
     from ..operations.recovery.restore import restore as operation
@@ -66,7 +66,7 @@ def restore(
     with spool(spool_dir()) as folder:
         stores, name = located(cluster, from_, ways_on(out).password)
         with arriving(out, "fetch the backup") as sent:
-            fetching = Fetching(cluster, stores, folder, sent, foreign=foreign)
+            fetching = Fetcher(cluster, stores, folder, sent, foreign=foreign)
             source = fetching.take(name, with_pki=Store.beside(cluster).load() is None)
         refuse_newer(cluster, source)
         refuse_beyond_quota(cluster, source.name, source.path.stat().st_size)

@@ -11,8 +11,8 @@ from stat import S_IMODE
 import pytest
 
 from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.listing import look
 from etcdctl_remote.backups.sftp import SftpFolder
-from etcdctl_remote.backups.shelf import look
 from etcdctl_remote.desired.inventory.places import parse
 from etcdctl_remote.errors import Failed, HostKeyRefused, Refused, Unreachable
 from tests.unit.backups.stored import NOW, manifest, store

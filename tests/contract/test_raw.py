@@ -13,7 +13,7 @@ import pytest
 from etcdctl_remote.backups.drill import Unrestorable, here
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.errors import UsageError
-from etcdctl_remote.operations.backups.fetch import Fetching, Source, located
+from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, located
 from etcdctl_remote.plan.steps.snapshot import Damaged
 from tests.conftest import NEWEST, Release
 from tests.contract.test_drill import files
@@ -54,9 +54,9 @@ def test_a_database_file(programs: Release, tmp_path: Path) -> None:
     late = (data / "member/snap/db").read_bytes()
     given = files(tmp_path / "pki", datetime.now(UTC))
 
-    def fetched(text: Path) -> Source:
+    def fetched(text: Path) -> FetchedBackup:
         stores, name = located(cluster(), str(text))
-        return Fetching(cluster(), stores, spool).take(name)
+        return Fetcher(cluster(), stores, spool).take(name)
 
     with pytest.raises(UsageError, match="is a folder") as caught:
         fetched(data)
@@ -74,4 +74,4 @@ def test_a_database_file(programs: Release, tmp_path: Path) -> None:
         here(release, given, fetched(tmp_path / "torn/db").path, tmp_path / "drills")
     (tmp_path / "torn/none").write_bytes(b"\1" * 4096)
     with pytest.raises(Damaged, match="no whole snapshot"):
-        Fetching(cluster(), [Folder(tmp_path / "torn")], spool).take("none")
+        Fetcher(cluster(), [Folder(tmp_path / "torn")], spool).take("none")

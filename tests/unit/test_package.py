@@ -23,7 +23,7 @@ PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
 
 LINK = re.compile(r"\]\((?![a-z]+:|#)([^)#\s]+)")
 """A relative link of Markdown."""
-EXTRAS = {"lab": ("lab/",), "offsite": ("backups/cloud.py", "backups/answers.py")}
+EXTRAS = {"lab": ("lab/",), "offsite": ("backups/cloud.py", "backups/cloud_errors.py")}
 """Where each extra is used."""
 
 

@@ -13,11 +13,11 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 
+from ...backups.listing import known, look, manifest_files, newest_pki
 from ...backups.manifest import Manifest, NoManifest
 from ...backups.order import newest_first
-from ...backups.shelf import known, look, newest_pki, papers
+from ...backups.provenance import Provenance
 from ...backups.store import Store
-from ...backups.witness import Witness
 from ...desired.inventory.places import copying, is_address
 from ...errors import Failed, Problem, Refused, UsageError, bare, unchanged
 from ...plan.steps.snapshot import Damaged
@@ -73,7 +73,7 @@ class Certificates:
         return f"`certs.restore --from {shlex.quote(f'{self.url}/{self.name}')}`"
 
 
-def named(stores: Sequence[Store], name: str, by: Witness) -> Copies:
+def named(stores: Sequence[Store], name: str, by: Provenance) -> Copies:
     """Find a backup by its name, drilled or not; where somebody speaks for a copy, only such ones."""
     found: list[Copy] = []
     silent: dict[str, Problem] = {}
@@ -96,7 +96,7 @@ def named(stores: Sequence[Store], name: str, by: Witness) -> Copies:
 
 
 @dataclass
-class Seen:
+class Catalog:
     """What lies in all stores, by name, which begins with the date."""
 
     made: Sequence[str] = ()
@@ -156,8 +156,8 @@ class Seen:
                 yield f"{other} was not taken: it was made before {name}, so a clock was wrong when it was dated"
 
 
-def _seen(stores: Sequence[Store], cluster: str, now: datetime, by: Witness) -> Seen:
-    seen = Seen(by.made)
+def _seen(stores: Sequence[Store], cluster: str, now: datetime, by: Provenance) -> Catalog:
+    seen = Catalog(by.made)
     for store in stores:
         try:
             found = look(store, cluster, by)
@@ -182,7 +182,7 @@ def _seen(stores: Sequence[Store], cluster: str, now: datetime, by: Witness) -> 
     return seen
 
 
-def latest(stores: Sequence[Store], cluster: str, now: datetime, by: Witness) -> Copies:
+def latest(stores: Sequence[Store], cluster: str, now: datetime, by: Provenance) -> Copies:
     """Find the newest backup that passed its drill; Refused where the operator has to choose.
 
     Earlier releases did not sign, so an unproven backup is taken with a warning. It is not taken if it is newer than a
@@ -208,7 +208,7 @@ def latest(stores: Sequence[Store], cluster: str, now: datetime, by: Witness) ->
     return replace(copies, silent={**seen.silent, **copies.silent}, passed=passed)
 
 
-def _passed_over(seen: Seen, newest: str) -> Iterator[str]:
+def _passed_over(seen: Catalog, newest: str) -> Iterator[str]:
     """Name what may be newer than the backup that is taken, and why it was not."""
     for url, why in seen.silent.items():
         yield f"{url} did not answer, and may have a newer one: {why.message}"
@@ -221,7 +221,7 @@ def _passed_over(seen: Seen, newest: str) -> Iterator[str]:
     yield from some(seen.misdated(newest))
 
 
-def _none_drilled(seen: Seen, cluster: str) -> Refused:
+def _none_drilled(seen: Catalog, cluster: str) -> Refused:
     untried = dict(sorted(seen.untried.items())[-SHOWN:])
     ways = list(dict.fromkeys(problem.hint for problem in seen.silent.values() if problem.hint))
     if untried or not ways:
@@ -233,7 +233,7 @@ def _none_drilled(seen: Seen, cluster: str) -> Refused:
     )
 
 
-def _unclear(seen: Seen) -> Refused:
+def _unclear(seen: Catalog) -> Refused:
     """Say which backups there are to choose from, where the newest is not surely ours."""
     if seen.last:
         why = f"it is newer than {seen.last}, the last drilled one that is surely ours"
@@ -247,7 +247,7 @@ def _unclear(seen: Seen) -> Refused:
     return Refused(f"nothing proves who made {seen.newest}, and {why}; {CHANGED}", way, dict(untried))
 
 
-def _either(seen: Seen) -> Refused:
+def _either(seen: Catalog) -> Refused:
     """Say which two backups may be the newest, and what decides it."""
     dated, higher = seen.known[seen.newest], seen.known[seen.rival]
     return Refused(
@@ -258,7 +258,7 @@ def _either(seen: Seen) -> Refused:
     )
 
 
-def _undated(seen: Seen) -> Refused:
+def _undated(seen: Catalog) -> Refused:
     """Say that the newest has a date to come, and which one is the newest that has none."""
     past = next((name for name in seen.order if name in seen.drilled and name not in seen.ahead), "")
     return Refused(
@@ -286,7 +286,7 @@ def certificates(stores: Iterable[Store], cluster: str) -> Certificates | None:
     return max(found, key=lambda each: (each.name, not is_address(each.url)), default=None)
 
 
-def _copy(store: Store, there: Mapping[str, int], name: str, by: Witness) -> Copy:
+def _copy(store: Store, there: Mapping[str, int], name: str, by: Provenance) -> Copy:
     try:
         found = _manifest(store, there, name, by)
     except Problem as problem:
@@ -307,9 +307,9 @@ def _larger(found: Manifest, size: int) -> Damaged | None:
     )
 
 
-def _manifest(store: Store, there: Collection[str], name: str, by: Witness) -> Manifest | None:
+def _manifest(store: Store, there: Collection[str], name: str, by: Provenance) -> Manifest | None:
     """Read what is known of a backup; None where it has no manifest."""
-    names = papers(there, name)
+    names = manifest_files(there, name)
     try:
         found = known(store, name, names, by)
     except NoManifest as problem:

@@ -23,7 +23,7 @@ from ..session import Session, cache_dir, spool_dir
 
 
 @dataclass(frozen=True)
-class Range:
+class DrillSite:
     """Where a snapshot can be restored for a moment: on this computer, or gently on a node."""
 
     session: Session
@@ -68,7 +68,7 @@ class Range:
         return sorted(able, key=lambda name: (name == self.now.leader, name))
 
 
-def compared(at: Range, source: HostState, snapshot: Path, sent: Sent) -> tuple[Restored, Drill]:
+def compared(at: DrillSite, source: HostState, snapshot: Path, sent: Sent) -> tuple[Restored, Drill]:
     """Restore what was just taken, and compare: the revision, how many keys there are, HashKV at that revision.
 
     A cluster that compacts its history in between has another hash: then it is restored once more, and
@@ -85,7 +85,7 @@ def compared(at: Range, source: HostState, snapshot: Path, sent: Sent) -> tuple[
         why = f"HashKV was not compared: {source.node} compacts its history faster than that is restored"
     same = theirs is None or theirs == mine
     if theirs and not same:
-        why = f"{source.node} has {told(theirs)}; restored it is {told(mine)}"
+        why = f"{source.node} has {describe(theirs)}; restored it is {describe(mine)}"
     before = source.endpoint.revision if source.endpoint else 0
     if mine.revision < before:
         same, why = (
@@ -120,7 +120,7 @@ def asked(session: Session, source: HostState, mine: Content, whole: int) -> tup
     return replace(found, hash=mine.hash, compacted=mine.compacted), why
 
 
-def told(content: Content) -> str:
+def describe(content: Content) -> str:
     """Write what a member holds."""
     hashed = f", HashKV {content.hash:08x}" if content.hash else ""
     return f"{content.keys} keys at revision {content.revision}{hashed}"

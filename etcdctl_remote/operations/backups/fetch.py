@@ -14,12 +14,12 @@ from pathlib import Path
 from ...backups.folder import Folder
 from ...backups.manifest import Content, Manifest, pki_of
 from ...backups.open import Ask, file_of, opened, store_of
+from ...backups.provenance import read_provenance
 from ...backups.raw import complete, is_database
 from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import unseal
 from ...backups.spool import refuse_full
 from ...backups.store import Sent, Store, at_most
-from ...backups.witness import witness
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Problem, Refused, UsageError, bare, unchanged
@@ -35,7 +35,7 @@ MEMBERS = 50
 
 
 @dataclass(frozen=True)
-class Source:
+class FetchedBackup:
     """A snapshot on this computer, in the clear and whole, and what is known of it."""
 
     path: Path
@@ -84,7 +84,7 @@ def located(cluster: ClusterSpec, text: str, ask: Ask | None = None) -> tuple[Se
 
 
 @dataclass(frozen=True)
-class Fetching:
+class Fetcher:
     """What a backup is brought with: for which cluster, from where, to which folder of ours."""
 
     cluster: ClusterSpec
@@ -94,12 +94,12 @@ class Fetching:
     foreign: bool = False
     """Whether another cluster's is taken, too."""
 
-    def take(self, name: str, *, with_pki: bool = False) -> Source:
+    def take(self, name: str, *, with_pki: bool = False) -> FetchedBackup:
         """Bring one, by its name, or the `latest` that could be restored: the first copy that is what it should be.
 
         Refused if none is.
         """
-        by = witness(self.cluster)
+        by = read_provenance(self.cluster)
         copies = (
             latest(self.stores, self.cluster.name, datetime.now(UTC), by)
             if name == LATEST
@@ -123,7 +123,7 @@ class Fetching:
                 return replace(found, elsewhere=elsewhere, passed=passed, foreign=self.foreign)
         raise _none_sound(copies.found[0].name, {**bad, **copies.silent})
 
-    def _brought(self, copy: Copy, *, with_pki: bool) -> Source:
+    def _brought(self, copy: Copy, *, with_pki: bool) -> FetchedBackup:
         """Fetch one copy, the certificates first, as they are small; a Problem if it is not what it should be."""
         if copy.problem:
             raise copy.problem
@@ -141,7 +141,7 @@ class Fetching:
             complete(path)
         _refuse_damaged(path, found)
         members = {} if found else _listed(path)
-        return Source(path, copy.name, found, pki, members=members, doubt=copy.doubt, raw=raw)
+        return FetchedBackup(path, copy.name, found, pki, members=members, doubt=copy.doubt, raw=raw)
 
     def _certificates(self, store: Store, found: Manifest) -> Path:
         """Fetch them; they stay encrypted, but have to open, and to be those that were signed, if they were."""

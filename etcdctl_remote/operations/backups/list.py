@@ -7,12 +7,12 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from pathlib import Path
 
+from ...backups.listing import Listing, look
 from ...backups.manifest import Manifest
 from ...backups.order import newest_first
+from ...backups.provenance import read_provenance
 from ...backups.retention import Verdict, judge
-from ...backups.shelf import Shelf, look
 from ...backups.store import Store
-from ...backups.witness import witness
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
 from ...remote.fleet import Fleet
@@ -35,7 +35,7 @@ class Place:
     """One store: what it has of the cluster, or why it does not tell."""
 
     url: str
-    shelf: Shelf = field(default_factory=Shelf)
+    listing: Listing = field(default_factory=Listing)
     verdicts: tuple[Verdict, ...] = ()
     """The newest first; before them those that claim to be taken in the future."""
     problem: Problem | None = None
@@ -92,10 +92,10 @@ class Report:
 
 def listed(cluster: ClusterSpec, stores: Iterable[Store], now: datetime) -> Report:
     """Read all stores side by side; one that does not answer does not hide the others."""
-    there, by = {store.url: store for store in stores}, witness(cluster)
+    there, by = {store.url: store for store in stores}, read_provenance(cluster)
     places = []
     for url, found in Fleet({}).spread(there, lambda store: look(store, cluster.name, by)).items():
-        if isinstance(found, Shelf):
+        if isinstance(found, Listing):
             strange = by.strange(found.doubts)
             verdicts = judge(found.manifests, cluster.backup.keep, now, strange, by.made)
             places.append(

@@ -43,7 +43,7 @@ def prune(report: Report, stores: Iterable[Store], agreed: Callable[[], bool], t
 def staying(report: Report) -> Iterator[str]:
     """Say what stays as nobody knows what it is: a backup whose manifest is damaged, or not there yet."""
     for place in report.places:
-        yield from some(f"{place.url}: {name} stays: {why}" for name, why in place.shelf.unknown.items())
+        yield from some(f"{place.url}: {name} stays: {why}" for name, why in place.listing.unknown.items())
 
 
 def _emptied(store: Store, place: Place, tell: Listener) -> Iterator[Manifest]:
@@ -52,12 +52,12 @@ def _emptied(store: Store, place: Place, tell: Listener) -> Iterator[Manifest]:
         step, began = f"delete {backup.name}", time.monotonic()
         tell(StepStarted(store.url, step))
         try:
-            for name in filter(None, (backup.pki, backup.name, *place.shelf.papers[backup.name])):
+            for name in filter(None, (backup.pki, backup.name, *place.listing.manifest_files[backup.name])):
                 store.remove(name)
         except Problem as problem:
             tell(StepFailed(store.url, step, problem.message))
             raise
         tell(StepDone(store.url, step, time.monotonic() - began))
         yield backup
-    for name in place.shelf.orphans:
+    for name in place.listing.orphans:
         store.remove(name)

@@ -40,8 +40,8 @@ from ...plan.steps import snapshot
 from ...quantities import age
 from ..progress import LAPTOP, Doing
 from ..session import Session
-from .drill import Range, compared
-from .signing import vouched
+from .drill import DrillSite, compared
+from .signing import sign_and_record
 
 
 @dataclass(frozen=True)
@@ -74,7 +74,7 @@ def backup(
     apart = ahead_of(now, datetime.now(UTC))
     if apart:
         session.ways.tell(_misdated(apart))
-    source = now.hosts[chosen(now, node)]
+    source = now.hosts[choose_member(now, node)]
     doing = Doing(session, 2 + drill)
     taken_at = datetime.now(UTC) - max(apart, timedelta(0))
     path = folder / name_of(cluster.name, taken_at)
@@ -86,7 +86,7 @@ def backup(
         found, path = _sealed(found, path, cluster.backup.encrypt)
     if pki:
         found = replace(found, pki=pki_of(path.name), pki_sha256=hashlib.sha256(pki).hexdigest())
-    found = vouched(session, found)
+    found = sign_and_record(session, found)
     stored, refused = _store(doing, stores, _files(found, path, pki))
     home = cluster.source.parent
     made = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
@@ -112,7 +112,7 @@ def _misdated(apart: timedelta) -> str:
 
 def _drill(doing: Doing, now: ClusterState, found: Manifest, path: Path) -> tuple[Manifest, tuple[str, ...]]:
     """Restore it once; say what is wrong. It is stored whatever comes out: it may be the last there ever is."""
-    at = Range(doing.session, now, Version.leading(found.version))
+    at = DrillSite(doing.session, now, Version.leading(found.version))
     try:
         with doing.stage("restore it once, and compare", size=found.size) as sent:
             restored, result = compared(at, now.hosts[found.node], path, sent)
@@ -166,7 +166,7 @@ def sealed_pki(cluster: ClusterSpec) -> bytes:
     return encrypt(pack(found), cluster.backup.encrypt)
 
 
-def chosen(now: ClusterState, node: str = "") -> str:
+def choose_member(now: ClusterState, node: str = "") -> str:
     """Choose whom to ask: a voter that has kept up, a follower if there is one, the best of them."""
     sound = {m.name for m in board(now).members if m.voter and m.live and m.lag <= LAG and not m.corrupt}
     able = {

@@ -1,18 +1,18 @@
-"""Have somebody speak for a backup of ours: the store's key signs what is known of it, and the journal notes it."""
+"""Prove that a backup is ours: sign its manifest, and record it in the journal."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
 from ...backups.manifest import Manifest
-from ...backups.witness import signed
+from ...backups.provenance import signed
 from ...errors import Problem
 from ...pki.signing import FILE
 from ...plan.events import BackedUp
 from ..session import Session
 
 
-def vouched(session: Session, found: Manifest) -> Manifest:
+def sign_and_record(session: Session, found: Manifest) -> Manifest:
     """Sign what is known of a backup, and note its sum before it is stored.
 
     One that cannot be signed is stored all the same: the journal speaks for it, on this computer only, and that is told.

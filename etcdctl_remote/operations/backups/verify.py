@@ -13,11 +13,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from ...backups.drill import Restored, Unrestorable
+from ...backups.listing import look, note
 from ...backups.manifest import Drill, Manifest
 from ...backups.order import newest_first
-from ...backups.shelf import look, note
+from ...backups.provenance import Provenance, read_provenance
 from ...backups.store import Sent, Store
-from ...backups.witness import Witness, witness
 from ...desired.inventory.model import Version
 from ...errors import Problem, Refused, UsageError
 from ...observed.state import ClusterState
@@ -25,9 +25,9 @@ from ...plan.steps.snapshot import Damaged
 from ..progress import LAPTOP, Doing
 from ..session import Session
 from .copies import some
-from .drill import Range, told
-from .fetch import Fetching
-from .signing import vouched
+from .drill import DrillSite, describe
+from .fetch import Fetcher
+from .signing import sign_and_record
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ def verify(
 ) -> Verification:
     """Sum up and restore the newest backup of each store, or the one of that name, or all there are."""
     now = session.observe() if session.fleet.hosts else ClusterState({})
-    run = _Run(session, now, witness(session.cluster), folder)
+    run = _Run(session, now, read_provenance(session.cluster), folder)
     found: list[tuple[Store, Manifest]] = []
     silent: list[Problem] = []
     for store in stores:
@@ -86,31 +86,31 @@ class _Run:
 
     session: Session
     now: ClusterState
-    by: Witness
+    by: Provenance
     folder: Path
 
     def choose(self, store: Store, name: str, *, everything: bool) -> Sequence[Manifest]:
         """List the backups that are meant, the newest first; a proven one counts as the newest before an unproven one."""
-        shelf = look(store, self.session.cluster.name, self.by)
-        there = shelf.manifests
-        if name in shelf.unknown:
+        listing = look(store, self.session.cluster.name, self.by)
+        there = listing.manifests
+        if name in listing.unknown:
             raise Refused(
-                f"{store.url}: {name} is no backup: {shelf.unknown[name]}", "take another: `backup.list`"
+                f"{store.url}: {name} is no backup: {listing.unknown[name]}", "take another: `backup.list`"
             )
         if name:
             return [each for each in there if each.name == name]
         for line in some(
-            f"{store.url}: {other} was passed over: {why}" for other, why in shelf.unknown.items()
+            f"{store.url}: {other} was passed over: {why}" for other, why in listing.unknown.items()
         ):
             self.session.ways.tell(line)
         if everything:
             return there
         dated = newest_first(
             (each for each in there if not each.ahead(datetime.now(UTC))),
-            self.by.strange(shelf.doubts),
+            self.by.strange(listing.doubts),
             self.by.made,
         )
-        return [each for each in dated if each.name not in shelf.doubts][:1] or dated[:1] or there[:1]
+        return [each for each in dated if each.name not in listing.doubts][:1] or dated[:1] or there[:1]
 
     def drill(self, known: Manifest, store: Store, doing: Doing) -> Verified:
         """Restore one. What is wrong with it is noted beside it; what is wrong with the way to it is only told."""
@@ -135,7 +135,7 @@ class _Run:
         try:
             if doubt and known.signature:
                 raise Refused(doubt)
-            known = known if doubt else vouched(self.session, known)
+            known = known if doubt else sign_and_record(self.session, known)
             note(store, known)
         except Problem as error:
             self.session.ways.tell(
@@ -147,18 +147,18 @@ class _Run:
         """Restore with the release that saved it, or with the cluster's if that one is gone."""
         newer = max(saved_by, self.session.cluster.version)
         try:
-            return Range(self.session, self.now, saved_by).restore(path, lambda size: None)
+            return DrillSite(self.session, self.now, saved_by).restore(path, lambda size: None)
         except Refused:
             if newer == saved_by:
                 raise
-            return Range(self.session, self.now, newer).restore(path, lambda size: None)
+            return DrillSite(self.session, self.now, newer).restore(path, lambda size: None)
 
     def _fetch_and_restore(self, known: Manifest, store: Store, sent: Sent) -> Restored:
         with TemporaryDirectory(dir=self.folder) as own:
-            source = Fetching(self.session.cluster, (store,), Path(own), sent).take(known.name)
+            source = Fetcher(self.session.cluster, (store,), Path(own), sent).take(known.name)
             if source.manifest != known:  # what comes out would be signed with what was known before
                 raise Refused("its manifest was changed meanwhile; run it again")
             found = self._restore(Version.leading(known.version), source.path)
         if known.content and known.content != found.content:
-            raise Damaged(f"it holds {told(found.content)}, and should hold {told(known.content)}")
+            raise Damaged(f"it holds {describe(found.content)}, and should hold {describe(known.content)}")
         return found

@@ -66,14 +66,14 @@ def advise(found: Mapping[str, Mapping[str, int]]) -> Iterator[str]:
 
 def backed_up(cluster: ClusterSpec) -> str:
     """Say that there are backups on this computer of a cluster that is nowhere; empty where there are none."""
+    from ...backups.listing import look as list_backups
     from ...backups.open import store_of
-    from ...backups.shelf import look as on_shelf
 
     for place in cluster.backup.to:
         if is_address(place):
             continue
         try:
-            found = on_shelf(store_of(place, cluster.source), cluster.name).manifests
+            found = list_backups(store_of(place, cluster.source), cluster.name).manifests
         except Problem:
             continue
         if found:

@@ -8,10 +8,10 @@ from urllib.parse import urlsplit
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
-from ..backups.fetch import Source
+from ..backups.fetch import FetchedBackup
 
 
-def refuse_newer(cluster: ClusterSpec, backup: Source) -> None:
+def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     """Refuse what a later line of etcd has saved: an older one may not know what it finds there."""
     saved = Version.leading(backup.manifest.version) if backup.manifest else cluster.version
     if saved.line != cluster.version.line and saved > cluster.version:
@@ -22,7 +22,7 @@ def refuse_newer(cluster: ClusterSpec, backup: Source) -> None:
         )
 
 
-def refuse_other_cluster(cluster: ClusterSpec, backup: Source) -> None:
+def refuse_other_cluster(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     """Refuse a file without a manifest that lists only members of another cluster, unless `--foreign` was given."""
     if not backup.foreign and _all_unknown(cluster, backup.members):
         raise Refused(
@@ -50,17 +50,17 @@ def _host(url: str) -> str | None:
         return None
 
 
-def cost(cluster: ClusterSpec, backup: Source) -> str:
+def cost(cluster: ClusterSpec, backup: FetchedBackup) -> str:
     """Say why the question takes the cluster's name."""
     return "; ".join(filter(None, (_lost(cluster, backup), backup.unproven)))
 
 
-def _lost(cluster: ClusterSpec, backup: Source) -> str:
+def _lost(cluster: ClusterSpec, backup: FetchedBackup) -> str:
     when = f"{backup.manifest.taken_at:%Y-%m-%d %H:%M} UTC" if backup.manifest else f"{backup.name} was saved"
     return f"all that was written after {when} is lost to {cluster.name}"
 
 
-def notes(cluster: ClusterSpec, now: ClusterState, backup: Source) -> Iterator[str]:
+def notes(cluster: ClusterSpec, now: ClusterState, backup: FetchedBackup) -> Iterator[str]:
     """Say what is lost, who made the backup, and which cluster it is from."""
     yield _lost(cluster, backup)
     if backup.unproven:
@@ -78,7 +78,7 @@ def notes(cluster: ClusterSpec, now: ClusterState, backup: Source) -> Iterator[s
         )
 
 
-def _without_manifest(cluster: ClusterSpec, backup: Source) -> Iterator[str]:
+def _without_manifest(cluster: ClusterSpec, backup: FetchedBackup) -> Iterator[str]:
     yield f"no manifest lies beside {backup.name}: whose it is, and when it was saved, nobody says"
     if backup.raw:
         yield (

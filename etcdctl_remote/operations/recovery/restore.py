@@ -22,8 +22,8 @@ from ...backups.drill import Restored
 from ...errors import Refused
 from ...pki.generation import refuse_other_nodes
 from ...plan.step import Plan
-from ..backups.drill import Range
-from ..backups.fetch import Source
+from ..backups.drill import DrillSite
+from ..backups.fetch import FetchedBackup
 from ..consent import Consent
 from ..rollout.apply import archives
 from ..rollout.desired_state import Wish
@@ -39,7 +39,7 @@ from .trial_restore import trial_notes, trial_restore
 from .verify_members import verify_members
 
 
-def restore(session: Session, consent: Consent, backup: Source) -> Plan:
+def restore(session: Session, consent: Consent, backup: FetchedBackup) -> Plan:
     """Make every member serve what a backup holds."""
     cluster = resolved(session.cluster)
     backup_checks.refuse_other_cluster(cluster, backup)
@@ -50,7 +50,7 @@ def restore(session: Session, consent: Consent, backup: Source) -> Plan:
     other_members.refuse_running(session, cluster, now)
     want = replace(want, archives=archives(session, cluster.version, now, consent.dry_run))
     trial = trial_restore(
-        Range(session, now, cluster.version, want.generation), backup, dry_run=consent.dry_run
+        DrillSite(session, now, cluster.version, want.generation), backup, dry_run=consent.dry_run
     )
 
     at, content = datetime.now(UTC), trial.content if trial else backup.content
@@ -72,7 +72,7 @@ def restore(session: Session, consent: Consent, backup: Source) -> Plan:
     return todo
 
 
-def plan(job: Rebuild, backup: Source, trial: Restored | None) -> Plan:
+def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
     """Prepare while the old cluster serves; then stop all members, swap the data, and start all."""
     cluster, now = job.cluster, job.now
     stages = (

@@ -13,12 +13,12 @@ from ...errors import Refused
 from ...pki.keyring import Keyring
 from ...pki.store import Store
 from ...plan.step import Plan
-from ..backups.fetch import Source
+from ..backups.fetch import FetchedBackup
 from ..certificates import backup as certs_backup
 from ..consent import Consent
 
 
-def restore_certificates(cluster: ClusterSpec, backup: Source, consent: Consent) -> str:
+def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str:
     """Put them in place and say what was done. Refused if only another backup has them: a new CA locks out clients."""
     store = Store.beside(cluster)
     if store.load() is not None:

@@ -7,12 +7,12 @@ from dataclasses import replace
 
 from ...backups.drill import NoRoom, Restored
 from ...errors import Refused
-from ..backups.drill import Range, told
-from ..backups.fetch import Source
+from ..backups.drill import DrillSite, describe
+from ..backups.fetch import FetchedBackup
 from ..progress import Doing
 
 
-def trial_restore(site: Range, source: Source, *, dry_run: bool) -> Restored | None:
+def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> Restored | None:
     """Restore it once; Refused if it differs from its manifest.
 
     None if there is no etcd or no room for the trial, and no running member would be stopped for an untried backup.
@@ -31,14 +31,14 @@ def trial_restore(site: Range, source: Source, *, dry_run: bool) -> Restored | N
         wanted = replace(wanted, hash=found.content.hash)
     if wanted and wanted != found.content:
         raise Refused(
-            f"{source.name} is not what its manifest says: {told(found.content)}, and it should be {told(wanted)}; "
+            f"{source.name} is not what its manifest says: {describe(found.content)}, and it should be {describe(wanted)}; "
             "nothing was changed",
             "`backup.list` names others",
         )
     return found
 
 
-def trial_notes(source: Source, trial: Restored | None) -> Iterator[str]:
+def trial_notes(source: FetchedBackup, trial: Restored | None) -> Iterator[str]:
     """Say what the trial found, or that there was none."""
     if trial is None:
         yield (
@@ -46,7 +46,7 @@ def trial_notes(source: Source, trial: Restored | None) -> Iterator[str]:
             "run, that is done on a node before anything is changed"
         )
         return
-    yield f"{source.name} was restored once: {told(trial.content)}"
+    yield f"{source.name} was restored once: {describe(trial.content)}"
     yield from (f"an alarm comes along: {alarm}; `alarms.resolve`" for alarm in trial.alarms)
     if trial.auth:
         yield "etcd's auth comes along, switched on: with the users and passwords of that time"

@@ -6,7 +6,7 @@ from ...backups.drill import Compacted, held
 from ...backups.manifest import Content
 from ...errors import Failed
 from ...observed.state import ClusterState
-from ..backups.drill import told
+from ..backups.drill import describe
 from ..rollout.data_checks import LARGEST
 from ..session import Session
 from .revisions import first_revision
@@ -32,9 +32,9 @@ def verify_members(
     content, *others = set(found.values())
     if others or (backup and content.keys != backup.keys):
         raise Failed(
-            f"the members are up, and do not hold {f'the {told(backup)} of the backup' if backup else 'the same'}",
+            f"the members are up, and do not hold {f'the {describe(backup)} of the backup' if backup else 'the same'}",
             "`restore` again, or another backup (`backup.list`)",
-            {name: told(each) for name, each in found.items()},
+            {name: describe(each) for name, each in found.items()},
         )
     why = "; revisions went on, so that whoever watches notices" if "--mark-compacted" in command else ""
-    session.ways.tell(f"every member holds {told(content)}{why}")
+    session.ways.tell(f"every member holds {describe(content)}{why}")

@@ -12,10 +12,10 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from itertools import accumulate
 
+from ...backups.listing import look
 from ...backups.open import store_of
-from ...backups.shelf import look
+from ...backups.provenance import read_provenance
 from ...backups.store import Store
-from ...backups.witness import witness
 from ...desired.inventory.durations import duration
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
@@ -53,11 +53,11 @@ def known(
 
 
 def _backups(cluster: ClusterSpec, folders: Iterable[Store], cluster_id: int) -> Iterator[Mark]:
-    by = witness(cluster)
+    by = read_provenance(cluster)
     for folder in folders:
         with suppress(Problem):
-            shelf = look(folder, cluster.name, by)
-            ours = [each for each in shelf.manifests if each.name not in by.strange(shelf.doubts)]
+            listing = look(folder, cluster.name, by)
+            ours = [each for each in listing.manifests if each.name not in by.strange(listing.doubts)]
             for found in ours:
                 if found.content and found.cluster_id == cluster_id:
                     taken = found.taken_at + timedelta(seconds=found.seconds)

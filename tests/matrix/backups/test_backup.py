@@ -26,7 +26,7 @@ from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, each
-from etcdctl_remote.operations.backups.fetch import Fetching
+from etcdctl_remote.operations.backups.fetch import Fetcher
 from etcdctl_remote.plan.journal import beside, read
 from tests.cluster import clients, drive, kept, proof, secrets
 from tests.cluster.killing import CUT, KILLED, Cut, at_each, cuts, last_run
@@ -190,7 +190,7 @@ def _refused_if_damaged(lab: Lab, name: str, folder: Path) -> None:
         path.write_bytes(content)
         manifest.write_text(json.dumps(told | lies), "utf-8")
         with pytest.raises(Refused, match="nothing was changed") as found, spool(folder / "spool") as own:
-            Fetching(cluster, [Folder(folder)], own).take(name)
+            Fetcher(cluster, [Folder(folder)], own).take(name)
         return found.value
 
     for at in range(0, len(good), -(-len(good) // 200)):

@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.listing import note
 from etcdctl_remote.backups.manifest import Content, Drill, Manifest, name_of
-from etcdctl_remote.backups.shelf import note
 from etcdctl_remote.pki import signing
 from etcdctl_remote.pki.signing import Signer
 

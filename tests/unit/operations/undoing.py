@@ -8,7 +8,7 @@ from pathlib import Path
 
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.observed.wal import State, Tail
-from etcdctl_remote.operations.backups.fetch import Source
+from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.ownership import kept_path
 from etcdctl_remote.operations.recovery import restore, undo_renames
@@ -63,7 +63,7 @@ def job(want: Wish, now: ClusterState, snapshot: Path, at: datetime = AT, task: 
     return Rebuild(task, want, now, snapshot, command, at, to_continue(want.cluster, now, {}, at))
 
 
-def plan_restore(want: Wish, now: ClusterState, backup: Source, at: datetime = AT) -> Plan:
+def plan_restore(want: Wish, now: ClusterState, backup: FetchedBackup, at: datetime = AT) -> Plan:
     return restore.plan(job(want, now, backup.path, at), backup, None)
 
 

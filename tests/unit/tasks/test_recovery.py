@@ -13,7 +13,7 @@ import pytest
 
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.manifest import pki_of
-from etcdctl_remote.backups.witness import signed
+from etcdctl_remote.backups.provenance import signed
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.operations.backups.save import sealed_pki

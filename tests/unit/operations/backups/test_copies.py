@@ -11,12 +11,12 @@ import pytest
 
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.manifest import Manifest, pki_of
+from etcdctl_remote.backups.provenance import signed
 from etcdctl_remote.backups.store import Sent
-from etcdctl_remote.backups.witness import signed
 from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups.copies import SHOWN
-from etcdctl_remote.operations.backups.fetch import Fetching, Source
+from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher
 from etcdctl_remote.pki.signing import Signer
 from etcdctl_remote.plan.events import BackedUp
 from etcdctl_remote.plan.journal import Journal, beside
@@ -52,13 +52,13 @@ def ours(folder: Folder, found: Manifest, signer: Signer) -> Manifest:
     return put(folder, signed(sized(found), signer))
 
 
-def take(cluster: ClusterSpec, *stores: Folder, name: str = "latest") -> Source:
+def take(cluster: ClusterSpec, *stores: Folder, name: str = "latest") -> FetchedBackup:
     """Bring a backup to a folder of its own."""
     own = cluster.source.parent / "spool"
     own.mkdir(exist_ok=True)
     for left in own.iterdir():
         left.unlink()
-    return Fetching(cluster, stores, own).take(name)
+    return Fetcher(cluster, stores, own).take(name)
 
 
 def test_a_forged_one_is_not_the_latest(
@@ -187,7 +187,7 @@ def test_the_certificates_are_covered(
     (stores[0].path / known.pki).write_bytes(b"others")
     (tmp_path / "own").mkdir()
     with pytest.raises(Damaged, match=f"{known.pki} is not what was stored"):
-        Fetching(cluster, [stores[0]], tmp_path / "own").take("latest", with_pki=True)
+        Fetcher(cluster, [stores[0]], tmp_path / "own").take("latest", with_pki=True)
 
 
 def test_a_file_that_has_grown(cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]) -> None:

@@ -14,7 +14,7 @@ from etcdctl_remote.backups.drill import Restored
 from etcdctl_remote.backups.manifest import Content, Drill
 from etcdctl_remote.errors import CommandFailed, ConnectionLost, Problem
 from etcdctl_remote.observed.state import ClusterState, HostState, Told
-from etcdctl_remote.operations.backups.drill import Range, compared
+from etcdctl_remote.operations.backups.drill import DrillSite, compared
 from etcdctl_remote.remote.host import Command, Result
 from tests.unit.operations.here import said, session
 
@@ -45,7 +45,7 @@ class Copy:
 
     compacted: list[int] = field(default_factory=list)
 
-    def __call__(self, at: Range, snapshot: Path, sent: object, compact: int = 0) -> Restored:
+    def __call__(self, at: DrillSite, snapshot: Path, sent: object, compact: int = 0) -> Restored:
         self.compacted.append(compact)
         return Restored(hashed(compact) if compact else MINE, (), False, "laptop", 1.0)
 
@@ -66,14 +66,14 @@ def copy() -> Copy:
 @pytest.fixture
 def compare(copy: Copy, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Compare:
     """Compare with what the member answers."""
-    monkeypatch.setattr(Range, "restore", lambda *given: copy(*given))
+    monkeypatch.setattr(DrillSite, "restore", lambda *given: copy(*given))
     snapshot = tmp_path / "x.db"
     snapshot.touch()
 
     def run(*answers: Content | Problem) -> tuple[Restored, Drill]:
         host: Any = Member(iter(answers))
         opened = session(host)
-        at = Range(opened, ClusterState({"n1": SOURCE}), opened.cluster.version)
+        at = DrillSite(opened, ClusterState({"n1": SOURCE}), opened.cluster.version)
         return compared(at, SOURCE, snapshot, lambda size: None)
 
     return run

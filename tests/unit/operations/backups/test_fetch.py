@@ -11,13 +11,13 @@ import pyrage
 import pytest
 
 from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.listing import note
 from etcdctl_remote.backups.manifest import Manifest, pki_of
 from etcdctl_remote.backups.seal import seal
-from etcdctl_remote.backups.shelf import note
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.backups.copies import Certificates
-from etcdctl_remote.operations.backups.fetch import Fetching, Source, located
+from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, located
 from etcdctl_remote.pki.keyring import encrypt
 from etcdctl_remote.plan.steps.snapshot import Damaged
 from etcdctl_remote.secret import Secret
@@ -61,8 +61,8 @@ def own(tmp_path: Path) -> Path:
     return path
 
 
-def latest(own: Path, *stores: Folder) -> Source:
-    return Fetching(cluster(), stores, own).take("latest")
+def latest(own: Path, *stores: Folder) -> FetchedBackup:
+    return Fetcher(cluster(), stores, own).take("latest")
 
 
 def test_latest_is_the_newest_that_could_be_restored(stores: tuple[Folder, Folder], own: Path) -> None:
@@ -130,15 +130,15 @@ def test_by_its_name(stores: tuple[Folder, Folder], own: Path) -> None:
     """From the first store that has it, drilled or not; a manifest that speaks of another backup is refused."""
     one, two = stores
     known = put(two, manifest(drilled=None))
-    assert Fetching(cluster(), stores, own).take(known.name).manifest == known
+    assert Fetcher(cluster(), stores, own).take(known.name).manifest == known
     with pytest.raises(UsageError, match=r"there is no other\.db"):
-        Fetching(cluster(), stores, own).take("other.db")
+        Fetcher(cluster(), stores, own).take("other.db")
     other = put(one, manifest(cluster="other"))
     with pytest.raises(Refused, match="is a backup of other, and this is the inventory of demo"):
-        Fetching(cluster(), stores, own).take(other.name)
+        Fetcher(cluster(), stores, own).take(other.name)
     (two.path / f"{known.name}.json").write_bytes(other.encode())
     with pytest.raises(Refused, match=f"is the manifest of {other.name}"):
-        Fetching(cluster(), stores, own).take(known.name)
+        Fetcher(cluster(), stores, own).take(known.name)
 
 
 def test_another_clusters_backup_on_purpose(stores: tuple[Folder, Folder], own: Path) -> None:
@@ -147,7 +147,7 @@ def test_another_clusters_backup_on_purpose(stores: tuple[Folder, Folder], own: 
     other = manifest(cluster="other")
     other = put(there, replace(other, pki=pki_of(other.name)))
     (there.path / other.pki).touch()
-    found = Fetching(cluster(), [there], own, foreign=True).take(other.name, with_pki=True)
+    found = Fetcher(cluster(), [there], own, foreign=True).take(other.name, with_pki=True)
     assert (found.manifest, found.pki) == (other, None)
 
 
@@ -164,7 +164,7 @@ def test_a_damaged_copy_is_passed_over(stores: tuple[Folder, Folder], own: Path,
     for folder in stores:
         put(folder, known)
     damage(stores[0].path / known.name)
-    found = Fetching(cluster(), stores, own).take(known.name if by_name else "latest")
+    found = Fetcher(cluster(), stores, own).take(known.name if by_name else "latest")
     assert found.path.read_bytes() == content(known)
     (said,) = found.passed
     assert said.startswith(
@@ -179,11 +179,11 @@ def test_what_was_drilled_well_comes_first(stores: tuple[Folder, Folder], own: P
     one, two = stores
     put(one, manifest(drilled=False))
     known = put(two, manifest())
-    found = Fetching(cluster(), stores, own).take(known.name)
+    found = Fetcher(cluster(), stores, own).take(known.name)
     assert (found.manifest, found.passed) == (known, ())
     found.path.unlink()
     damage(two.path / known.name)
-    found = Fetching(cluster(), stores, own).take("latest")
+    found = Fetcher(cluster(), stores, own).take("latest")
     assert found.manifest
     assert not found.manifest.drilled
     assert found.passed[-1].startswith(f"{two.url}: its copy of {known.name} was not taken")
@@ -201,7 +201,7 @@ def test_no_copy_is_sound(stores: tuple[Folder, Folder], own: Path) -> None:
     with pytest.raises(
         Refused, match=f"no store has a sound copy of {known.name}; nothing was changed"
     ) as caught:
-        Fetching(cluster(), (*stores, silent), own).take(known.name)
+        Fetcher(cluster(), (*stores, silent), own).take(known.name)
     said = caught.value.hosts
     assert "is no whole snapshot" in said[one.url]
     assert "is no manifest of a backup" in said[two.url]
@@ -232,7 +232,7 @@ def test_damaged_certificates_are_passed_over(
     damage(stores[0].path / known.pki)
     damage(stores[1].path / known.name)
     spec = replace(cluster(), backup=BackupSpec(identity=tmp_path / "identity"))
-    found = Fetching(spec, (*stores, third), own).take(known.name, with_pki=True)
+    found = Fetcher(spec, (*stores, third), own).take(known.name, with_pki=True)
     assert found.pki
     assert found.pki.read_bytes() == (third.path / known.pki).read_bytes()
     assert found.path.read_bytes() == plain.read_bytes()
@@ -249,7 +249,7 @@ def test_where_the_newest_certificates_lie(stores: tuple[Folder, Folder], own: P
     two.path.mkdir()
     for folder, name in zip((one, two, one), older, strict=True):
         (folder.path / pki_of(name)).touch()
-    fetching = Fetching(cluster(), (Folder(tmp_path / "file"), one, two), own)
+    fetching = Fetcher(cluster(), (Folder(tmp_path / "file"), one, two), own)
     found = fetching.take(known.name, with_pki=True).elsewhere
     assert found == Certificates(two.url, pki_of(manifest(NOW - 5 * HOUR).name))
 
@@ -267,7 +267,7 @@ def test_a_wrong_identity_is_no_damage(stores: tuple[Folder, Folder], own: Path,
         note(folder, replace(known, name=file.name, stored_size=size, stored_sha256=sum_))
     spec = replace(cluster(), backup=BackupSpec(identity=tmp_path / "identity"))
     with pytest.raises(UsageError, match="was not encrypted for"):
-        Fetching(spec, stores, own).take(f"{known.name}.age")
+        Fetcher(spec, stores, own).take(f"{known.name}.age")
 
 
 def test_encrypted_and_damaged_or_not_for_us(
@@ -284,13 +284,13 @@ def test_encrypted_and_damaged_or_not_for_us(
     sum_ = seal(one.path / plain.name, file, [str(mine.to_public())], lambda size: None)
     note(one, replace(sealed, stored_sha256=sum_, stored_size=file.stat().st_size))
 
-    def take(identity: str) -> Source:
+    def take(identity: str) -> FetchedBackup:
         spec = replace(cluster(), backup=BackupSpec(identity=tmp_path / identity))
         place = own / identity
         place.mkdir(exist_ok=True)
         for left in place.iterdir():
             left.unlink()
-        return Fetching(spec, [one], place).take(sealed.name)
+        return Fetcher(spec, [one], place).take(sealed.name)
 
     assert take("mine").path.read_bytes() == content(plain)
     with pytest.raises(UsageError, match="was not encrypted for"):

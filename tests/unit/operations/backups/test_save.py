@@ -16,16 +16,16 @@ import pytest
 
 from etcdctl_remote.backups.drill import Restored
 from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.listing import look
 from etcdctl_remote.backups.manifest import Content, Drill
-from etcdctl_remote.backups.shelf import look
+from etcdctl_remote.backups.provenance import read_provenance
 from etcdctl_remote.backups.store import Store
-from etcdctl_remote.backups.witness import witness
 from etcdctl_remote.console.backup import saved, saved_document
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups import save as operation
-from etcdctl_remote.operations.backups.save import Saved, backup, chosen, refuse_locked_out, sealed_pki
+from etcdctl_remote.operations.backups.save import Saved, backup, choose_member, refuse_locked_out, sealed_pki
 from etcdctl_remote.operations.progress import Doing
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.pki.signing import Signer
@@ -62,12 +62,12 @@ def test_a_follower_that_has_kept_up(tmp_path: Path) -> None:
     """The furthest of them; the leader where nobody else is left; who is named, if it serves."""
     now = applied(deployed(wish(tmp_path)).observe(), n1=9000, n2=8999, n3=9000)
     assert now.leader == "n1"
-    assert chosen(now) == "n3"
-    assert chosen(applied(now, n3=10)) == "n2"
-    assert chosen(applied(now, n2=10, n3=10)) == "n1"
-    assert chosen(applied(now, n3=10), "n3") == "n3"
+    assert choose_member(now) == "n3"
+    assert choose_member(applied(now, n3=10)) == "n2"
+    assert choose_member(applied(now, n2=10, n3=10)) == "n1"
+    assert choose_member(applied(now, n3=10), "n3") == "n3"
     alone = deployed(wish(tmp_path, 1)).observe()
-    assert chosen(alone) == "n1"
+    assert choose_member(alone) == "n1"
 
 
 def test_who_claims_to_be_far_ahead(tmp_path: Path) -> None:
@@ -77,7 +77,7 @@ def test_who_claims_to_be_far_ahead(tmp_path: Path) -> None:
     assert end
     for claim in (replace(end, raft_applied=1 << 62), replace(end, raft_applied=1 << 62, raft_index=1 << 62)):
         hosts = {**now.hosts, "n3": replace(now.hosts["n3"], endpoint=claim)}
-        assert chosen(replace(now, hosts=hosts)) == "n2"
+        assert choose_member(replace(now, hosts=hosts)) == "n2"
 
 
 def test_nobody_to_ask(tmp_path: Path) -> None:
@@ -85,10 +85,10 @@ def test_nobody_to_ask(tmp_path: Path) -> None:
     world = deployed(wish(tmp_path))
     world.stop("n1")
     with pytest.raises(Refused, match="n1 does not serve"):
-        chosen(world.observe(), "n1")
+        choose_member(world.observe(), "n1")
     world.stop("n2")
     with pytest.raises(Refused, match="no member can be asked") as caught:
-        chosen(world.observe())
+        choose_member(world.observe())
     assert "`recover`" in caught.value.hint
 
 
@@ -109,9 +109,9 @@ def test_auth_that_denies_us_a_snapshot(tmp_path: Path) -> None:
     silent = {name: replace(host, endpoint=None, endpoint_error=denial) for name, host in now.hosts.items()}
     for node, wants in (("", "n1"), ("n3", "n3")):
         with pytest.raises(Refused, match="users with the role root only") as caught:
-            chosen(replace(now, hosts=silent), node)
+            choose_member(replace(now, hosts=silent), node)
         assert GRANT.format(wants) in caught.value.hint
-    assert chosen(replace(now, hosts={**silent, "n2": now.hosts["n2"]})) == "n2"
+    assert choose_member(replace(now, hosts={**silent, "n2": now.hosts["n2"]})) == "n2"
 
 
 class Broken(Folder):
@@ -208,7 +208,7 @@ def test_who_made_it_can_be_told(save: Back, tmp_path: Path) -> None:
     store.save(store.prepare(cluster(), datetime.now(UTC)))
     found = save(folder, pki=b"keys").manifest
     assert found.pki_sha256 == hashlib.sha256(b"keys").hexdigest()
-    by = witness(cluster())
+    by = read_provenance(cluster())
     assert look(folder, "demo", by).manifests == (found,)
     assert (by.doubt(found), replace(by, noted=frozenset()).doubt(found)) == ("", "")
     assert replace(by, signer=Signer()).doubt(found) == ""
@@ -226,7 +226,7 @@ def test_what_cannot_be_signed_is_stored_all_the_same(save: Back, tmp_path: Path
     assert found.problems == ()
     assert "is not signed, and others cannot tell who made it: certs/demo holds no certificates" in told[0]
     assert json.loads((folder.path / f"{found.manifest.name}.json").read_bytes())["format"] == 1
-    assert look(folder, "demo", witness(cluster())).doubts == {}
+    assert look(folder, "demo", read_provenance(cluster())).doubts == {}
     assert look(folder, "demo").doubts == {found.manifest.name: "it is not signed"}
 
 

@@ -15,10 +15,10 @@ import pyrage
 import pytest
 
 from etcdctl_remote.backups.folder import Folder
-from etcdctl_remote.backups.shelf import look, note
-from etcdctl_remote.backups.witness import Witness, signed, witness
+from etcdctl_remote.backups.listing import look, note
+from etcdctl_remote.backups.provenance import Provenance, read_provenance, signed
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.operations.backups.fetch import Fetching
+from etcdctl_remote.operations.backups.fetch import Fetcher
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.journal import beside
 from tests import released
@@ -55,12 +55,12 @@ def test_they_are_taken_and_said_to_be_unproven(laptop: Path) -> None:
     cluster = reader.load(laptop / "inventory.yaml")
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, datetime.now(UTC)))
-    assert witness(cluster) == Witness()
+    assert read_provenance(cluster) == Provenance()
     place = Folder(laptop / "backups")
     plain, sealed = sorted(name for name in place.sizes() if not name.endswith(".json"))
     for number, (name, wanted) in enumerate((("latest", sealed), (sealed, sealed), (plain, plain))):
         (own := laptop / f"own{number}").mkdir()
-        found = Fetching(cluster, [place], own).take(name)
+        found = Fetcher(cluster, [place], own).take(name)
         assert (found.name, found.doubt, found.passed) == (wanted, "it is not signed", ())
         assert found.path.read_bytes() == SNAPSHOT
     done = run("backup.list", "--check", folder=laptop)

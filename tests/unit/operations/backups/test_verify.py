@@ -12,12 +12,12 @@ import pytest
 
 from etcdctl_remote.backups.drill import NoRoom, Restored, Unrestorable
 from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.listing import look, note
 from etcdctl_remote.backups.manifest import Content, Manifest
-from etcdctl_remote.backups.shelf import look, note
+from etcdctl_remote.backups.provenance import signed
 from etcdctl_remote.backups.store import Sent
-from etcdctl_remote.backups.witness import signed
 from etcdctl_remote.errors import Failed, Locked, Problem, Refused, UsageError
-from etcdctl_remote.operations.backups.drill import Range
+from etcdctl_remote.operations.backups.drill import DrillSite
 from etcdctl_remote.operations.backups.verify import Verified, verify
 from tests.unit.backups.stored import NOW, keyed, manifest, store
 from tests.unit.operations.here import session
@@ -41,7 +41,7 @@ class Drills:
 
     ends: Content | Problem
 
-    def __call__(self, at: Range, snapshot: Path, sent: object, compact: int = 0) -> Restored:
+    def __call__(self, at: DrillSite, snapshot: Path, sent: object, compact: int = 0) -> Restored:
         if isinstance(self.ends, Problem):
             raise self.ends
         return Restored(self.ends, (), False, "laptop", 1.0)
@@ -60,7 +60,7 @@ def drill(folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Dr
     """Verify the newest backup, with an outcome."""
 
     def run(ends: Content | Problem) -> Verified:
-        monkeypatch.setattr(Range, "restore", lambda *given: Drills(ends)(*given))
+        monkeypatch.setattr(DrillSite, "restore", lambda *given: Drills(ends)(*given))
         (found,) = verify(session(), [folder], tmp_path).backups
         assert [path.name for path in tmp_path.iterdir()] == ["backups"], "nothing is left in the clear"
         return found

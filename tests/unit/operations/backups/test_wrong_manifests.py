@@ -11,10 +11,10 @@ import pytest
 
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.manifest import Manifest
-from etcdctl_remote.backups.witness import Witness
+from etcdctl_remote.backups.provenance import Provenance
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups.copies import latest
-from etcdctl_remote.operations.backups.fetch import Fetching
+from etcdctl_remote.operations.backups.fetch import Fetcher
 from etcdctl_remote.operations.backups.list import listed
 from etcdctl_remote.operations.backups.prune import prune, staying
 from etcdctl_remote.operations.backups.verify import verify
@@ -58,10 +58,10 @@ def test_it_is_named_and_passed_over(damaged: tuple[Folder, Manifest], tmp_path:
     folder, bad = damaged
     report = listed(keeping(ONE), [folder], NOW)
     (place,) = report.places
-    assert f"{bad.name}.json: is no manifest" in place.shelf.unknown[bad.name]
+    assert f"{bad.name}.json: is no manifest" in place.listing.unknown[bad.name]
     assert len(place.verdicts) == 2
 
-    found = latest([folder], "demo", datetime.now(UTC), Witness())
+    found = latest([folder], "demo", datetime.now(UTC), Provenance())
     assert found.found[0].name == manifest(NOW - timedelta(hours=1)).name
     assert [bad.name in passed for passed in found.passed] == [True]
 
@@ -85,13 +85,13 @@ def test_the_latest_is_the_one_that_was_made_last(tmp_path: Path) -> None:
     assert newer.content
     store(folder, older)
     store(folder, replace(newer, content=replace(newer.content, revision=5000)))
-    found = latest([folder], "demo", datetime.now(UTC), Witness(made=(older.name, newer.name)))
+    found = latest([folder], "demo", datetime.now(UTC), Provenance(made=(older.name, newer.name)))
     assert found.found[0].name == newer.name
     assert [f"{older.name} was not taken: it was made before" in line for line in found.passed] == [True]
     with pytest.raises(
         Refused, match=f"{older.name} has the later date, and {newer.name} the higher"
     ) as caught:
-        latest([folder], "demo", datetime.now(UTC), Witness())
+        latest([folder], "demo", datetime.now(UTC), Provenance())
     assert caught.value.hosts == {older.name: "revision 1234", newer.name: "revision 5000"}
 
 
@@ -102,8 +102,8 @@ def test_by_its_name_there_is_a_way_to_the_file(tmp_path: Path) -> None:
     found = put(folder, manifest(NOW))
     (folder.path / f"{found.name}.json").write_text("[]")
     with pytest.raises(Refused, match="it is no JSON object") as caught:
-        Fetching(keeping(ONE), (folder,), own).take(found.name)
+        Fetcher(keeping(ONE), (folder,), own).take(found.name)
     assert f"`cp {folder.path}/{found.name} .`, then `restore --from ./{found.name}`" in caught.value.hint
     away = Folder(tmp_path)
     (away.path / found.name).write_bytes((folder.path / found.name).read_bytes())
-    assert Fetching(keeping(ONE), (away,), own).take(found.name).doubt == "it has no manifest"
+    assert Fetcher(keeping(ONE), (away,), own).take(found.name).doubt == "it has no manifest"

@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState, Data, PathState
-from etcdctl_remote.operations.backups.fetch import Source
+from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.ownership import kept_path
 from etcdctl_remote.operations.recovery import backup_checks, undo_renames
 from etcdctl_remote.operations.recovery import restore as module
@@ -46,7 +46,7 @@ from tests.unit.operations.undoing import plan_restore, seen, undo, undoing
 from tests.unit.operations.world import Crash, run
 
 AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
-BACKUP = Source(Path("demo.db"), "demo.db")
+BACKUP = FetchedBackup(Path("demo.db"), "demo.db")
 
 
 def archive(want: Wish, *, live: bool = True) -> Archive:
@@ -433,7 +433,7 @@ def test_the_plan_says_whose_backup_it_is(tmp_path: Path) -> None:
     want = wish(tmp_path)
     now = seen(want, archive(want))
 
-    def notes(source: Source) -> str:
+    def notes(source: FetchedBackup) -> str:
         return "\n".join(plan_restore(want, now, source).notes)
 
     told = notes(replace(BACKUP, manifest=manifest(cluster="other")))

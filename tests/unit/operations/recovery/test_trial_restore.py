@@ -12,8 +12,8 @@ from etcdctl_remote.backups.drill import NoRoom, Restored
 from etcdctl_remote.backups.manifest import Manifest
 from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.backups.drill import Range
-from etcdctl_remote.operations.backups.fetch import Source
+from etcdctl_remote.operations.backups.drill import DrillSite
+from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.recovery.trial_restore import trial_restore
 from tests.unit.backups.stored import manifest
 from tests.unit.operations.here import session
@@ -36,16 +36,16 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Try:
         running: bool = True,
         dry_run: bool = False,
     ) -> Restored | None:
-        def restore(at: Range, snapshot: Path, sent: object) -> Restored:
+        def restore(at: DrillSite, snapshot: Path, sent: object) -> Restored:
             if isinstance(ends, Problem):
                 raise ends
             assert ends.content
             return Restored(ends.content, (), False, "laptop", 1.0)
 
-        monkeypatch.setattr(Range, "restore", restore)
+        monkeypatch.setattr(DrillSite, "restore", restore)
         now: ClusterState = live if running else blank
-        site = Range(session(), now, want.cluster.version)
-        return trial_restore(site, Source(tmp_path / "x.db", "x.db", known), dry_run=dry_run)
+        site = DrillSite(session(), now, want.cluster.version)
+        return trial_restore(site, FetchedBackup(tmp_path / "x.db", "x.db", known), dry_run=dry_run)
 
     return run
 

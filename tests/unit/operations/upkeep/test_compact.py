@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.backups.manifest import Content, Manifest
-from etcdctl_remote.backups.witness import signed
+from etcdctl_remote.backups.provenance import signed
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.upkeep import revision_times
 from etcdctl_remote.operations.upkeep.compact import Wanted, compact

@@ -14,10 +14,10 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.listing import TRIED, look, manifest_files, note
 from etcdctl_remote.backups.manifest import LARGEST, Drill, Manifest
-from etcdctl_remote.backups.shelf import TRIED, look, note, papers
+from etcdctl_remote.backups.provenance import Provenance, signed
 from etcdctl_remote.backups.store import Sent, at_most, listed
-from etcdctl_remote.backups.witness import Witness, signed
 from etcdctl_remote.errors import Problem, Refused, Unreachable
 from etcdctl_remote.plan.steps.snapshot import Damaged
 
@@ -33,11 +33,11 @@ def folder(tmp_path: Path) -> Folder:
 
 
 @pytest.fixture
-def by(tmp_path: Path) -> Witness:
-    return Witness(keyed(tmp_path / "certs"))
+def by(tmp_path: Path) -> Provenance:
+    return Provenance(keyed(tmp_path / "certs"))
 
 
-def test_a_higher_number_hides_nothing(folder: Folder, by: Witness) -> None:
+def test_a_higher_number_hides_nothing(folder: Folder, by: Provenance) -> None:
     """A forged manifest, garbage, one of ours that is another backup's: the last that was signed for this one counts."""
     other = signed(manifest(NOW - HOUR), by.signer)
     ours = signed(manifest(), by.signer)
@@ -50,7 +50,7 @@ def test_a_higher_number_hides_nothing(folder: Folder, by: Witness) -> None:
     assert found.manifests == (again, other)
     assert (found.doubts, found.unknown) == ({}, {})
     note(folder, last := signed(again.after(FAILED), by.signer))
-    assert look(folder, "demo", by).papers[ours.name] == (f"{ours.name}.11.json",), (
+    assert look(folder, "demo", by).manifest_files[ours.name] == (f"{ours.name}.11.json",), (
         "theirs went with the old ones"
     )
     assert look(folder, "demo", by).manifests == (last, other)
@@ -66,7 +66,7 @@ class Counting(Folder):
         super().get(name, into, sent)
 
 
-def test_any_number_of_manifests(folder: Folder, by: Witness) -> None:
+def test_any_number_of_manifests(folder: Folder, by: Provenance) -> None:
     """Each costs a request: few are read, only one where nobody could speak for another; the first of ours is found."""
     ours = signed(manifest(), by.signer)
     store(folder, ours)
@@ -77,11 +77,11 @@ def test_any_number_of_manifests(folder: Folder, by: Witness) -> None:
     assert counting.got == TRIED + 1
     assert look(counting, "demo").manifests == (manifest(),)
     assert counting.got == TRIED + 2
-    noted = Witness(noted=frozenset({ours.sum}))
+    noted = Provenance(noted=frozenset({ours.sum}))
     assert look(counting, "demo", noted).doubts == {}
 
 
-def test_where_nobody_speaks_for_any_the_last_counts(folder: Folder, by: Witness) -> None:
+def test_where_nobody_speaks_for_any_the_last_counts(folder: Folder, by: Provenance) -> None:
     """As it always was; and it is said of each why."""
     store(folder, manifest())
     (folder.path / f"{manifest().name}.4.json").write_bytes(manifest(drilled=False).encode())
@@ -100,7 +100,7 @@ def test_another_date(folder: Folder) -> None:
     assert found.unknown == {manifest().name: "its manifest says that it was taken at 20251210T101500Z"}
 
 
-def test_no_number_is_left(folder: Folder, by: Witness) -> None:
+def test_no_number_is_left(folder: Folder, by: Provenance) -> None:
     """What is known stays: a manifest with a number that nobody reads would be none."""
     ours = signed(manifest(), by.signer)
     store(folder, ours)
@@ -121,7 +121,7 @@ class Grudging(Folder):
         super().get(name, into, sent)
 
 
-def test_a_file_that_only_its_owner_reads(folder: Folder, by: Witness) -> None:
+def test_a_file_that_only_its_owner_reads(folder: Folder, by: Provenance) -> None:
     """Is told, and hides no backup of ours; a link that breaks is another thing."""
     ours = signed(manifest(), by.signer)
     for each in (ours, manifest(NOW + HOUR)):
@@ -179,7 +179,7 @@ def test_whatever_a_store_lists(names: Mapping[str, int]) -> None:
         assert Path("/x", name).parent == Path("/x")
         assert not {"/", "\0", "\n", "\r", "\x1b"} & set(name)
         assert name not in ("", ".", "..")
-    assert papers(names, CLOSE) == ()
+    assert manifest_files(names, CLOSE) == ()
 
     class Listing(Folder):
         def sizes(self) -> dict[str, int]:
@@ -190,7 +190,7 @@ def test_whatever_a_store_lists(names: Mapping[str, int]) -> None:
     assert (found.manifests, set(found.unknown)) == ((), {CLOSE} & set(names))
 
 
-def test_one_of_another_cluster_under_our_name(folder: Folder, by: Witness) -> None:
+def test_one_of_another_cluster_under_our_name(folder: Folder, by: Provenance) -> None:
     """Signed with the same key, as one folder was copied for two: it is theirs all the same."""
     theirs = signed(manifest(cluster="staging"), by.signer)
     store(folder, theirs)

@@ -1,8 +1,7 @@
-"""Who speaks for a backup: the signature of this laptop's certificate store, or the journal beside its inventory.
+"""What proves that a backup is ours: a signature by the key in `certs/<cluster>`, or a line in the laptop's journal.
 
-Whoever may write into a store can lay a backup there that looks like ours; encryption does not tell, as anybody may
-encrypt for its recipients. So what a manifest says is taken as ours only if the key in `certs/<cluster>` has signed it,
-or if the journal has its sum. The two cover the same: all that it says, the sums of its files with it.
+Anyone who can write to a store can put a backup there that looks like ours, and can encrypt it for our recipients. So a
+manifest counts as ours only with one of the two. Both cover all that it says, including the sums of its files.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from .manifest import Manifest
 
 
 @dataclass(frozen=True)
-class Witness:
+class Provenance:
     """What this laptop can tell its own backups by; by default nothing."""
 
     signer: Signer = field(default_factory=Signer)
@@ -50,12 +49,12 @@ class Witness:
         return "it is signed with another key than ours" if self.able else f"it is signed, and {self.lacks}"
 
 
-def witness(cluster: ClusterSpec) -> Witness:
-    """Read what speaks for the backups of a cluster. What cannot be read is not there: a backup may be needed now."""
-    journal = Witness()
+def read_provenance(cluster: ClusterSpec) -> Provenance:
+    """Read the key and the journal. One that cannot be read counts as absent, so that a restore is still possible."""
+    journal = Provenance()
     with suppress(UsageError):
         made, noted = saved(lines(beside(cluster.source)))
-        journal = Witness(noted=noted, made=made)
+        journal = Provenance(noted=noted, made=made)
     try:
         return replace(journal, signer=signing.read(Store.beside(cluster).root))
     except UsageError as problem:

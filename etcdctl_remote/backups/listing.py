@@ -1,8 +1,8 @@
-"""What of one cluster lies in a store: backups with their manifests, and nothing that is a stranger's.
+"""List the backups of one cluster in a store, with their manifests.
 
-A manifest is never changed: after one more drill a later one lies beside the first, as `NAME.2.json`, and the highest
-number counts. So a store may refuse to overwrite, and a run may die at any instant. Others may write there, too: one that
-somebody speaks for (`witness`) counts before all others, whatever their numbers.
+A manifest is never changed: after another drill a new one lies beside it as `NAME.2.json`, and the highest number
+counts. So a store may refuse to overwrite, and a run may die at any time. A proven manifest (`provenance`) counts before
+all others, whatever their numbers.
 """
 
 from __future__ import annotations
@@ -18,24 +18,24 @@ from ..errors import Failed, Problem, Refused, Unreachable
 from ..plan.steps.snapshot import Damaged
 from ..remote.fleet import Fleet
 from .manifest import LARGEST, PKI, STAMP, SUFFIX, Manifest, NoManifest, name_of
+from .provenance import Provenance
 from .store import Store, at_most
-from .witness import Witness
 
 LOOKS = 5
 """How often a store is read where others change it meanwhile."""
 TRIED = 10
 """How many manifests of one backup are read to find one that is ours: anybody may lay any number of them there."""
-_PAPER = r"(?:\.[0-9]{1,9})?\.json"
+_MANIFEST = r"(?:\.[0-9]{1,9})?\.json"
 _BACKUP = r"{}-[0-9]{{8}}T[0-9]{{6}}Z\.db(?:\.age)?"
 
 
 @dataclass(frozen=True)
-class Shelf:
+class Listing:
     """The backups of one cluster in one store."""
 
     manifests: tuple[Manifest, ...] = ()
     """Of backups that are there, the newest first."""
-    papers: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    manifest_files: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """The files with manifests, by the backup that they are about, in the order of their numbers."""
     unknown: Mapping[str, str] = field(default_factory=dict)
     """Files that are named like backups, and why they do not count as ones."""
@@ -46,13 +46,15 @@ class Shelf:
     def orphans(self) -> tuple[str, ...]:
         """Manifests whose backup is gone: a run died while it deleted the two."""
         here = {each.name for each in self.manifests} | set(self.unknown)
-        return tuple(name for backup, names in self.papers.items() if backup not in here for name in names)
+        return tuple(
+            name for backup, names in self.manifest_files.items() if backup not in here for name in names
+        )
 
 
-def look(store: Store, cluster: str, by: Witness | None = None) -> Shelf:
+def look(store: Store, cluster: str, by: Provenance | None = None) -> Listing:
     """Read what a store holds of a cluster; Failed or Unreachable if it does not answer."""
-    by = by or Witness()
-    all_papers, answers = _read(store, cluster, by)
+    by = by or Provenance()
+    files, answers = _read(store, cluster, by)
     _refuse_mute(answers.values())
     found, unknown = [], {}
     for backup, answer in answers.items():
@@ -64,7 +66,7 @@ def look(store: Store, cluster: str, by: Witness | None = None) -> Shelf:
             unknown[backup] = answer.message if isinstance(answer, Problem) else "it has no manifest"
     found.sort(key=lambda each: (each.taken_at, each.name), reverse=True)
     doubts = {each.name: why for each in found if (why := by.doubt(each))}
-    return Shelf(tuple(found), all_papers, unknown, doubts)
+    return Listing(tuple(found), files, unknown, doubts)
 
 
 def _other(found: Manifest, backup: str, cluster: str) -> str:
@@ -81,11 +83,11 @@ def _other(found: Manifest, backup: str, cluster: str) -> str:
 Answer = Manifest | None | Exception
 
 
-def _read(store: Store, cluster: str, by: Witness) -> tuple[dict[str, tuple[str, ...]], dict[str, Answer]]:
+def _read(store: Store, cluster: str, by: Provenance) -> tuple[dict[str, tuple[str, ...]], dict[str, Answer]]:
     """Read the manifest of each backup that is there; anew where somebody replaced one meanwhile, or pruned."""
     sizes = store.sizes()
     for _ in range(LOOKS):
-        found = _papers(sizes, cluster)
+        found = _by_backup(sizes, cluster)
         here = {backup: (backup, names) for backup, names in found.items() if backup in sizes}
         answers: dict[str, Answer] = dict(Fleet({}).spread(here, lambda each: known(store, *each, by)))
         if not any(isinstance(answer, Exception) for answer in answers.values()):
@@ -104,8 +106,8 @@ def _refuse_mute(answers: Iterable[Answer]) -> None:
         raise (grave or lost)[0]
 
 
-def known(store: Store, backup: str, names: Sequence[str], by: Witness) -> Manifest | None:
-    """Read what counts of a backup's manifests: the last that somebody speaks for, or else the last; None without any."""
+def known(store: Store, backup: str, names: Sequence[str], by: Provenance) -> Manifest | None:
+    """Read a backup's last proven manifest, or else its last; None if it has none."""
     first: Manifest | Problem | None = None
     for name in _tried(backup, names, by):
         try:
@@ -121,7 +123,7 @@ def known(store: Store, backup: str, names: Sequence[str], by: Witness) -> Manif
     return first
 
 
-def _tried(backup: str, names: Sequence[str], by: Witness) -> Sequence[str]:
+def _tried(backup: str, names: Sequence[str], by: Provenance) -> Sequence[str]:
     """Name the manifests that are read, the last first: only that one where nothing here could speak for another.
 
     The very first comes besides: where a store lets nobody delete it stays, whatever others lay there later.
@@ -134,23 +136,23 @@ def _tried(backup: str, names: Sequence[str], by: Witness) -> Sequence[str]:
 
 def note(store: Store, manifest: Manifest) -> None:
     """Lay a manifest beside its backup. Those that were there go once the new one stands, if the store lets it."""
-    before = papers(store.sizes(), manifest.name)
+    before = manifest_files(store.sizes(), manifest.name)
     number = _number(before[-1]) + 1 if before else 1
     name = f"{manifest.name}{f'.{number}' if number > 1 else ''}{SUFFIX}"
-    if not papers([name], manifest.name):
+    if not manifest_files([name], manifest.name):
         raise Refused(f"{store.url}: no number comes after that of {before[-1]}", "see who made that file")
     with tempfile.TemporaryDirectory() as folder:
-        paper = Path(folder) / name
-        paper.write_bytes(manifest.encode())
-        store.put(name, paper, lambda count: None)
+        file = Path(folder) / name
+        file.write_bytes(manifest.encode())
+        store.put(name, file, lambda count: None)
     for old in before:
         with suppress(Refused):
             store.remove(old)
 
 
-def _papers(sizes: Mapping[str, int], cluster: str) -> dict[str, tuple[str, ...]]:
+def _by_backup(sizes: Mapping[str, int], cluster: str) -> dict[str, tuple[str, ...]]:
     """Find the backups of a cluster by their names, and the manifests of each in their order."""
-    ours = re.compile(f"({_BACKUP.format(re.escape(cluster))})({_PAPER})?")
+    ours = re.compile(f"({_BACKUP.format(re.escape(cluster))})({_MANIFEST})?")
     found: dict[str, list[str]] = {}
     for name in sizes:
         if match := ours.fullmatch(name):
@@ -158,16 +160,16 @@ def _papers(sizes: Mapping[str, int], cluster: str) -> dict[str, tuple[str, ...]
     return {backup: tuple(sorted(names, key=_number)) for backup, names in found.items()}
 
 
-def _number(paper: str) -> int:
+def _number(name: str) -> int:
     """Return the number of a manifest; the first has none in its name."""
-    last = paper.removesuffix(SUFFIX).rpartition(".")[2]
+    last = name.removesuffix(SUFFIX).rpartition(".")[2]
     return int(last) if last.isdecimal() else 1
 
 
-def papers(names: Collection[str], backup: str) -> tuple[str, ...]:
+def manifest_files(names: Collection[str], backup: str) -> tuple[str, ...]:
     """Find the manifests of one backup, whatever it is called, in the order of their numbers."""
-    paper = re.compile(f"{re.escape(backup)}{_PAPER}")
-    return tuple(sorted(filter(paper.fullmatch, names), key=_number))
+    pattern = re.compile(f"{re.escape(backup)}{_MANIFEST}")
+    return tuple(sorted(filter(pattern.fullmatch, names), key=_number))
 
 
 def newest_pki(sizes: Collection[str], cluster: str) -> str:
@@ -179,9 +181,9 @@ def newest_pki(sizes: Collection[str], cluster: str) -> str:
 def read(store: Store, name: str) -> Manifest:
     """Fetch a manifest, if it is no larger than one can be; `NoManifest` if it is none."""
     with tempfile.TemporaryDirectory() as folder:
-        paper = Path(folder) / name
+        file = Path(folder) / name
         try:
-            store.get(name, paper, at_most(LARGEST, name, lambda count: None))
+            store.get(name, file, at_most(LARGEST, name, lambda count: None))
         except Damaged as error:
             raise NoManifest(f"{name}: is no manifest of a backup: it is too large") from error
-        return Manifest.decode(paper.read_bytes(), name)
+        return Manifest.decode(file.read_bytes(), name)

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.backups.listing import look, note
 from etcdctl_remote.backups.manifest import Drill
-from etcdctl_remote.backups.shelf import look, note
 from etcdctl_remote.backups.store import Sent
 from etcdctl_remote.errors import Failed, Refused
 
@@ -31,7 +31,7 @@ def test_backups_of_one_cluster_the_newest_first(folder: Folder) -> None:
     (folder.path / "film.db").write_text("film")
     found = look(folder, "demo")
     assert found.manifests == (new, old)
-    assert found.papers == {each.name: (f"{each.name}.json",) for each in (old, new)}
+    assert found.manifest_files == {each.name: (f"{each.name}.json",) for each in (old, new)}
     assert (found.unknown, found.orphans) == ({}, ())
     assert look(Folder(folder.path / "none"), "demo").manifests == ()
 
@@ -59,7 +59,7 @@ def test_a_later_manifest_takes_the_place_of_the_first(folder: Folder) -> None:
         first = first.after(Drill(NOW + number * HOUR, "laptop", number % 2 == 0, 1.0))
         note(folder, first)
         assert look(folder, "demo").manifests == (first,)
-        assert look(folder, "demo").papers == {first.name: (f"{first.name}.{number}.json",)}
+        assert look(folder, "demo").manifest_files == {first.name: (f"{first.name}.{number}.json",)}
 
 
 class Locked(Folder):
@@ -77,7 +77,7 @@ def test_where_nothing_can_be_deleted_the_last_one_counts(folder: Folder) -> Non
         found = found.after(Drill(NOW + number * HOUR, "laptop", True, 1.0))
         note(locked, found)
     assert look(locked, "demo").manifests == (found,)
-    assert len(look(locked, "demo").papers[found.name]) == 11
+    assert len(look(locked, "demo").manifest_files[found.name]) == 11
 
 
 class Busy(Folder):

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.backups.manifest import Content, Drill, Manifest, pki_of
-from etcdctl_remote.backups.witness import Witness, signed, witness
+from etcdctl_remote.backups.provenance import Provenance, read_provenance, signed
 from etcdctl_remote.pki import signing
 from etcdctl_remote.pki.signing import Signer
 from etcdctl_remote.plan.events import BackedUp
@@ -48,7 +48,7 @@ def signer(tmp_path: Path) -> Signer:
 
 def test_a_signature_covers_all_that_is_said(signer: Signer) -> None:
     """One value changed, whichever: nothing proves any more who made it."""
-    found, by = signed(SIGNED, signer), Witness(signer)
+    found, by = signed(SIGNED, signer), Provenance(signer)
     assert by.doubt(Manifest.decode(found.encode(), "x.json")) == ""
     assert OTHERS.keys() == {field.name for field in fields(Manifest)}
     for key, value in OTHERS.items():
@@ -61,13 +61,13 @@ def test_the_journal_speaks_for_the_same(tmp_path: Path, signer: Signer) -> None
     spec = replace(cluster(), source=tmp_path / "inventory.yaml")
     found = signed(SIGNED, signer)
     (tmp_path / "certs" / "demo" / signing.FILE).unlink()
-    assert "there is no backups.key here" in witness(spec).doubt(found)
+    assert "there is no backups.key here" in read_provenance(spec).doubt(found)
     Journal(beside(spec.source))(BackedUp(found.name, found.stored_sha256, found.sum))
     with beside(spec.source).open("a") as file:
         file.write('{"event": "backup"}\n[]\n7\n{"event": "backup", "mani')
-    assert witness(spec).doubt(found) == ""
-    assert witness(spec).doubt(replace(found, signature="")) == ""
-    assert witness(spec).doubt(replace(found, stored_sha256="0" * 64))
+    assert read_provenance(spec).doubt(found) == ""
+    assert read_provenance(spec).doubt(replace(found, signature="")) == ""
+    assert read_provenance(spec).doubt(replace(found, stored_sha256="0" * 64))
 
 
 def test_what_was_only_tried_here_was_made_elsewhere(tmp_path: Path) -> None:
@@ -82,7 +82,7 @@ def test_what_was_only_tried_here_was_made_elsewhere(tmp_path: Path) -> None:
         run = Journal(beside(spec.source))
         run.start(task, "demo", {})
         run(BackedUp(name, "", f"sum of {name}"))
-    found = witness(spec)
+    found = read_provenance(spec)
     assert found.made == ("one", "two")
     assert found.noted == {"sum of one", "sum of theirs", "sum of two"}
 
@@ -90,14 +90,14 @@ def test_what_was_only_tried_here_was_made_elsewhere(tmp_path: Path) -> None:
 def test_why_nothing_speaks_for_it(tmp_path: Path, signer: Signer) -> None:
     """Not signed, by another, or nobody here can tell: a damaged key ends nobody's restore."""
     spec = replace(cluster(), source=tmp_path / "inventory.yaml")
-    assert witness(spec).doubt(manifest()) == "it is not signed"
+    assert read_provenance(spec).doubt(manifest()) == "it is not signed"
     other = signed(manifest(), keyed(tmp_path / "other"))
-    assert witness(spec).doubt(other) == "it is signed with another key than ours"
+    assert read_provenance(spec).doubt(other) == "it is signed with another key than ours"
     (tmp_path / "certs" / "demo" / signing.FILE).write_text(
         "-----BEGIN PRIVATE KEY-----\nx\n-----END PRIVATE KEY-----"
     )
     beside(spec.source).mkdir()
-    assert "certs/demo/backups.key cannot be read" in witness(spec).doubt(other)
+    assert "certs/demo/backups.key cannot be read" in read_provenance(spec).doubt(other)
 
 
 def test_what_an_earlier_release_has_signed() -> None:
