@@ -254,7 +254,10 @@ def ended_by(session: Session, now: ClusterState, start: Plan) -> Plan:
     else:
         end, told = forgetting(cluster, note, f"Forget {began}"), f"the data is from before {began}"
     others = [name for name, id in mixed(cluster, now).items() if id not in in_use]
-    joining = [f"{name} is not in the cluster that serves: `status` says how it joins" for name in others]
+    joining = [
+        f"{name} is not in the cluster that serves: `sudo systemctl stop etcd` there, then `replace-node --name {name}`"
+        for name in others
+    ]
     # With a quorum the note goes first: a member that fails to start must not keep `replace-node` refused.
     stages = (end, *start.stages) if now.has_quorum else (*start.stages, end)
     return replace(start, stages=stages, notes=(*start.notes, told, *joining))

@@ -286,7 +286,7 @@ def test_killed_after_any_step(lab3: Lab) -> None:
 
 
 def test_half_a_restore_and_a_reboot(lab3: Lab) -> None:
-    """Two have the backup, the third has not, and all start by themselves: it is told, and all can go back."""
+    """Two have the backup, the third has not, and all reboot: the advice loses no write, and all can go back."""
     kept.serve(lab3)
     first, _, third = lab3.nodes
     saved = drive.document(lab3, "backup")["name"]
@@ -301,9 +301,13 @@ def test_half_a_restore_and_a_reboot(lab3: Lab) -> None:
     assert "has not finished: `start` ends it" in status["advice"][0]
     for task in ("deploy", "restart", "defrag"):
         drive.fails(lab3, 4, "has not finished", "nothing was changed", task=task)
-    drive.tells(drive.run(lab3, "start", "-y"), "n3 is not in the cluster that serves")
-    assert execute(first, "cat /etc/etcd/before-restore").endswith(" done\n")
-    assert any("replace-node --name n3" in line for line in drive.document(lab3, "status")["advice"])
+    drive.put(first, "since", "the reboot")
+    drive.tells(
+        drive.run(lab3, "start", "-y"), "`sudo systemctl stop etcd` there, then `replace-node --name n3`"
+    )
+    execute(third, "systemctl stop etcd")
+    drive.must(lab3, "replace-node", "--name", "n3", "-y")
+    assert {drive.get(node, "since") for node in lab3.nodes} == {"the reboot"}
     drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert {drive.get(node, "after") for node in lab3.nodes} == {"the backup"}
     proof.alike(lab3.nodes)

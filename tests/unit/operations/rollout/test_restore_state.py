@@ -134,7 +134,9 @@ def test_half_of_it_beside_a_quorum(found: Town, monkeypatch: pytest.MonkeyPatch
     refuse_half_swapped(found.cluster, now)
     todo = ended_by(found.session(), now, Plan("start demo", (Stage("Start all members", ()),)))
     assert [stage.title for stage in todo.stages] == ["Note that it is done", "Start all members"]
-    assert todo.notes[1:] == ("n3 is not in the cluster that serves: `status` says how it joins",)
+    assert todo.notes[1:] == (
+        "n3 is not in the cluster that serves: `sudo systemctl stop etcd` there, then `replace-node --name n3`",
+    )
     monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
     monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
     advice = status(session(*map(Canned, now.hosts), spec=found.cluster)).advice
