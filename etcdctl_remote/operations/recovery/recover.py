@@ -30,13 +30,12 @@ from ...plan import gates
 from ...plan.step import Plan, Stage
 from ...plan.steps.recover import Unreadable
 from ..consent import Consent
-from ..rollout.apply import archives
+from ..rollout import apply
 from ..rollout.desired_state import Wish
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.quota_checks import refuse_beyond_quota
 from ..rollout.restore_state import ending, noting, unfinished
 from ..rollout.safety_checks import refuse_unrestorable
-from ..rollout.verify import seen
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions
 from .rebuild import Rebuild
@@ -56,7 +55,7 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     """Make every member serve what `node` holds, or the member whose log goes furthest."""
     cluster = resolved(session.cluster)
     want = Wish(cluster, session.prepare(), {})
-    in_place = seen(want, session)
+    in_place = apply.observe(session, want)
     if in_place.has_quorum and (note := unfinished(cluster, in_place)):
         session.ways.tell(f"{note} was cut off, and {cluster.name} serves: this run ends it")
         return resume.finish(session, consent)
@@ -72,7 +71,7 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     best = choose(cluster, now, logs, node)
     refuse_beyond_quota(cluster, best.node, best.size)
 
-    want = replace(want, archives=archives(session, cluster.version, now, consent.dry_run))
+    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     at, cost = datetime.now(UTC), lost(cluster, now, logs, best)
     command = revisions.raising_command(cluster, now, None, at)
     job = Rebuild("recover", want, now, folder / SNAPSHOT, command, at, earlier)
@@ -88,7 +87,7 @@ def readdress_all(session: Session, consent: Consent, folder: Path) -> Plan:
     """Rebuild the cluster at the inventory's addresses. A majority of the logs has every write, so revisions stay."""
     cluster = resolved(session.cluster)
     want = Wish(cluster, session.prepare(), {})
-    in_place = seen(want, session)
+    in_place = apply.observe(session, want)
     if in_place.has_quorum and unfinished(cluster, in_place):
         return resume.finish(session, consent)
     earlier, now = resume.data_to_recover(session, in_place)
@@ -101,7 +100,7 @@ def readdress_all(session: Session, consent: Consent, folder: Path) -> Plan:
     _refuse_minority(cluster, now, best)
     refuse_beyond_quota(cluster, best.node, best.size)
 
-    want = replace(want, archives=archives(session, cluster.version, now, consent.dry_run))
+    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     command = revisions.restore_command(cluster.version)
     job = Rebuild(MOVE, want, now, folder / SNAPSHOT, command, datetime.now(UTC), earlier)
     todo = plan(job, logs, best, NOTHING_LOST)

@@ -25,12 +25,11 @@ from ...plan.step import Plan
 from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
 from ..consent import Consent
-from ..rollout.apply import archives
+from ..rollout import apply
 from ..rollout.desired_state import Wish
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import ending, noting
 from ..rollout.safety_checks import refuse_unrestorable
-from ..rollout.verify import seen
 from ..session import Session, resolved
 from . import backup_checks, other_members, rebuild, revisions
 from .rebuild import Rebuild
@@ -44,14 +43,13 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup) -> Plan:
     cluster = resolved(session.cluster)
     backup_checks.refuse_other_cluster(cluster, backup)
     want = Wish(cluster, session.prepare(moving=True), {})
-    now = seen(want, session)
+    now = apply.observe(session, want)
 
     refuse_unrestorable(want, now)
     other_members.refuse_running(session, cluster, now)
-    want = replace(want, archives=archives(session, cluster.version, now, consent.dry_run))
-    trial = trial_restore(
-        DrillSite(session, now, cluster.version, want.generation), backup, dry_run=consent.dry_run
-    )
+    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
+    site = DrillSite(session, now, cluster.version, want.generation)
+    trial = trial_restore(site, backup, dry_run=consent.dry_run)
 
     at, content = datetime.now(UTC), trial.content if trial else backup.content
     command = revisions.raising_command(cluster, now, content.revision if content else None, at)

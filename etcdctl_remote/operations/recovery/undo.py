@@ -28,7 +28,7 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.node import ASIDE
 from ...plan.steps.recover import Unreadable
 from ..consent import Consent
-from ..rollout.apply import archives
+from ..rollout import apply
 from ..rollout.desired_state import Wish
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import (
@@ -43,7 +43,6 @@ from ..rollout.restore_state import (
     stamp_of,
 )
 from ..rollout.safety_checks import refuse_unrestorable
-from ..rollout.verify import seen
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions
 from .rebuild import Rebuild
@@ -56,7 +55,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     """Make every member serve what the last restore moved aside."""
     cluster = resolved(session.cluster)
     want = Wish(cluster, session.prepare(), {})
-    now = seen(want, session)
+    now = apply.observe(session, want)
     refuse_unrestorable(want, now)
     note = read_note(cluster, now)
     if note and _in_place(session, note, now):
@@ -69,7 +68,7 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     logs = read_logs(session, before)
     _refuse_unread(cluster, before, logs)
 
-    want = replace(want, archives=archives(session, cluster.version, now, consent.dry_run))
+    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     at, note = datetime.now(UTC), replace(note, undone=0)
     command = revisions.raising_command(cluster, now, None, at)
     job = Rebuild(note.task, want, now, folder / "undone.db", command, at, note)

@@ -16,6 +16,7 @@ from ...plan.steps.restore import Places, PutBack
 from ..consent import Consent
 from ..deploy.start_stop import plan_start
 from ..ownership import kept_path
+from ..rollout import apply
 from ..rollout.desired_state import Wish
 from ..rollout.restore_state import (
     MovedAside,
@@ -27,7 +28,6 @@ from ..rollout.restore_state import (
     read_note,
     stamp_of,
 )
-from ..rollout.verify import seen
 from ..session import Session
 from . import rebuild, revisions
 
@@ -37,7 +37,7 @@ WATCHERS = f"revisions go back: {revisions.RESTART}"
 def undo_by_renames(session: Session, consent: Consent, want: Wish, why: str) -> Plan:
     """Put the old directories back and start their members. `why` says what failed, if a rebuild was tried first."""
     cluster = want.cluster
-    todo = plan(cluster, seen(want, session), session.observe, datetime.now(UTC))
+    todo = plan(cluster, apply.observe(session, want), session.observe, datetime.now(UTC))
     cost = f"all that was written to {cluster.name} since that restore is lost to it"
     if why:
         notes = (*todo.notes, f"what was kept is put back as it is, not made anew: {why}", WATCHERS)
@@ -49,7 +49,7 @@ def undo_by_renames(session: Session, consent: Consent, want: Wish, why: str) ->
     if back:
         session.execute(replace(todo, stages=tuple(back)))
         revisions.tell_restarts(session)
-    now = seen(want, session)
+    now = apply.observe(session, want)
     members = [name for name, host in now.hosts.items() if host.data is Data.MEMBER]
     if serves := len(members) >= quorum(len(now.hosts)):
         session.execute(plan_start(cluster, now, want.generation))

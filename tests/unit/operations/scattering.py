@@ -14,6 +14,7 @@ from etcdctl_remote.observed.wal import State, Tail
 from etcdctl_remote.operations.members import relocate
 from etcdctl_remote.operations.recovery import other_members, recover, resume
 from etcdctl_remote.operations.recovery.surviving_logs import RESTORED, Survivor
+from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout import stability as settle
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.plan.step import Plan
@@ -62,7 +63,7 @@ def scattered(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> T
     monkeypatch.setattr(recover, "verify_members", lambda *given: None)
     monkeypatch.setattr(recover, "refuse_full", lambda *given: None)
     given = {"amd64": Release(Path("etcd.tar.gz"), "0" * 64, 1)}
-    monkeypatch.setattr(recover, "archives", lambda *asked: given)
+    monkeypatch.setattr(apply, "archives", lambda *asked: given)
     for module in (recover, resume):
         monkeypatch.setattr(module, "read_logs", lambda session, now: world.logs(now))
     monkeypatch.setattr(other_members, "refuse_running", lambda *given: None)

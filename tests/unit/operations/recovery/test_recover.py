@@ -27,6 +27,7 @@ from etcdctl_remote.operations.recovery.recover import (
 )
 from etcdctl_remote.operations.recovery.revisions import PACE
 from etcdctl_remote.operations.recovery.surviving_logs import Survivor, choose, furthest, read_logs
+from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.rollout.restore_state import MovedAside, RestoreNote, moved_aside
 from etcdctl_remote.operations.session import Session, Ways
@@ -226,7 +227,7 @@ def test_a_way_back_is_told_once_there_is_one(
 
     monkeypatch.setattr(Worldly, "execute", execute)
     monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": left("n1", 9)})
-    monkeypatch.setattr(module, "archives", lambda *given: {})
+    monkeypatch.setattr(apply, "archives", lambda *given: {})
     with pytest.raises(Exit), reported("text", changes=True):
         module.recover(cluster.session(), consent([], confirm="demo"), tmp_path)
     assert ("`restore --undo --confirm demo` puts back" in capsys.readouterr().err) == told
@@ -431,7 +432,7 @@ def test_a_log_that_cannot_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPat
         cluster.world.stop(name)
         cluster.world.machines[name].log = None
     monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": left("n1", 9)})
-    monkeypatch.setattr(module, "archives", lambda *given: {})
+    monkeypatch.setattr(apply, "archives", lambda *given: {})
     with pytest.raises(Refused, match=r"^n2: where the log ends could not be read, and it may go") as caught:
         module.recover(cluster.session(), consent([], dry_run=True), tmp_path)
     assert "`sudo chown -R --reference=/var/lib/etcd /var/lib/etcd/member`" in caught.value.hint

@@ -15,7 +15,6 @@ from etcdctl_remote.observed.state import ClusterState, Data, PathState
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.ownership import kept_path
 from etcdctl_remote.operations.recovery import backup_checks, undo_renames
-from etcdctl_remote.operations.recovery import restore as module
 from etcdctl_remote.operations.recovery.backup_checks import refuse_newer, refuse_other_cluster
 from etcdctl_remote.operations.recovery.rebuild import cleanup_on_failure
 from etcdctl_remote.operations.recovery.restore import restore
@@ -23,6 +22,7 @@ from etcdctl_remote.operations.recovery.resume import to_continue
 from etcdctl_remote.operations.recovery.revisions import JUMP, raising_command
 from etcdctl_remote.operations.recovery.undo import old_members
 from etcdctl_remote.operations.recovery.verify_members import verify_members
+from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.rollout.restore_state import (
     MovedAside,
@@ -413,7 +413,7 @@ def test_a_file_that_lists_strangers_only(tmp_path: Path, monkeypatch: pytest.Mo
     """It is another cluster's, and no manifest has to say so; one member that is known is enough to take it."""
     town_ = town(tmp_path)
     strangers = {"a": "https://10.9.0.1:2380", "b": "https://10.9.0.2:2380"}
-    monkeypatch.setattr(module, "seen", lambda *given: pytest.fail("it goes on to the hosts"))
+    monkeypatch.setattr(apply, "observe", lambda *given: pytest.fail("it goes on to the hosts"))
     with pytest.raises(Refused, match="is a backup of another cluster") as caught:
         restore(town_.session(), consent([]), replace(BACKUP, members=strangers))
     assert caught.value.hosts == strangers
