@@ -8,6 +8,8 @@ WORKERS ?= 2
 PYTEST := $(BIN)/pytest -n $(WORKERS)
 # The gate is changed word by word only where it is not what those trials have seen.
 MUTANTS := $(shell sha256sum --check --status tests/matrix/gate/noticed.sha256 2>/dev/null || echo tests/matrix/gate)
+# Those of lib/ are checked where they are included.
+SCRIPTS := $(filter-out etcdctl_remote/scripts/lib/%,$(wildcard etcdctl_remote/scripts/*/*.sh))
 PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
 PART ?= $(PARTS)
 ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
@@ -16,7 +18,7 @@ ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
 help:
 	@echo "make demo      three local nodes with an etcd cluster, to play with"
 	@echo "make test      what every change has to pass: lint and tests, a quarter of an hour"
-	@echo "make lint      ruff, mypy --strict, the floors"
+	@echo "make lint      ruff, shellcheck, mypy --strict, the floors"
 	@echo "make unit      the tests that need neither sshd nor containers"
 	@echo "make contract  the tests against a real sshd on loopback"
 	@echo "make journeys  what operators live through, on real nodes"
@@ -43,6 +45,7 @@ lint:
 	@scripts/setup tools
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
+	shellcheck --check-sourced $(SCRIPTS)
 	$(BIN)/mypy
 	$(BIN)/lint-imports
 

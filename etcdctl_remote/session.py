@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
+from . import scripts
 from .desired.inventory import reader, words
 from .desired.inventory.model import ClusterSpec, NodeSpec
 from .errors import Failed, Interrupted, Problem, Refused, UsageError, gather
@@ -21,11 +22,6 @@ if TYPE_CHECKING:
 
 Mode = Literal["read", "command", "change"]
 
-_ADDRESSES = """
-command -v ip >/dev/null || { echo "there is no ip command" >&2; exit 1; }
-ip -o addr show dev "$1" scope global 2>/dev/null
-exit 0
-"""
 _PASSING = frozenset({"secondary", "deprecated", "temporary", "dadfailed"})
 """Marks of an address that may be gone tomorrow, or is somebody else's to move."""
 
@@ -154,7 +150,9 @@ def _interfaces(
     def address(host: Host) -> str:
         interface = cluster.node(host.name).interface or ""
         about = f"read the address of {interface}"
-        command = Command(_ADDRESSES, (interface,), about=about, writes=False, root=False)
+        command = Command(
+            scripts.load("observe/addresses"), (interface,), about=about, writes=False, root=False
+        )
         found = candidates(host.run(command).text)
         if len(found) != 1:
             raise _undecided(host.name, interface, found)

@@ -12,6 +12,7 @@ import signal
 import tarfile
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import nullcontext
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Protocol, TypedDict, Unpack
@@ -22,6 +23,7 @@ from hypothesis import HealthCheck, settings
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab import access, faults, releases
 from etcdctl_remote.lab import nodes as labs
+from tests import shells
 from tests.cluster import matrix, secrets, stock
 from tests.cluster.pairs import PAIRS
 
@@ -50,8 +52,18 @@ def pytest_collection_finish() -> None:
     gc.freeze()
 
 
+@pytest.fixture(autouse=True)
+def shell_of_hosts(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Choose the shell of a test that has the mark `runs`: see `tests/shells.py`."""
+    names = [name for mark in request.node.iter_markers("runs") for name in mark.args]
+    with shells.chosen(request.param, names) if hasattr(request, "param") else nullcontext():
+        yield
+
+
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """Give a test its pairs, or its cells of the fault matrix."""
+    """Give a test its shells, its pairs, or its cells of the fault matrix."""
+    if metafunc.definition.get_closest_marker("runs"):
+        metafunc.parametrize("shell_of_hosts", shells.SHELLS, indirect=True)
     if "pair" in metafunc.fixturenames:
         metafunc.parametrize("pair", PAIRS, ids=str)
     if "cell" in metafunc.fixturenames:

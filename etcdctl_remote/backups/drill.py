@@ -18,12 +18,12 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from .. import untrusted
+from .. import scripts, untrusted
+from ..desired.host.hostspec import OWN
 from ..errors import CommandFailed, Failed
 from ..observed import etcdctl
 from ..plan.steps.restore import MARGIN, patience
-from ..plan.steps.snapshot import FELL, said
-from ..remote.as_owner import OWN
+from ..plan.steps.snapshot import said
 from ..remote.host import Command, Host
 from ..secret import Secret
 from ..untrusted import SIGNED
@@ -37,92 +37,6 @@ FORMER = "/var/tmp/etcdctl-remote"  # noqa: S108 (nothing is put there)
 """Where the first release did this on nodes. Anybody may make it there: only what is root's is swept."""
 BAD, NO_ROOM = 65, 28
 """Exit codes of the script: what was given is no snapshot that can be restored; it would not fit."""
-
-# $1 the revision, $2 whether to hash; then etcdctl against a member. 860 MB of small values took 12 s.
-_HOLDS = r"""
-holds() {
-  revision=$1 hashed=$2; shift 2
-  set -- "$@" --command-timeout=600s
-  [ -z "$hashed" ] || "$@" endpoint hashkv --rev="$revision" -w json || return
-  "$@" get "" --prefix --limit=1 --keys-only --rev="$revision" -w json
-}
-"""
-
-# $1 folder of the programs, $2 of the certificates, $3 the snapshot (or - for standard input), $4 bytes that have to
-# be free, $5 where, $6 the revision to compact to first (0: as it is), $7 `FORMER` on nodes. What was left by runs that
-# were killed goes first: a run holds a lock on `held` in its directory as long as its shell lives, and `held` has that
-# name only once it is locked. Numbers of processes would not do: another container may share the place. What etcd says
-# of the snapshot is a verdict (65); what this system cannot do is none.
-_DRILL = (
-    _HOLDS
-    + FELL
-    + r"""
-programs=$1 pki=$2 from=$3 need=$4 place=$5 compact=$6 former=$7
-umask 077
-sweep() {
-  for left in drill.*; do
-    [ -d "$left" ] || continue
-    if [ -e "$left/held" ]; then flock -n "$left/held" true; else [ -n "$(find "$left" -prune -mmin +1440)" ]; fi || continue
-    { read -r old <"$left/pid"; } 2>/dev/null && [ "/proc/$old/cwd" -ef "$left" ] && kill -9 "$old"
-    rm -rf -- "$left"
-  done
-}
-[ -L "$former" ] || [ ! -O "$former" ] || (cd -- "$former" && sweep; rmdir -- "$former" 2>/dev/null)
-mkdir -p -- "$place" && cd -- "$place" || exit 1
-sweep
-free=$(df -Pk . | { read -r _; read -r _ _ _ free _; echo "$free"; })
-[ "$free" -ge "$((need / 1024))" ] || { echo "$place has $free KiB free, $((need / 1024)) KiB are needed" >&2; exit 28; }
-own=$(mktemp -d "$place/drill.XXXXXX") && cd -- "$own" || exit 1
-trap '[ ! -s pid ] || { kill -9 "$(cat pid)"; wait; } 2>/dev/null; cd / && rm -rf -- "$own"' EXIT
-trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
-exec 4>begun && flock 4 && echo $$ >&4 && mv begun held || exit 1
-here="permission denied\|not permitted\|read-only file system\|input/output error\|too many open files"
-here="$here\|allocate memory\|out of memory\|temporarily unavailable\|failed to create new OS thread"
-bad() {
-  code=$?
-  [ "$code" -lt 129 ] || { echo "it was killed by signal $((code - 128)): for want of memory?" >&2; exit 1; }
-  cat said >&2 || exit 1
-  ! grep -qi "no space left\|quota exceeded" said || exit 28
-  [ "$code" -lt 126 ] && ! grep -qi "$here" said || exit 1
-  exit 65
-}
-alone() { env -i PATH="$PATH" "$@" 4>&-; }
-try() { rm -f said; alone nice -n 19 $idle "$@" >said 2>&1 || bad; }
-idle=; ! command -v ionice >/dev/null || idle="ionice -c 3"
-[ "$from" != - ] || { cat >snapshot || exit 28; from=snapshot; }
-tool=$programs/etcdutl; [ -x "$tool" ] || tool=$programs/etcdctl
-try "$tool" snapshot status "$from"
-try "$tool" snapshot restore "$from" --data-dir=data --name=drill \
-  --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1
-[ "$from" != snapshot ] || rm -f snapshot
-(
-exec 4>&-
-alone ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
-  nice -n 19 $idle "$programs/etcd" --name=drill --data-dir=data \
-  --listen-client-urls=unixs://localhost:0 --advertise-client-urls=unixs://localhost:0 --listen-peer-urls=unix://peer:0 \
-  --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1 --client-cert-auth \
-  --cert-file="$pki/server.crt" --key-file="$pki/server.key" --trusted-ca-file="$pki/ca.crt"
-) >log 2>&1 &
-etcd=$!
-ask() {
-  alone "$programs/etcdctl" --endpoints=unixs://localhost:0 --cacert="$pki/ca.crt" --cert="$pki/etcdctl.crt" \
-    --key="$pki/etcdctl.key" --command-timeout=600s "$@"
-}
-until [ -S localhost:0 ] && ask --command-timeout=5s get etcdctl-remote --limit=1 >/dev/null 2>said; do
-  kill -0 "$etcd" 2>/dev/null || { fell >said; wait "$etcd"; bad; }
-  ! turned_away >&2 || exit 1
-  ! grep -q "etcdserver: \(user name\|permission denied\)" said || { cat said >&2; exit 1; }
-  sleep 0.1 4>&-
-done
-revision=$(ask endpoint status -w json | tr ',{}' '\n' | sed -n 's/^"revision"://p')
-[ "$compact" = 0 ] || ask compact --physical "$compact" >/dev/null || exit
-echo "$revision"
-holds "$revision" yes ask || exit
-ask alarm list || exit
-ask auth status 2>/dev/null | grep '^Authentication Status: true'
-exit 0
-"""
-)
 
 
 class Unrestorable(Failed):
@@ -160,7 +74,7 @@ def here(
     with _written(files, snapshot.parent) as pki:
         values = (str(programs), str(pki), str(snapshot), str(_need(snapshot)), str(place), str(compact), "")
         began = time.monotonic()
-        code, out, err = _run(["sh", "-c", _DRILL, "sh", *values])
+        code, out, err = _run(["sh", "-c", scripts.load("backups/drill"), "sh", *values])
     if code:
         raise _explained("this computer", snapshot, code, err)
     return _read(out, "laptop", time.monotonic() - began)
@@ -193,7 +107,10 @@ def there(
     began = time.monotonic()
     with snapshot.open("rb") as file:
         command = Command(
-            _DRILL, values, about="restore the snapshot in a place of its own", timeout=patience(need)
+            scripts.load("backups/drill"),
+            values,
+            about="restore the snapshot in a place of its own",
+            timeout=patience(need),
         )
         try:
             answer = host.run(command, file, sent=sent)
@@ -238,7 +155,7 @@ def held(host: Host, etcdctl: tuple[str, ...], revision: int, *, hashed: bool) -
     """
     values = (str(revision), "yes" if hashed else "", *etcdctl)
     about = f"ask what it holds at revision {revision}"
-    command = Command(_HOLDS + 'holds "$@"', values, about=about, writes=False, timeout=PATIENCE)
+    command = Command(scripts.load("etcdctl/key_count"), values, about=about, writes=False, timeout=PATIENCE)
     try:
         text = host.run(command).text
     except CommandFailed as error:

@@ -11,45 +11,18 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
+from .. import scripts
 from ..desired.host import schedule
 from ..desired.host.schedule import SERVICE, TIMER, Schedule
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed
 from ..observed.observe import sections
-from ..remote.as_owner import AS_OWNER
 from ..remote.host import Command, Host
 from ..untrusted import digits, line
 from .manifest import Manifest
 
 LATEST = 253402300799
 """The last second of the year 9999, since 1970: no date goes beyond."""
-
-# Times as seconds since 1970. A backup and its manifest go one after the other: one alone is none. The folder's owner
-# may have put anything there, links and pipes too: so it is read with no more rights than his, and not for ever.
-_LOOK = (
-    AS_OWNER
-    + r"""
-timer=$1 service=$2 script=$3 folder=$4
-export TZ=UTC
-section() { printf '\n@@%s\n' "$1"; }
-show() { systemctl show "$1" -p "$2" --value; }
-at() { [ -z "$1" ] || [ "$1" = n/a ] || date -d "$1" +%s; }
-section schedule; cat -- "$script" 2>/dev/null
-section timer; show "$timer" ActiveState; show "$timer" UnitFileState
-section next; at "$(show "$timer" NextElapseUSecRealtime)"
-section result; show "$service" Result
-section said; journalctl -q -t "${service%.service}" -n 1 -o json --output-fields=MESSAGE
-section backups
-[ ! -d "$folder" ] || as_owner "$folder" timeout 20 sh -c '
-  for manifest in "$1"/*.json; do
-    [ -f "${manifest%.json}" ] && [ -f "$manifest" ] || continue
-    name=${manifest##*/}
-    case $name in *[!A-Za-z0-9._-]*) name=? ;; esac
-    printf " %s " "$name"; head -c 65536 -- "$manifest" | tr "\n" " "; echo
-  done' sh "$folder" | tail -c 1000000
-section end
-"""
-)
 
 
 @dataclass(frozen=True)
@@ -88,7 +61,9 @@ class OnNode:
 def look(cluster: ClusterSpec, host: Host) -> OnNode:
     """Ask one node; Failed if its answer was cut off."""
     values = (TIMER, SERVICE, schedule.script(cluster), schedule.folder(cluster))
-    text = host.run(Command(_LOOK, values, about="look at its backups", writes=False)).text
+    text = host.run(
+        Command(scripts.load("backups/list"), values, about="look at its backups", writes=False)
+    ).text
     if not text.endswith("\n@@end\n"):
         raise Failed(f"{host.name}: the answer was cut off", "run the task again")
     return parse(cluster, host.name, text, datetime.now(UTC))

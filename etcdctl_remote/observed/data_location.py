@@ -14,35 +14,6 @@ from ..desired.inventory import words
 from .data_directory import holding, whose
 from .state import Astray, Data, HostState
 
-PLACES = r"""
-# $1 data directory, $2 that of the log: one more place to look in, if it is another
-place() { case "$nl$places$nl" in *"$nl$1|$2$nl"*) ;; *) places=$places${places:+$nl}$1\|$2 ;; esac; }
-# $1 a drop-in: the directories that its own command line gives etcd
-sends() {
-  over=$(text "$1")
-  case $over in *ExecStart*--data-dir=*) ;; *) return ;; esac
-  by=$1 data= wal=
-  set -f
-  for word in $over; do
-    word=${word#[\"\']} word=${word%[\"\']}
-    case $word in
-      ExecStart=*) data= wal= ;;
-      --data-dir=*) data=${word#*=} data=${data%/} ;;
-      --wal-dir=*) wal=${word#*=} wal=${wal%/wal} ;;
-    esac
-  done
-  set +f
-}
-places_hold() {
-  number=0
-  printf '%s\n' "$places" | while IFS= read -r each; do
-    data=${each%%|*} wal=${each#*|} number=$((number + 1))
-    section "place $number"; printf '%s\n' "data=$data" "wal=$wal"; data_holds
-  done
-}
-"""
-"""Shell functions: what each of `$places` holds, the first being where etcd goes when it starts. They need `HOLDS`."""
-
 
 @dataclass(frozen=True)
 class Place:

@@ -8,41 +8,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from .. import scripts
 from ..errors import Failed
-from ..remote.as_owner import AS_OWNER, inside
 from ..remote.host import Command, Host
-
-IDLE = 10
-"""Seconds after which a copy that no process has open is left over: etcd closes a finished one, and renames it at once."""
-
-# A copy that is written to is open in etcd: root sees by whom, and tells the owner of $1, whose files they are.
-_LEFT = rf"""
-open=$(cat)
-left() {{
-  for copy in "$1"/member/snap/db.tmp.*; do
-    case $open in *"/${{copy##*/}}"*) continue ;; esac
-    [ ! -f "$copy" ] || [ $(($(date +%s) - $(stat -c %Y -- "$copy"))) -lt {IDLE} ] || "$2" "$copy"
-  done
-}}
-"""
-
-
-def _among(script: str) -> str:
-    """Make a script that knows `left DIRECTORY VERB`: it does something to each copy that is left over."""
-    return f"{AS_OWNER}ls -l /proc/[0-9]*/fd 2>/dev/null | {inside(_LEFT + script)}\n"
-
-
-REMOVE = _among("""
-remove() { rm -f -- "$1"; }
-left "$1" remove
-""")
-"""Removes them; $1 is the data directory."""
-
-_LOOK = _among("""
-size() { stat -c %s -- "$1"; }
-df --output=avail -B1 -- "$1/member/snap" | tail -n 1
-left "$1" size
-""")
 
 
 @dataclass(frozen=True)
@@ -57,7 +25,9 @@ class Beside:
 
 def look(host: Host, data: str) -> Beside:
     """Ask a host; Failed if it does not tell."""
-    text = host.run(Command(_LOOK, (data,), about=f"look for room in {data}", writes=False)).text
+    text = host.run(
+        Command(scripts.load("data/defrag_room"), (data,), about=f"look for room in {data}", writes=False)
+    ).text
     try:
         free, *left = map(int, text.split())
     except ValueError as error:

@@ -10,25 +10,6 @@ from .. import untrusted
 from ..quantities import size
 from .state import ClusterState, Disk, HostState, Mount
 
-DISK = r"""
-disks() { df -Pk -- "$data" ${wal:+"$wal"} 2>/dev/null; }
-# mounts that systemd knows of and has not made, at and above the directories of a member whose log is not there
-unmounted() {
-  set -- "${wal:-$data/member}"/wal/*.wal
-  [ ! -e "$1" ] && [ -L "$config/member" ] || return 0
-  for place in "$data" $wal; do
-    while [ -n "$place" ]; do
-      name=$(systemd-escape -p --suffix=mount -- "$place") || return 0
-      case $(systemctl show -p LoadState -p ActiveState -- "$name") in
-        *=loaded*=inactive*|*=inactive*=loaded*|*=loaded*=failed*|*=failed*=loaded*) printf '%s\n' "$name $place" ;;
-      esac
-      place=${place%/*}
-    done
-  done 2>/dev/null
-}
-"""
-"""Shell functions that say what `disk` and `mounts` read."""
-
 SEGMENT = 64 << 20
 """Bytes that etcd takes for the next file of its log before it needs them: without them it ends."""
 

@@ -213,17 +213,6 @@ def _unwrapped(cause: str) -> str:
     return _PLAINLY.get(cause, cause)
 
 
-INSTALLED = '[ -x "$1" ] || { echo "etcd is not installed here: run deploy" >&2; exit 127; }\n'
-"""The beginning of a script that runs etcdctl: says so where there is none."""
-
-WHERE_IT_LISTENS = r"""
-pid=$(systemctl show -p MainPID --value etcd.service 2>/dev/null)
-at=$(cat "/proc/${pid:-0}/cmdline" 2>/dev/null | tr '\0' '\n' | sed -n 's/^--listen-client-urls=\(https:[^,]*\).*/\1/p')
-[ -z "$at" ] || { program=$1; shift 2; set -- "$program" "--endpoints=$at" "$@"; }
-"""
-"""What follows, where the second word is the endpoint by the inventory: another address or port comes with a restart."""
-
-
 def argv(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
     """Return etcdctl on its node: own endpoint and certificates, up to the sub-command."""
     pki = f"{cluster.paths.config}/pki/current"

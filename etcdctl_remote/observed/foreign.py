@@ -15,86 +15,12 @@ from dataclasses import dataclass
 from .. import untrusted
 from ..desired.inventory.model import ClusterSpec
 from ..quantities import size
-from ..remote.as_owner import OWN
 
 PORTS = frozenset({2379, 2380})
 """Those of an etcd that nobody gave others: of one that could be started it is not known."""
 UNIT = "etcd.service"
 STAYS = "leave it as it is, and take the node out of the inventory"
 """What to do about an etcd, or its data, that is somebody else's: whatever else one did there might end it."""
-
-# What a process says of itself is data: no path of it is written to, and its program, which may be anybody's, runs as
-# nobody. k3s and rke2 have an etcd inside. A drill of ours has its data in a place of its own.
-# A container with a network of its own has a port of the host's only where somebody listens there for it.
-OTHERS = (
-    r"""
-# $1 a program of the host's, for its version; a script might do anything else
-version_of() {
-  case $1 in /*/etcd) ;; *) return ;; esac
-  [ "$(head -c 4 -- "$1" 2>/dev/null)" = "$(printf '\177ELF')" ] || return
-  setpriv --reuid=65534 --regid=65534 --clear-groups --no-new-privs timeout 2 /proc/self/fd/8 --version \
-    8<"$1" 2>/dev/null </dev/null | sed -n 's/^etcd Version: /version=/p'
-}
-running_others() {
-  for d in /proc/[0-9]*; do
-    name=; read -r name 2>/dev/null <"$d/comm"
-    case $name in etcd*|k3s*|rke2*) ;; *) continue ;; esac
-    db=$(find "$d/fd" -lname '*/member/snap/db*' -printf '%l\n' -quit 2>/dev/null)
-    case $db in ''|"""
-    + OWN
-    + r"""/*) continue ;; esac
-    tr '\0' '\n' 2>/dev/null <"$d/environ" | grep -q '^ETCDCTL_REMOTE_DIGEST=' && continue
-    theirs "process=${d#/proc/}"; theirs "data=${db%/member/snap/db*}"
-    echo "size=$(stat -L -c %s -- "$d/root$db" 2>/dev/null)"
-    theirs "unit=$(sed -n 's/.*[/]\([^/]*[.]\(service\|scope\)\).*/\1/p' "$d/cgroup" | head -n 1)"
-    grep -q kubepods "$d/cgroup" && echo pod=yes
-    [ "$d/root$db" -ef "$db" ] || echo elsewhere=yes
-    if [ "$d/root/" -ef / ]; then
-      program=$(readlink "$d/exe"); theirs "program=$program"; version_of "$program"
-    else
-      echo contained=yes
-      sed -n 's/^[ -]*image: .*etcd:v\{0,1\}\([0-9.]*\).*/version=\1/p' /etc/kubernetes/manifests/*.yaml | head -n 1
-    fi
-    inodes=$(find "$d/fd" -lname 'socket:*' -printf '%l ' 2>/dev/null)
-    grep -h ' 0A ' "$d/net/tcp" "$d/net/tcp6" 2>/dev/null | while read -r _ at _ _ _ _ _ _ _ inode _; do
-      case $inodes in *"[$inode]"*) at=${at##*:} ;; *) continue ;; esac
-      [ "$d/ns/net" -ef /proc/1/ns/net ] || grep -q ":$at 0*:0000 0A " /proc/1/net/tcp /proc/1/net/tcp6 || at=0
-      printf 'port=%d\n' "0x$at"
-    done | sort -u
-  done
-}
-# $1 what says where the data is, `data-dir` or a variable for it; the last one counts
-told_place() {
-  printf '%s\n' "$1" |
-    sed -n 's/.*\(ETCD_DATA_DIR=\|--data-dir[= ]\|^ *data-dir: *\)["'\'']\{0,1\}\([^"'\'' ]*\).*/\2/p' | tail -n 1
-}
-idle() {
-  [ -e "$1/member/snap/db" ] || [ -e "$1/member/wal" ] || return
-  theirs "idle=$1"; theirs "unit=$2"; echo "size=$(stat -c %s -- "$1/member/snap/db" 2>/dev/null)"; version_of "$3"
-}
-idle_others() {
-  for unit in $(cd / && grep -lsE '^[^#]*[/ ]etcd([ :"\\]|$)' etc/systemd/system/*.service run/systemd/system/*.service \
-    usr/lib/systemd/system/*.service lib/systemd/system/*.service | sed 's/.*[/]//' | sort -u); do
-    says=$(systemctl show "$unit" -p ExecStart -p Environment -p EnvironmentFiles -p MainPID)
-    case $says in *MainPID=0*) ;; *) continue ;; esac
-    start=$(printf '%s\n' "$says" | sed -n 's/^ExecStart=//p')
-    printf '%s\n' "$start" | grep -qE '[/ ]etcd([ :"]|$)' || continue
-    more=$(printf '%s\n' "$says" | sed -n 's/^EnvironmentFiles=\([^ ]*\).*/\1/p'
-      printf '%s\n' "$start" | sed -n 's/.*--config-file[= ]\([^ ;]*\).*/\1/p')
-    for file in $more; do says=$says$nl$(grep -v '^ *#' -- "$file" 2>/dev/null); done
-    program=${start#*path=}; idle "$(told_place "$says")" "$unit" "${program%% *}"
-  done
-  for f in /etc/kubernetes/manifests/*.yaml; do
-    [ -e "$f" ] && grep -qE '^[ -]*image: .*etcd' "$f" && idle "$(told_place "$(cat -- "$f")")" "$f"
-  done
-  for f in "$data"/*/member; do
-    case $f in "$data"/moved-aside.*|"$data"/restored*) ;; *) idle "${f%/member}" ;; esac
-  done
-}
-others_etcd() { running_others; idle_others; }
-"""
-)
-"""Shell functions: what `Foreign` has of each, for `foreign` to read. They need `AS_OWNER`, `theirs`, `$nl` and `$data`."""
 
 
 @dataclass(frozen=True)

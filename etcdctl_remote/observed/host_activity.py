@@ -16,49 +16,6 @@ from .. import untrusted
 TICKS = 100
 """A second in /proc/PID/stat (USER_HZ): so on every machine etcd is built for."""
 
-# The machine's uptime is the container's neighbour's too, so PID 1's own start comes along. systemd
-# says `stopping` once a job for shutdown.target is queued, but not while it is still starting.
-# dpkg and rpm lock by fcntl; flock on the same file keeps them from nothing. A lock's number of the
-# inode may be another file's elsewhere, so its process must have this very file open; "->" waits.
-AROUND = r"""
-around() {
-  read -r up _ </proc/uptime && printf 'uptime=%s\n' "$up"
-  read -r stat </proc/1/stat && printf 'stat=%s\n' "${stat##*) }"
-  manager=$(systemctl show -p SystemState -p UserspaceTimestampMonotonic -p Version)
-  printf '%s\n' "$manager"
-  case $manager in *SystemState=starting*|*SystemState=initializing*)
-    systemctl list-jobs --plain --no-legend 2>/dev/null | sed 's/^/job=/' ;;
-  esac
-  f=/run/systemd/shutdown/scheduled
-  [ -e "$f" ] && sed 's/^/scheduled=/' "$f"
-  f=/run/nologin
-  [ -e "$f" ] && printf 'nologin=%s: %s\n' "$f" "$(head -c 200 -- "$f" | tr '\n' ' ')"
-  set --
-  for f in /var/lib/dpkg/lock-frontend /var/lib/dpkg/lock /var/lib/rpm/.rpm.lock \
-    /usr/lib/sysimage/rpm/.rpm.lock; do [ -e "$f" ] && set -- "$@" "$f"; done
-  [ $# = 0 ] || locked "$@"
-  for f in /run/dnf.pid /run/yum.pid; do
-    read -r p 2>/dev/null <"$f" && read -r name 2>/dev/null <"/proc/$p/comm" && printf 'pid=%s|%s|%s\n' "$f" "$p" "$name"
-  done
-}
-locked() {
-  inodes=
-  for i in $(stat -L -c %i -- "$@"); do inodes=$inodes${inodes:+'|'}$i; done
-  [ -n "$inodes" ] || return 0
-  grep -E "^[0-9]+: (POSIX|OFDLCK) .* WRITE .*:($inodes) " /proc/locks |
-    while read -r _ kind _ _ p at _; do
-      for f do
-        [ "$(stat -L -c %i -- "$f")" = "${at##*:}" ] || continue
-        for d in /proc/"$p"/fd/*; do
-          [ "$kind" = OFDLCK ] || [ "$d" -ef "$f" ] || continue
-          name=; read -r name 2>/dev/null <"/proc/$p/comm"
-          printf 'lock=%s|%s|%s\n' "$f" "$p" "$name"; break
-        done
-      done
-    done
-}
-"""
-"""A shell function that says all this, for `around` to read."""
 
 _ENDINGS = re.compile(r"\b((?:soft-)?reboot|halt|poweroff|kexec|shutdown)\.target\b")
 

@@ -1,6 +1,6 @@
 """Observe hosts: one round trip each, all at once, reading only.
 
-One shell script prints every fact in sections; `parse` turns them into a `HostState`.
+`scripts/observe/host.sh` prints every fact in sections; `parse` turns them into a `HostState`.
 Nothing in it needs more than coreutils, systemd and, where etcd is installed, etcdctl.
 """
 
@@ -15,20 +15,18 @@ from dataclasses import dataclass, replace
 from itertools import dropwhile
 from typing import TypeVar
 
-from .. import untrusted
+from .. import scripts, untrusted
 from ..desired.host import identity
 from ..desired.inventory import words
 from ..desired.inventory.model import ClusterSpec, NodeSpec, url
 from ..errors import Failed
-from ..remote.as_owner import AS_OWNER
 from ..remote.host import Command, Host
 from . import etcdctl
-from .data_directory import HOLDS, holding, whose
-from .data_location import PLACES, Place, former, found, places
-from .disk import DISK, disk, mounts
-from .foreign import OTHERS, foreign
-from .host_activity import AROUND, around, since
-from .release_files import UNPACKED
+from .data_directory import holding, whose
+from .data_location import Place, former, found, places
+from .disk import disk, mounts
+from .foreign import foreign
+from .host_activity import around, since
 from .state import HostState, Marker, PathState, Told, UnitState
 
 T = TypeVar("T")
@@ -37,202 +35,6 @@ ETCDCTL_TIMEOUT = 1.0
 """Seconds for one etcdctl call: a local read takes milliseconds, and a hung one must not make the whole
 observation too old for a gate (`plan.execute.FRESH`), on a busy host neither: half the time is for all else."""
 
-# Where things are is told by the unit, if it is ours; the wish may say otherwise. Only the endpoint is taken
-# from the process, which may not have been restarted yet: what a process says of itself could
-# be forged by whoever broke into it, and must never name what root runs or removes.
-# etcd answers nothing before it is ready, so only a ready one is asked, beside all the rest. The
-# first call has standard error to itself, and the others wait in a pipe for their turn: what two
-# processes write to one place at once would mix. Texts are for diffs of what we write, so a big
-# file (somebody's own binary where ours goes) gives none. Drop-ins are looked for on disk too:
-# until it reloads, systemd does not see a directory that is younger than its last look. etcd 3.4
-# answers the member list from memory, so there (and where the version is unknown) a read is made
-# besides: `endpoint health` does a linearizable one, and takes no denial by etcd's auth for a
-# failure. One whose address was taken from its host still answers on the loopback. Every gate looks, on
-# hosts that have other work: what the shell can do itself starts no program.
-# What etcd and its process say goes through `theirs`: a line that would begin a section could name what root runs.
-_SCRIPT = (
-    AS_OWNER
-    + HOLDS
-    + PLACES
-    + DISK
-    + AROUND
-    + OTHERS
-    + UNPACKED
-    + r"""
-trap - HUP INT TERM PIPE
-ask=$1 config=$2 data=$3 wal=$4 user=$5 etcdctl=$6 endpoint=$7 wait=$8; shift 8
-nl='
-'
-section() { printf '\n@@%s\n' "$1"; }
-theirs() { case $nl$1 in *"$nl@@"*) ;; *) printf '%s\n' "$1" ;; esac; }
-# a small file's text, if it can be read
-text() { while IFS= read -r line || [ -n "$line" ]; do printf '%s\n' "$line"; done 2>/dev/null <"$1"; }
-call() {
-  name=$1; shift
-  out=$("$etcdctl" --endpoints="$endpoint" --cacert="$config/pki/current/ca.crt" \
-    --cert="$config/pki/current/etcdctl.crt" --key="$config/pki/current/etcdctl.key" \
-    --command-timeout="$wait" --dial-timeout="$wait" -w json "$@" 2>&1)
-  code=$?
-  case $nl$out in *"$nl@@"*) out= ;; esac
-  printf '\n@@%s\n%s\n%s\n' "$name" "$code" "$out"
-}
-# $1 lines, $2 what one of them begins with: the rest of it
-after() {
-  rest=
-  case $nl$1 in *"$nl$2"*) rest=$nl$1 rest=${rest#*"$nl$2"} rest=${rest%%"$nl"*} ;; esac
-}
-unit=$(systemctl show etcd.service -p ActiveState -p SubState -p MainPID -p UnitFileState \
-  -p FragmentPath -p DropInPaths -p NeedDaemonReload -p Result -p Job -p NRestarts -p ExecMainStartTimestampMonotonic)
-after "$unit" MainPID=; pid=${rest:-0}
-told=$(text /etc/systemd/system/etcd.service)
-case $told in *ETCDCTL_REMOTE_DIGEST=*--data-dir=*) wal= ;; *) told= ;; esac
-token= members= put=$data putwal=$wal guard= marked=
-while IFS= read -r line; do
-  line=${line#"${line%%[! ]*}"} line=${line% \\}
-  case $line in
-    --data-dir=*) data=${line#*=} data=${data%/} ;;
-    --wal-dir=*) wal=${line#*=} wal=${wal%/wal} ;;
-    --cert-file=*/pki/*) config=${line#*=} config=${config%/pki/*} ;;
-    --listen-client-urls=*) endpoint=${line#*=} endpoint=${endpoint%%,*} ;;
-    --initial-cluster-token=*) token=${line#*=} ;;
-    --initial-cluster=*|\"--initial-cluster=*) members=${line#*=} ;;
-    ExecStart=/*/etcd) etcdctl=${line#ExecStart=}ctl ;;
-    AssertPathIsSymbolicLink=\|!/*/member) marked=${line#*!} marked=${marked%/member} ;;
-    AssertPathExistsGlob=\|/*/wal/\*.wal) guard=${line#*|} guard=${guard%/wal/*} ;;
-  esac
-done <<EOF
-$told
-EOF
-config=${marked:-$config}
-after "$unit" DropInPaths=
-dropins=
-for f in $rest /etc/systemd/system/etcd.service.d/*.conf /run/systemd/system/etcd.service.d/*.conf; do
-  [ -e "$f" ] && case $nl$dropins in *"$nl$f$nl"*) ;; *) dropins=$dropins$f$nl ;; esac
-done
-each() { [ -z "$dropins" ] || printf '%s' "$dropins" | while IFS= read -r f; do "$@"; done; }
-places= by=
-if [ -n "$told" ]; then
-  of_unit=$data of_unit_wal=$wal
-  [ -z "$dropins" ] || while IFS= read -r f; do sends "$f"; done <<EOF
-${dropins%"$nl"}
-EOF
-  place "$data" "$wal"; place "$of_unit" "$of_unit_wal"; place "$put" "$putwal"
-  case $guard in
-    */member) place "${guard%/member}" '' ;;
-    /*) place "$of_unit" "$guard"; place "$put" "$guard" ;;
-  esac
-fi
-case $places in *"$nl"*) ;; *) places= ;; esac
-# whether the host still has the address of a URL; where nobody tells it has
-here() { ip_=${1#*://} ip_=${ip_%:*} ip_=${ip_#[} ip_=${ip_%]}; [ -n "$(ip -o addr show to "$ip_" 2>&1)" ]; }
-program= told_endpoint=$endpoint
-if [ "$pid" != 0 ]; then
-  program=$(readlink "/proc/$pid/exe")
-  flags=$(tr '\0' '\n' <"/proc/$pid/cmdline")
-  after "$flags" --listen-client-urls=; endpoint=${rest%%,*} endpoint=${endpoint:-$told_endpoint}
-  case $rest in *,*) here "$endpoint" || endpoint=${rest##*,} ;; esac
-fi
-asked() {
-  case $program in /opt/etcd/v3.4.*) ;; /opt/etcd/v*) call members member list; return ;; esac
-  call read endpoint health | { call members member list; cat; }
-}
-looked() {
-section unit; printf '%s\n' "$unit"
-case $told in '') section foreign; others_etcd 2>/dev/null ;; *)
-  section told; printf '%s\n' "data=$data" "wal=$wal" "config=$config" "etcdctl=$etcdctl" "endpoint=$endpoint" \
-    "token=$token" "members=$members" "by=$by"
-  section missing; for f in "${etcdctl%ctl}" "$etcdctl"; do runs "$f" || printf '%s\n' "$f"; done
-  for f in ca.crt peer-ca.crt server.crt server.key peer.crt peer.key etcdctl.crt etcdctl.key; do
-    [ -e "$config/pki/current/$f" ] || printf '%s\n' "$config/pki/current/$f"
-  done ;;
-esac
-section host; uname -m; date +%s.%N
-section around; around 2>/dev/null
-section releases; for f in /opt/etcd/v*/.complete; do unpacked "${f%/.complete}" && echo "$f"; done
-section data; data_holds
-[ -z "$places" ] || places_hold
-section disk; disks
-section unmounted; unmounted
-case $unit in *ActiveState=activating*) section takes; stat -c %s -- "$data"/member/snap/* 2>/dev/null ;; esac
-if [ "$pid" != 0 ]; then
-  after "$(tr '\0' '\n' <"/proc/$pid/environ")" ETCDCTL_REMOTE_DIGEST=
-  section process; theirs "$program$nl$rest"
-  section flags; theirs "$flags"
-fi
-section marker
-if [ -e "$config/member" ] || [ -L "$config/member" ]; then cat "$config/member" 2>/dev/null || echo '{}'; fi
-whole() { sed -e ':a' -e '/\\$/{N;s/\\\n/ /;ba' -e '}' -- "$f"; }
-sum() { sha256sum -- "$f"; }
-empties() {
-  whole | grep -oE '^[[:space:]]*(ExecStartPost|Assert[A-Za-z]*)[[:space:]]*=[[:space:]]*$' |
-    while IFS= read -r line; do printf '%s:%s\n' "$f" "$line"; done
-}
-commands() { whole | grep -qE '^[[:space:]]*ExecStart[[:space:]]*=' && printf '%s\n' "$f"; }
-section dropins; each sum
-section emptied; each empties
-section commanded; each commands
-[ $# = 0 ] || paths "$@"
-}
-# $1 a directory: one name in it that no task of ours gives; what etcd has in its own is another matter
-crowded() {
-  case $1 in
-    /opt/etcd|*/pki) ;;
-    "$config") [ -z "$(crowded "$1/pki")" ] || { theirs "$1|pki"; return; } ;;
-    *) return ;;
-  esac
-  for f in "$1"/* "$1"/.[!.]*; do
-    name=${f##*/}
-    case $name in
-      '*'|'.[!.]*'|pki|current|identity|member|before-restore|etcdctl.env|backup.sh|v[0-9]*|etcd-v[0-9]*) ;;
-      lost+found|.etcdctl-remote.*) ;;
-      ????????????????) case $name in *[!0-9a-f]*) theirs "$1|$name"; return ;; esac ;;
-      *) theirs "$1|$name"; return ;;
-    esac
-  done
-}
-paths() {
-section user; getent group "$user" >/dev/null && id -u "$user" 2>/dev/null
-section stat; stat -c '%n|%F|%a|%U|%G' -- "$@" 2>/dev/null
-section others; for p do crowded "$p"; done
-section links; for p do [ -L "$p" ] && theirs "$p|$(readlink "$p")"; done
-section sums
-his=
-for p do
-  if [ -f "$p" ] && [ ! -L "$p" ]; then
-    others "${p%/*}"
-    if [ -z "$at" ]; then set -- "$@" "$p"; else his=$his$p$nl; fi
-  fi
-  shift
-done
-[ $# -gt 0 ] && sha256sum -- "$@"
-# $1 a program for the shell, run for each file in a directory of another user's as he
-his() {
-  [ -z "$his" ] || printf %s "$his" | while IFS= read -r p; do
-    as_owner "${p%/*}" sh -c "[ -r \"\$1\" ] && $1" sh "$p"
-  done
-}
-his 'printf "%s  %s\n" "$(head -c 67108864 -- "$1" | sha256sum | cut -c -64)" "$1"'
-section texts
-for p do case $p in *.key|*.crt|*.crl) ;; *)
-  [ "$(stat -c %s "$p")" -le 65536 ] && { printf '%s|' "$p"; base64 -w0 "$p"; echo; } ;;
-esac; done
-his 'case $1 in *.key|*.crt|*.crl) ;; *)
-  [ "$(stat -c %s "$1")" -le 65536 ] && printf "%s|%s\n" "$1" "$(head -c 65536 -- "$1" | base64 -w0)" ;;
-esac'
-section lists
-for p do case $p in */current/*.crl)
-  [ "$(stat -c %s "$p")" -le 1048576 ] && { printf '%s|' "$p"; base64 -w0 "$p"; echo; } ;;
-esac; done
-}
-case $ask$unit in
-  yes*ActiveState=active*) call status endpoint status >&2 & asked | { looked "$@"; cat; } ;;
-  *) looked "$@" ;;
-esac
-wait
-section end
-exit 0
-"""
-)
 
 END = "\n@@end\n"
 """The last line of a whole answer."""
@@ -262,7 +64,9 @@ def command(cluster: ClusterSpec, question: Question) -> Command:
         endpoint,
         f"{ETCDCTL_TIMEOUT:g}s",
     )
-    return Command(_SCRIPT, (*values, *question.paths), about="observe", writes=False, timeout=30)
+    return Command(
+        scripts.load("observe/host"), (*values, *question.paths), about="observe", writes=False, timeout=30
+    )
 
 
 def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:

@@ -16,38 +16,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cache
 
-from ..remote.as_owner import MEMBERS, as_owner
-
 METADATA, ENTRY, STATE, CRC, SNAPSHOT = 1, 2, 3, 4, 5
 _FRAME, _SECTOR = 8, 512
 LONGEST = 1 << 28
 """Bytes of a file that are read: etcd begins another after 64 MiB, and what goes on beyond has no end."""
 
-# What is no plain file is none of etcd's: a pipe would keep whoever reads it for ever.
-_SEND = r"""
-log=${2:-$1/member}/wal back=$3 database=$1/member/snap/db
-set -- "$log"/[0-9a-f]*.wal
-[ -f "$1" ] || { echo "there is no log in $log" >&2; exit 1; }
-[ $# -gt "$back" ] || exit 0
-shift $(($# - 1 - back))
-[ -f "$1" ] || { echo "$1 is no file" >&2; exit 1; }
-[ -f "$database" ] || database=/dev/null
-size=$(stat -L -c %s -- "$database") || size=0
-number() { od -An -t "u$2" -j "$1" -N "$2" -- "$database" | tr -d ' '; }
-used() {
-  page=$(number 24 4) pages=$(number 56 8)
-  other=$(number $((page + 56)) 8)
-  [ "$pages" -ge "$other" ] || pages=$other
-  [ "$pages" -gt 0 ] && [ $((pages * page)) -le "$size" ] && echo $((pages * page))
-}
-used=$(used 2>/dev/null) && size=$used
-written=$(stat -c %Y -- "$1") && printf '%s %s\n%s\n' "$written" "$size" "${1##*/}" && exec cat -- "$1"
-"""
-
-SEND = as_owner(_SEND, MEMBERS)
-"""Sends when the last file of a log was written, the size of the database, the file's name, and all of it. $1 is the data
-directory, $2 that of the log or nothing; $3 for the file so many before the last. The file of a database is up to 16 MiB
-larger than what it holds, and what a quota is about: that stands in the two pages with which it begins."""
 
 NAMED = re.compile(r"[0-9a-f-]{1,40}\.wal")
 """What etcd calls a file of its log."""

@@ -8,11 +8,11 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from .. import scripts
 from ..errors import Failed, Problem, TimedOut
 from ..observed.disk import full
 from ..observed.state import ClusterState
 from ..remote import units
-from ..remote.as_owner import as_owner
 from ..remote.host import Command
 from .causes import KNOWN, Cause
 from .gates import silence
@@ -28,9 +28,6 @@ BEGINS = ('"msg":"Running: "', '"msg":"configuring peer listeners"')
 """What each start says among its first lines: since 3.5, and before."""
 ENDING = re.compile("use of closed network connection|http: Server closed|context canceled")
 """What etcd calls an error whenever it is stopped."""
-
-# $1 the directory, $2 the file there, $3 how many lines of it, $4 in how many bytes. A pipe has no end to be read.
-_LOGGED = as_owner('[ ! -f "$2" ] || tail -c "$4" -- "$2" | tail -n "$3"')
 
 
 @dataclass(frozen=True)
@@ -65,7 +62,7 @@ def journal_lines(output: str) -> list[str]:
 def log_command(path: str) -> Command:
     """Read the end of a file that etcd logs to instead."""
     values = (posixpath.dirname(path), path, str(LINES), str(LONGEST))
-    return Command(_LOGGED, values, about=f"read {path}", writes=False, timeout=20.0)
+    return Command(scripts.load("observe/log_file"), values, about=f"read {path}", writes=False, timeout=20.0)
 
 
 def log_lines(output: str) -> list[str]:

@@ -6,43 +6,13 @@ from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
 
-from .. import untrusted
+from .. import scripts, untrusted
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Command, Host
 from .ways import DIAL_SECONDS, Trial, Way
 
 LIFE = 30
 """Seconds after which the connections end, whatever became of us."""
-
-# Each argument is `number host port`. What is still dialling when the time is up is not in the answer; what has come by
-# then is, though it was not read yet (`read -t 0` reads nothing). Of a connection that fails bash tells the kernel's own
-# words, where SSH only says "failed".
-_DIAL = r"""
-exec 3<&0 </dev/null
-limit=$1; shift; left=$#
-{
-  for way do
-    (
-      number=${way%% *} to=${way#* }; to=/dev/tcp/${to% *}/${to##* }
-      if exec 4<>"$to"; then
-        echo "$number open"; read -r <&3
-      else
-        said=$( (exec 4<>"$to") 2>&1 ); said=${said%%$'\n'*}
-        echo "$number ${said##*: }"
-      fi 2>/dev/null
-    ) &
-  done
-  read -r <&3; kill $(jobs -p)
-} 2>/dev/null | {
-  said=dialled end=$((SECONDS + limit))
-  while [ "$left" != 0 ] && read -r -t "$((end > SECONDS ? end - SECONDS : 1))" line; do
-    said="$said|$line"; left=$((left - 1))
-  done
-  echo "$said"
-  cat >/dev/null
-}
-"""
-_BY_BASH = 'life=$1 script=$2; shift 2; exec timeout "$life" bash -c "$script" bash "$@"'
 
 
 def look_again(
@@ -67,8 +37,10 @@ def dial(fleet: Fleet, hosts: Mapping[str, Host], ways: Sequence[Way], stack: Ex
         own = by_source[host.name]
         args = [f"{number} {way.host} {way.port}" for number, way in enumerate(own)]
         limit = f"{DIAL_SECONDS + 1:.0f}"
-        words = (str(LIFE), _DIAL, limit, *args)
-        held = host.hold(Command(_BY_BASH, words, about="dial", root=False, writes=False, timeout=10))
+        words = (str(LIFE), limit, *args)
+        held = host.hold(
+            Command(scripts.load("preflight/dial"), words, about="dial", root=False, writes=False, timeout=10)
+        )
         stack.callback(held.close)
         said = dict.fromkeys(own, "")
         for entry in held.first_line.split("|")[1:]:

@@ -11,10 +11,10 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from .. import scripts
 from ..desired.inventory.model import ClusterSpec
 from ..errors import CommandFailed, Problem, TimedOut
 from ..observed.findings import Finding, Result
-from ..remote.as_owner import AS_OWNER, inside
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Command, Host
 
@@ -25,30 +25,6 @@ SECONDS = 2.0
 """The probe stops after this time, however few writes that was."""
 GOOD = 10.0
 """Milliseconds at the 99th percentile, etcd's own goal (op-guide, "disk_wal_fsync_duration")."""
-
-# In the directory only if it is a mount point of its own: nobody shall find our file in his data.
-_PROBE = (
-    AS_OWNER
-    + r"""
-p=/$1; while [ ! -d "$p" ]; do p=${p%/*}; p=${p:-/}; done
-up=$(dirname -- "$p")
-if [ "$p" != / ] && [ "$(stat -c %d -- "$p")" = "$(stat -c %d -- "$up")" ]; then p=$up; fi
-shift; set -- "$p" "$@"
-"""
-    + inside(
-        r"""
-f=$(mktemp -- "$1/.etcdctl-remote-fsync.XXXXXX") || exit 1
-trap 'rm -f -- "$f"' EXIT
-trap 'trap "" HUP INT TERM PIPE; exit 1' HUP INT TERM PIPE
-dd if=/dev/zero of="$f" bs="$3" count="$2" conv=fsync status=none || exit 1
-end=$(($(date +%s%N) + $4)); i=0
-while [ $i -lt "$2" ] && [ "$(date +%s%N)" -lt $end ]; do
-  dd if=/dev/zero of="$f" bs="$3" count=1 seek=$i conv=notrunc,fdatasync 2>&1 || exit 1
-  i=$((i + 1))
-done
-"""
-    )
-)
 
 
 @dataclass(frozen=True)
@@ -65,7 +41,7 @@ class Latency:
 def command(path: str) -> Command:
     """Build the probe for the file system of `path`. It writes, and removes what it wrote."""
     args = (path, str(WRITES), str(SIZE), str(int(SECONDS * 1e9)))
-    return Command(_PROBE, args, about=f"measure fdatasync at {path}", timeout=30)
+    return Command(scripts.load("preflight/fsync"), args, about=f"measure fdatasync at {path}", timeout=30)
 
 
 def read(output: str) -> Latency:

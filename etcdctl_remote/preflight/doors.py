@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 
-from .. import untrusted
+from .. import scripts, untrusted
 from ..errors import Problem
 from ..observed.certificates.tls import Contexts, answer
 from ..remote.host import Command, Held, Host, Listener, Tunnel
@@ -20,31 +20,6 @@ from .facts import Facts
 LIFE = 30
 """Seconds after which the listeners end by themselves, whatever became of us."""
 TLS_SECONDS = 3.0
-
-# Each argument is `address:port target`; without a target connections wait in the kernel's queue.
-_OPEN = r"""
-for p in /usr/lib/systemd /lib/systemd; do [ -x $p/systemd-socket-proxyd ] && proxyd=$p/systemd-socket-proxyd; done
-exec 3<&0; life=$1; shift; wanted=$#
-{
-  for door do
-    at=${door% *} to=${door##* }
-    if [ "$to" = - ]; then set -- sleep "$life"; else set -- "$proxyd" "$to"; fi
-    systemd-socket-activate -l "$at" "$@" </dev/null 3<&- 2>&1 & pids="$pids $!"
-  done
-  timeout "$life" cat <&3 >/dev/null
-  kill $pids
-} 2>/dev/null | {
-  said=
-  while read -r line; do
-    case $line in
-      'Listening on '*) said="$said|"; wanted=$((wanted - 1)) ;;
-      'Failed to listen on '*) said="$said|${line#Failed to listen on }"; wanted=$((wanted - 1)) ;;
-      *) continue ;;
-    esac
-    if [ $wanted = 0 ]; then echo "doors$said"; fi
-  done
-}
-"""
 
 
 @dataclass
@@ -119,7 +94,7 @@ def _listen(
     args = (str(LIFE), *(f"{at}:{port} {targets[kind]}" for kind, port in wanted.items()))
     if not wanted:
         return
-    command = Command(_OPEN, args, about=f"listen on {at}", timeout=10)
+    command = Command(scripts.load("preflight/listen"), args, about=f"listen on {at}", timeout=10)
     held = host.hold(command)
     doors._held.insert(0, held)
     # The lines come in any order, so each that failed is told by its port.

@@ -14,24 +14,13 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address, ip_network
 from typing import Literal
 
+from .. import scripts
 from ..remote.fleet import Fleet
 from ..remote.host import Command, Host
 
 Side = Literal["INPUT", "OUTPUT"]
 
-_SCRIPT = r"""
-for tables in iptables ip6tables; do
-  $tables-save 2>/dev/null | sed -n '/^[*]filter/,/^COMMIT/p' | grep -E '^(:|-A )(INPUT|OUTPUT) ' | head -n 300 |
-    sed "s/^/$tables /"
-done
-nft list ruleset 2>/dev/null | awk '
-  /^table /                            { table = $2 " " $3 }
-  /^[ \t]+chain /                      { chain = $2; hook = "" }
-  /type filter hook (input|output)/    { hook = toupper($4) }
-  hook && /policy drop|[ \t](drop|reject|jump|goto)/ && !seen[table, chain]++ { print "nft", table, chain, hook }'
-exit 0
-"""
-LOOK = Command(_SCRIPT, about="look at the firewall", writes=False, timeout=10)
+LOOK = Command(scripts.load("preflight/firewall"), about="look at the firewall", writes=False, timeout=10)
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,63}")
 _SERVICES = frozenset(("ufw", "firewalld"))

@@ -10,28 +10,11 @@ import re
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 
+from .. import scripts
 from ..desired.inventory.model import ClusterSpec, PathsSpec
 from ..plan.step import Plan
 from ..remote.fleet import Fleet
 from ..remote.host import Command
-
-PACKAGED = r"""
-# $1 the data directory: `MANAGER PACKAGE LINE` for each line of a package's scripts that may be about etcd
-packaged() {
-  does='(^|[^[:alnum:]_-])(rm|userdel|deluser|systemctl|service|systemd-update-helper|deb-systemd-invoke|invoke-rc[.]d) '
-  for f in $(grep -lsw etcd /var/lib/dpkg/info/*.postinst /var/lib/dpkg/info/*.prerm /var/lib/dpkg/info/*.postrm); do
-    p=${f##*/}; p=${p%.*}
-    grep -E "$does" "$f" | grep -v '^ *#' | sed "s/^[[:space:]]*/dpkg $p /"
-  done
-  command -v rpm >/dev/null || return 0
-  for f in /usr/lib/systemd/system/etcd.service /lib/systemd/system/etcd.service "$1"; do
-    [ ! -e "$f" ] || rpm -qf --qf '%{NAME}\n' -- "$f" 2>/dev/null | grep -vF ' '
-  done | sort -u | while read -r p; do
-    rpm -q --scripts -- "$p" | grep -E "$does" | grep -v '^ *#' | sed "s/^[[:space:]]*/rpm $p /"
-  done
-}
-"""
-"""A shell function, for `beneath` to read; it needs `grep`, `sed` and the package manager's own files."""
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9+._:-]{0,99}")
 """What a package may be called: it becomes part of a command that we advise."""
@@ -106,7 +89,10 @@ def _places(paths: PathsSpec) -> tuple[str, ...]:
 def warned(todo: Plan, cluster: ClusterSpec, fleet: Fleet, names: Collection[str] | None = None) -> Plan:
     """Add to a plan what packages would do to the etcd of these hosts, or of all; said once where several have it."""
     command = Command(
-        f'{PACKAGED}packaged "$1"', (cluster.paths.data,), about="look for packages of etcd", writes=False
+        scripts.load("preflight/packages"),
+        (cluster.paths.data,),
+        about="look for packages of etcd",
+        writes=False,
     )
     asked = {name: host for name, host in fleet.hosts.items() if names is None or name in names}
     said = fleet.spread(asked, lambda host: beneath(cluster, host.run(command).text.splitlines()))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 
+from .. import scripts
 from ..errors import Problem
 from ..pki.generation import Generation
 from ..pki.profiles import Address, Kind
@@ -18,18 +19,18 @@ from .ways import Way
 Sources = Mapping[tuple[str, str], Source]
 """Under which address a node (first) is seen by another (second) on its peer port."""
 
-# The second command tells what the kernel knows of each connection; where it is missing, that is not known.
-_TABLES = r"""
-cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | grep -E "$1"
-ss -Hnti state established "( dport = :$2 )" 2>/dev/null
-exit 0
-"""
-
 
 def tables(fleet: Fleet, hosts: Mapping[str, Host], port: int) -> dict[str, list[str] | Exception]:
     """Read every host's table of connections, while those to the peer port are open."""
     args = (sockets.grep([port]), str(port))
-    command = Command(_TABLES, args, about="read the TCP table", root=False, writes=False, timeout=10)
+    command = Command(
+        scripts.load("preflight/connections"),
+        args,
+        about="read the TCP table",
+        root=False,
+        writes=False,
+        timeout=10,
+    )
     return fleet.spread(hosts, lambda host: host.run(command).text.splitlines(), HOSTS)
 
 
@@ -89,11 +90,17 @@ def resolve(
         if not all(sockets.admitted(address, names) for address in source.addresses):
             dns = {name for name in names if as_address(name) is None and ":" not in name}
             wanted.setdefault(acceptor, set()).update(dns)
-    script = 'for n do getent ahosts "$n"; done; exit 0'
 
     def ask(host: Host) -> frozenset[Address]:
         names = tuple(sorted(wanted[host.name]))
-        command = Command(script, names, about="resolve names", root=False, writes=False, timeout=10)
+        command = Command(
+            scripts.load("preflight/resolve"),
+            names,
+            about="resolve names",
+            root=False,
+            writes=False,
+            timeout=10,
+        )
         lines = host.run(command).text.splitlines()
         return frozenset(found for line in lines if line.split() and (found := as_address(line.split()[0])))
 

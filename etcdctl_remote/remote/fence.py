@@ -21,7 +21,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import BinaryIO, Protocol
 
-from .. import untrusted
+from .. import scripts, untrusted
 from ..errors import CommandFailed, ConnectionLost, Locked, Overdue, Problem, Refused
 from .host import Command, Held, Host, Listener, Result, Tunnel
 
@@ -36,87 +36,6 @@ LOST = "lost"
 
 _FIND = "`sudo sh -c 'ls -l /proc/[0-9]*/fd/* 2>&1 | grep run/etcdctl-remote'`"
 """Shows which process has the files open."""
-
-# What holds one of the files has it open as 9, and a process is named only if that is so: the
-# files keep the numbers of processes that are gone.
-_WHOSE = r"""
-# $1 the lock
-whose() {
-  tries=10
-  while
-    { read -r holder; read -r process; read -r number; } <"$1"
-    [ ! "/proc/$process/fd/9" -ef "$1" ] && [ $((tries -= 1)) -gt 0 ]
-  do sleep 0.1; done
-  [ $tries = 0 ] || printf '%s\n%s\n%s\n' "$holder" "$process" "$number" >&2
-  exit 75
-}
-"""
-
-# $1 and $2 are opened as 9 and 8. They are root's alone: whoever may read a file may lock it.
-LOOK = (
-    _WHOSE
-    + r"""
-# $1 the file in which stands what goes on: a process that holds it, the one to kill, and what it does
-tell() {
-  while read -r holder process what; do
-    [ ! "/proc/$holder/fd/9" -ef "$1" ] || echo "$what (process $process)" >&2
-  done <"$1"
-  exit 76
-}
-command -v flock >/dev/null || { echo "there is no flock command: see util-linux" >&2; exit 1; }
-umask 077
-exec 9<>"$1" 8<>"$2"
-chmod 600 "$1" "$2" || exit 1
-umask 022
-read -r self _ </proc/self/stat
-"""
-)
-
-# $1 the file to hold, $2 the lock, $3 its holder, $4 its number, $5 what is done, $6 "ends" if our
-# parent is the `timeout` that ends it with all its children; then the command's own arguments. The
-# file is somebody else's for a moment only: a check's, or the next holder's, who take a look. The
-# lock is ours if its file says so and it is not free.
-_UNDER = (
-    _WHOSE
-    + rf"""
-umask 077
-exec 9>>"$1"
-umask 022
-flock -w 5 -s 9 || whose "$2"
-{{ ! flock -n -s 7; }} 7<"$2" || {{ echo {LOST} >&2; exit {TAKEN}; }}
-{{ read -r _holder; read -r _process; read -r _number; }} <"$2"
-[ "$_holder $_number" = "$3 $4" ] || whose "$2"
-read -r _self _ </proc/self/stat
-_process=$_self
-[ -z "$6" ] || _process=$PPID
-printf '%s %s %s\n' "$_self" "$_process" "$5" >&9
-shift 6
-"""
-)
-
-
-# $1 the file to hold, $2 the lock, $3 what is done; then the command's own arguments. Whoever takes
-# the lock tries for a second: a look at it keeps nobody out.
-_BESIDE = (
-    LOOK
-    + r"""
-flock -n 9
-alone=$?
-flock -n 8 || whose "$2"
-exec 8>&-
-[ $alone = 0 ] || tell "$1"
-printf '%s %s %s\n' "$self" "$self" "$3" >"$1"
-shift 3
-"""
-)
-
-
-# $1 the host's uptime by which this has to begin; then the command's own arguments.
-_DUE = rf"""
-read -r _up _ </proc/uptime
-[ "${{_up%%.*}}" -le "$1" ] || exit {LATE}
-shift
-"""
 
 
 class Terms(Protocol):
@@ -143,8 +62,7 @@ class Fence:
             return command
         told = _told(command.about, now) + (f", for {command.timeout:g} s at most" if ends else "")
         own = (self.busy, self.lock, self.holder, str(self.number), told, "ends" * ends)
-        args = (*own, *command.args)
-        return replace(command, script=_UNDER + command.script, args=args)
+        return _after(scripts.load("lock/under"), own, command)
 
 
 @dataclass(frozen=True)
@@ -159,8 +77,8 @@ class Beside:
         """The same command, alone; one that ends by itself, only reads or is not root stays as it is."""
         if ends or not (command.writes and command.root):
             return command
-        args = (self.busy, self.lock, _told(f"{command.about} for {self.whose}", now), *command.args)
-        return replace(command, script=_BESIDE + command.script, args=args)
+        own = (self.busy, self.lock, _told(f"{command.about} for {self.whose}", now))
+        return _after(scripts.load("lock/beside"), own, command)
 
 
 @dataclass
@@ -178,7 +96,12 @@ class Due:
         if self.begun or not (command.writes and command.root):
             return command
         self.begun = True
-        return replace(command, script=_DUE + command.script, args=(f"{self.by:.0f}", *command.args))
+        return _after(scripts.load("lock/due"), (f"{self.by:.0f}",), command)
+
+
+def _after(guard: scripts.Script, args: tuple[str, ...], command: Command) -> Command:
+    """Put a guard with its arguments before a command."""
+    return replace(command, script=scripts.joined(guard, command.script), args=(*args, *command.args))
 
 
 def _told(about: str, now: datetime) -> str:

@@ -9,16 +9,18 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import BinaryIO, Protocol
 
+from ..scripts import Script
+
 
 @dataclass(frozen=True)
 class Command:
-    """A POSIX shell script with arguments, built once, quoted in one place, run anywhere.
+    """A script of the folder `scripts` with its arguments, which are quoted in one place.
 
     `script` runs as `sh -c script sh args…` with a C locale and a fixed PATH; values are
     passed as arguments ($1 …), never pasted into the script.
     """
 
-    script: str
+    script: Script
     args: tuple[str, ...] = ()
     about: str = ""
     """What it does, for errors and progress: "write /etc/etcd/etcdctl.env"."""

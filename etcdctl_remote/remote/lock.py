@@ -29,9 +29,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
-from .. import untrusted
+from .. import scripts, untrusted
 from ..errors import CommandFailed, ConnectionLost, Failed, Locked, Problem, Unreachable, UsageError, gather
-from .fence import BUSY, LOOK, TAKEN, Beside, Fence, Fenced, Terms, listed, still_busy, taken
+from .fence import BUSY, TAKEN, Beside, Fence, Fenced, Terms, listed, still_busy, taken
 from .fleet import Fleet
 from .host import Command, Held, Host
 
@@ -46,39 +46,6 @@ BEAT = 5.0
 """Seconds between two signs of life to those that hold our locks."""
 SILENCE = 30.0
 """Seconds without one after which they end: a laptop that is busy, or stopped for a moment, is not gone."""
-
-# $1 the lock, $2 the file that commands under way hold, $3 the holder, $4 its least number, $5 the
-# seconds of silence. The holder is written before the second file is tried: what a former run sends
-# from then on does nothing. It is written over what stands there, in one piece, and never emptied: the
-# number is not lost on the way. What listens may outlive us, so it has no part in the lock; it closes
-# 9 in a shell of its own, since dash would put ours elsewhere meanwhile.
-_HOLD = (
-    LOOK
-    + r"""
-flock -w 1 9 || whose "$1"
-{ read -r was; read -r was; read -r number; } <"$1"
-case $number in ''|*[!0-9]*|????????????????*) number=0 ;; esac
-number=$((number + 1))
-[ "$number" -ge "$4" ] || number=$4
-printf '%s\n%s\n%s\n' "$3" "$self" "$number" 1<>"$1" || exit 1
-flock -w 2 8 || tell "$2"
-: >"$2"
-exec 8>&-
-echo "$number"
-heard=0
-while [ $heard = 0 ]; do
-  (exec timeout "$5" sh -c 'read -r _' 9>&- >/dev/null 2>&1)
-  heard=$?
-done
-[ $heard != 124 ] || { echo "it heard nothing from here for $5 s" >&2; exit 1; }
-"""
-)
-
-# $1 the lock, $2 the number to write.
-_RAISE = r"""
-{ read -r holder; read -r process; } <"$1"
-printf '%s\n%s\n%s\n' "$holder" "$process" "$2" 1<>"$1"
-"""
 
 
 @dataclass(frozen=True)
@@ -240,7 +207,7 @@ def _number(lock: Lock, fleet: Fleet) -> None:
     def write(host: Host) -> None:
         fenced = Fenced(host.name, host, replace(lock.fence, number=behind[host.name]))
         args = (lock.fence.lock, str(lock.number))
-        fenced.run(Command(_RAISE, args, about=f"number the lock {lock.fence.lock}"))
+        fenced.run(Command(scripts.load("lock/number"), args, about=f"number the lock {lock.fence.lock}"))
 
     fleet.each(write, tuple(behind), doing="number the lock")
 
@@ -264,7 +231,7 @@ def _take(lock: Lock, host: Host, least: int, tell: Callable[[str], None]) -> No
     """Take one host's lock; wait for what a former run left under way there."""
     fence, end, told = lock.fence, time.monotonic() + PATIENCE, False
     args = (fence.lock, fence.busy, fence.holder, str(least), f"{SILENCE:g}")
-    command = Command(_HOLD, args, about=f"take the lock {fence.lock}", timeout=20.0)
+    command = Command(scripts.load("lock/hold"), args, about=f"take the lock {fence.lock}", timeout=20.0)
     while True:
         try:
             lock.held[host.name] = _numbered(host, host.hold(command))

@@ -14,6 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Literal
 
+from .. import scripts
 from ..errors import SudoFailed
 from ..secret import Secret
 from .host import Command
@@ -37,14 +38,9 @@ def prompt(nonce: str) -> bytes:
     return f"PASSWORD-{nonce}:".encode()
 
 
-_TELLING = """sh -c 'exec "$@" "$(readlink /proc/$$/fd/0)" "$(readlink /proc/$$/fd/1)" "$(id -un)"' sh"""
-"""Runs what follows, and adds what its input and output are, and who asks: see `recording`."""
-
-
 def line(mode: Mode, nonce: str, size: int, limit: float | None, *, telling: bool = False) -> str:
     """The command line: it reads `size` bytes of shell script from standard input and runs them.
 
-    The script runs in a sub-shell, so that `exec` or a kill in it still gives 128+N here.
     `limit` is in seconds; the far end kills what lasts longer, even when we are gone.
     With `telling` the script finds in $stdin and $stdout what these were before sudo, empty without one.
     """
@@ -53,14 +49,15 @@ def line(mode: Mode, nonce: str, size: int, limit: float | None, *, telling: boo
         "free": f" sudo -n -- {ENVIRONMENT}",
         "password": f" sudo -S -p {prompt(nonce).decode()} -- {ENVIRONMENT}",
     }[mode]
-    told = telling and bool(sudo)
+    before = f" sh -c {_word(scripts.load('ssh/before_sudo'))} sh" if telling and sudo else ""
     limited = "" if limit is None else f" timeout -k {KILL_AFTER} {math.ceil(limit)}"
-    boot = (
-        f"umask 022; cd /; {f'stdin=$1 stdout=$2 login=$3 asks={mode}; ' * told}"
-        f"echo {mark(nonce).decode().strip()}; echo {mark(nonce).decode().strip()} >&2; "
-        f'(eval "$(dd bs={size} count=1 iflag=fullblock status=none)"); exit $?'
-    )
-    return f"exec {ENVIRONMENT}{f' {_TELLING}' * told}{sudo}{limited} sh -c '{boot}'{' sh' * told}"
+    boot = f"sh -c {_word(scripts.load('ssh/boot'))} sh {mark(nonce).decode().strip()} {size} {mode}"
+    return f"exec {ENVIRONMENT}{before}{sudo}{limited} {boot}"
+
+
+def _word(text: scripts.Script) -> str:
+    """Quote a script of simple commands as one word without a newline."""
+    return shlex.quote("; ".join(text.splitlines()))
 
 
 def script(command: Command) -> bytes:
@@ -72,25 +69,6 @@ def script(command: Command) -> bytes:
     return text.encode("utf-8", "surrogateescape")
 
 
-# %s is the program. Its input is a pipe, made without a file: Linux opens a pipe's other end by its name in
-# /proc. Our own input has no end while somebody wants the program, so what it is fed comes in pieces, each
-# with its size before it, and 0 after the last one.
-_STREAMING = """exec 3<&0
-: | {
-exec 5<&0 4>/proc/self/fd/0 </dev/null
-setsid sh -c %s <&5 3<&- 4>&- 5<&- & p=$!
-{
-  exec 5<&-
-  while read -r n && [ "${n:-0}" -gt 0 ] && dd bs="$n" count=1 iflag=fullblock status=none >&4; do :; done
-  exec 4>&-
-  cat
-  kill -- -$p && sleep %d && kill -s KILL -- -$p
-} <&3 >/dev/null 2>&1 & w=$!
-exec 3<&- 4>&- 5<&-
-wait $p; s=$?; kill $w 2>/dev/null; exit $s
-}"""
-
-
 def streaming(command: Command) -> bytes:
     """The script for a command that may run for ever: it ends when our end of its input closes.
 
@@ -98,7 +76,7 @@ def streaming(command: Command) -> bytes:
     more than a pipe holds (64 KiB), is not ended.
     """
     own = script(command).decode("utf-8", "surrogateescape")
-    return (_STREAMING % (shlex.quote(own), KILL_AFTER)).encode("utf-8", "surrogateescape")
+    return script(Command(scripts.load("ssh/stream"), (str(KILL_AFTER), own)))
 
 
 NO_MORE = b"0\n"

@@ -10,19 +10,13 @@ import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from .. import scripts
 from .host import Command
 
-RECORDED = r"""
-recorded() {
-  [ -n "$stdin" ] || return 0
-  [ "$stdin" = "$(readlink /proc/$$/fd/0)" ] || echo "input $asks $login"
-  [ "$stdout" = "$(readlink /proc/$$/fd/1)" ] || echo "output $asks $login"
-}
-"""
-"""A shell function that names what sudo records, for a command that is `telling`."""
-
-LOOK = Command(RECORDED + "recorded", about="see whether sudo records", writes=False, telling=True)
-HARMLESS = Command(":", about="see whether keys may be sent", writes=False, secret=True)
+LOOK = Command(scripts.load("ssh/recorded"), about="see whether sudo records", writes=False, telling=True)
+HARMLESS = Command(
+    scripts.load("ssh/nothing"), about="see whether keys may be sent", writes=False, secret=True
+)
 """Does nothing, and is refused where keys are."""
 
 _FILE = "/etc/sudoers.d/zz-etcdctl-remote"

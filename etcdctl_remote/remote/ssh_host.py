@@ -11,6 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, BinaryIO
 
+from .. import scripts
 from ..errors import CommandFailed, ConnectionLost, Failed, LoginFailed, Refused, SudoFailed, TimedOut
 from .exchange import Channel, Feed, Late, feed, hang_up
 from .host import Command, Held, Listener, Result, Tunnel
@@ -189,7 +190,7 @@ class SshHost:
 
     def _has_sudo(self) -> bool:
         """Whether there is a sudo; an exit of 127 may also be that of what it was to run."""
-        look = Command("command -v sudo", about="look for sudo", root=False, writes=False)
+        look = Command(scripts.load("ssh/has_sudo"), about="look for sudo", root=False, writes=False)
         return self.run(look, check=False).exit == 0
 
     def _with_password(self, command: Command, text: bytes, limit: float | None) -> Talk:

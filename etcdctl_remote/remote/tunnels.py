@@ -6,6 +6,7 @@ import queue
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
+from .. import scripts
 from .host import Tunnel
 
 if TYPE_CHECKING:
@@ -15,20 +16,22 @@ if TYPE_CHECKING:
 RELAY_SECONDS = 30
 """A relay ends by itself after this time, whatever became of us."""
 
-_RELAY = r"""
-exec 4<>"/dev/tcp/$0/$1" || exit 1
-cat <&4 & answers=$!
-cat >&4
-kill $answers
-"""
-
 
 def relaying(address: str, port: int) -> tuple[str, ...]:
     """Return the program that carries a TCP connection over its standard input and output.
 
     For hosts whose sshd forbids forwarding: whoever may run commands there may connect from there.
     """
-    return ("timeout", str(RELAY_SECONDS), "bash", "-c", _RELAY, address, str(port))
+    return (
+        "timeout",
+        str(RELAY_SECONDS),
+        "bash",
+        "-c",
+        scripts.load("ssh/relay"),
+        "bash",
+        address,
+        str(port),
+    )
 
 
 class TunnelChannel(Protocol):

@@ -297,22 +297,6 @@ def test_memory_is_flat_for_200_megabytes(server: Sshd, tmp_path: Path) -> None:
     assert (tmp_path / "remote").stat().st_size == 200_000_000
 
 
-def test_what_is_not_accepted_takes_no_place(host: SshHost, tmp_path: Path) -> None:
-    """A command that belongs to a write sees the new file beside its place, under its own name, and can refuse it."""
-    place = tmp_path / ODD
-    place.mkdir()
-    (place / "unit").write_text("old")
-    around = files.Around(accept="grep -q good --", then=f"touch {tmp_path}/loaded")
-    with pytest.raises(CommandFailed):
-        files.write(host, [FileSpec(f"{place}/unit", b"bad\n")], around=around)
-    assert (place / "unit").read_text() == "old"
-    assert not (tmp_path / "loaded").exists()
-    files.write(host, [FileSpec(f"{place}/unit", b"good\n")], around=around)
-    assert (place / "unit").read_text() == "good\n"
-    assert (tmp_path / "loaded").exists()
-    assert left_over(tmp_path) == []
-
-
 @needs_root
 def test_a_directory_changes_hands_with_all_that_was_its_owners(host: SshHost, tmp_path: Path) -> None:
     """A user who was deleted and made anew has another number; what is root's there, or behind a link, stays."""

@@ -13,13 +13,15 @@ from typing import Any
 
 import pytest
 
+from etcdctl_remote import scripts
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.observed.data_directory import HOLDS, holding
+from etcdctl_remote.observed.data_directory import holding
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.plan.steps.node import SetAside
 from tests.conftest import Release
 from tests.ports import free_port
+from tests.shells import sh
 from tests.unit.observed.bolt import database
 from tests.unit.operations.here import Local
 from tests.waiting import PATIENCE
@@ -113,8 +115,9 @@ def wait_for(path: Path) -> None:
 
 def judged(data: Path) -> Data:
     """What the script and the judge say."""
-    script = f"{HOLDS}data=$1 wal=\ndata_holds\n"
-    done = subprocess.run(["sh", "-c", script, "sh", str(data)], capture_output=True, text=True, check=True)
+    done = subprocess.run(
+        sh(scripts.load("data/holds"), data, ""), capture_output=True, text=True, check=True
+    )
     assert done.stderr == ""
     return holding(done.stdout.splitlines())[0]
 

@@ -29,6 +29,7 @@ from tests.conftest import NEWEST, Release
 from tests.contract.test_drill import files
 from tests.contract.test_first_start import SEGMENT, etcd, serves
 from tests.ports import free_port
+from tests.shells import runs
 from tests.unit.memory import in_memory
 from tests.unit.observed.logs import ENTRY, METADATA, SNAPSHOT, Log, records
 from tests.unit.operations.here import Local
@@ -215,6 +216,7 @@ newest = pytest.mark.parametrize("survivor", [NEWEST], indirect=True)
 
 
 @newest
+@runs("restore/revive", "restore/revive.owner")
 def test_a_log_on_a_disk_of_its_own(survivor: Survivor) -> None:
     """It goes into the copy, and stays where it is."""
     survivor.apart = survivor.data.with_name("disk")

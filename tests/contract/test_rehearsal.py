@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote import scripts
 from etcdctl_remote.desired.etcd import settings
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version
 from etcdctl_remote.lab.releases import FOR_TESTS
@@ -22,9 +23,10 @@ from etcdctl_remote.operations.rollout.check_settings import rehearsing
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.pki.generation import begin, renewed
 from etcdctl_remote.plan.steps.snapshot import said
-from etcdctl_remote.plan.steps.trial_start import CLIENTS, MEMBERS, OTHERS, PLAY
+from etcdctl_remote.plan.steps.trial_start import CLIENTS, MEMBERS, OTHERS
 from tests.conftest import Release
 from tests.ports import free_port
+from tests.shells import runs, sh
 from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.contract
@@ -54,7 +56,7 @@ def trial(
     work = folder / "work"
     work.mkdir()
     done = subprocess.run(
-        ["sh", "-c", PLAY, "sh", *step.arguments],
+        sh(scripts.load("install/trial_etcd"), *step.arguments),
         cwd=work,
         capture_output=True,
         text=True,
@@ -109,6 +111,7 @@ def test_what_it_dies_of(
     assert (found, why in said(text)) == (code, True), text
 
 
+@runs("install/trial_etcd")
 def test_members_that_run_with_other_terms(tmp_path: Path, programs: Release) -> None:
     """One of them takes nothing newer than TLS 1.2; who is not there says nothing of settings."""
     with socket.create_server(("127.0.0.1", 0)) as door:

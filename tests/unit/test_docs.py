@@ -65,7 +65,7 @@ def links(path: Path) -> Iterator[str]:
 
 def test_our_wrapper_is_called_by_its_path() -> None:
     """RHEL's sudo does not look into /usr/local/bin."""
-    texts = [*documents(), *(ROOT / "etcdctl_remote").rglob("*.py")]
+    texts = [*documents(), *(ROOT / "etcdctl_remote").rglob("*.py"), *ROOT.glob("etcdctl_remote/**/*.sh")]
     assert [str(path) for path in texts if re.search(r"sudo etcd", path.read_text("utf-8"))] == []
 
 

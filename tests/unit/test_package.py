@@ -84,6 +84,14 @@ def test_a_wheel_has_what_it_speaks_of(wheel: ZipFile) -> None:
     assert LINK.findall(metadata) == []
 
 
+def test_a_wheel_has_every_script(wheel: ZipFile) -> None:
+    """Byte for byte: they are read when a command is built."""
+    paths = list(ROOT.glob("etcdctl_remote/**/*.sh"))
+    assert paths
+    for path in paths:
+        assert wheel.read(str(path.relative_to(ROOT))) == path.read_bytes()
+
+
 def test_every_page_is_named_so_that_it_is_found() -> None:
     """By `page`: an installed package has them elsewhere."""
     for path in (ROOT / "etcdctl_remote").rglob("*.py"):

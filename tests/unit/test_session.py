@@ -5,7 +5,6 @@ from __future__ import annotations
 import fcntl
 import json
 import os
-import shutil
 import subprocess
 from dataclasses import replace
 from pathlib import Path
@@ -13,12 +12,14 @@ from typing import Any
 
 import pytest
 
+from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Failed, LoginFailed, Problem, Refused, Unreachable, UsageError
 from etcdctl_remote.plan.journal import Journal, beside, read
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
-from etcdctl_remote.session import _ADDRESSES, Mode, _interfaces, _journaled, candidates, session
+from etcdctl_remote.session import Mode, _interfaces, _journaled, candidates, session
+from tests.shells import runs, sh
 from tests.unit.operations.here import Canned, cluster, said
 
 # Port 1 of the loopback: nobody listens, so a connection is refused at once.
@@ -228,6 +229,7 @@ SINGLE = f"3: wg0    inet6 fd00::4/128 scope global {LASTS}"
         ((), []),
     ],
 )
+@runs("observe/addresses")
 def test_the_address_of_an_interface(tmp_path: Path, lines: tuple[str, ...], found: list[str]) -> None:
     """IPv4 before IPv6, in the kernel's order; none that floats or passes while another stays."""
     assert candidates(listed(tmp_path, lines, "wg0")) == found
@@ -240,9 +242,8 @@ def listed(folder: Path, lines: tuple[str, ...], interface: str) -> str:
     stub.write_text(IP)
     stub.chmod(0o755)
     (folder / "addresses").write_text("".join(f"{line}\n" for line in lines))
-    shell = shutil.which("sh") or "sh"
     done = subprocess.run(
-        [shell, "-c", _ADDRESSES, "sh", interface],
+        sh(scripts.load("observe/addresses"), interface),
         env={"PATH": f"{folder}:/usr/bin:/bin"}, capture_output=True, text=True, check=True,
     )  # fmt: skip
     return done.stdout

@@ -16,6 +16,8 @@ from . import render, service
 from .spec import DirSpec, FileSpec, HostSpec, LinkSpec
 
 INSTALL_ROOT = "/opt/etcd"
+OWN = "/var/lib/etcdctl-remote"
+"""A directory of root's, 0700, for what a task keeps on a node for a moment: every user can write to `/var/tmp`."""
 UNIT_PATH = "/etc/systemd/system/etcd.service"
 CONFIG_MODE = 0o750
 """Of `paths.config` and all directories in it: keys are read by etcd's group only."""

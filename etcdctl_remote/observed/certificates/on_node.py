@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
 
-from ... import untrusted
+from ... import scripts, untrusted
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed
 from ...pki.generation import Generation
@@ -21,33 +21,6 @@ from ...remote.host import Command, Host
 from ..observe import END, sections
 from ..state import Served, Wire
 from . import wire
-
-# Where the certificates lie is told by the unit that is installed; the inventory may want another
-# place already. A file bigger than any bundle is no certificate, and is not carried over.
-_SCRIPT = r"""
-section() { printf '\n@@%s\n' "$1"; }
-unit=/etc/systemd/system/etcd.service
-told=$(sed -n 's|^ *--cert-file=\(/.*\)/pki/current/.*|\1|p' "$unit" 2>/dev/null | head -n 1)
-show=$(systemctl show etcd.service -p MainPID -p ActiveState 2>/dev/null)
-pid=${show##*MainPID=}; pid=${pid%%[!0-9]*}
-section facts; date +clock=%s.%N
-printf 'config=%s\n' "${told:-$1}"
-printf 'wanted='; sed -n 's/^Environment=ETCDCTL_REMOTE_DIGEST=//p' "$unit" 2>/dev/null | head -n 1; echo
-printf '%s\n' "$show"
-if [ "${pid:-0}" != 0 ]; then
-  tr '\0' '\n' <"/proc/$pid/environ" 2>/dev/null | sed -n 's/^ETCDCTL_REMOTE_DIGEST=/started=/p'
-fi
-if cd "${told:-$1}/pki/current" 2>/dev/null; then
-  section stat; stat -L -c '%n|%a|%U|%G' -- *.crt *.key 2>/dev/null
-  section sums; sha256sum -- *.key 2>/dev/null
-  section certificates
-  for f in *.crt; do
-    [ -f "$f" ] && [ "$(stat -L -c %s "$f")" -le 262144 ] && { printf '%s|' "$f"; base64 -w0 <"$f"; echo; }
-  done
-fi
-section end
-exit 0
-"""
 
 
 @dataclass(frozen=True)
@@ -98,7 +71,13 @@ def read(cluster: ClusterSpec, host: Host) -> NodeCertificates:
     """Read a node's disk in one round trip; Failed if its answer was cut off."""
     before = time.time()
     result = host.run(
-        Command(_SCRIPT, (cluster.paths.config,), about="read certificates", writes=False, timeout=30)
+        Command(
+            scripts.load("observe/certificates"),
+            (cluster.paths.config,),
+            about="read certificates",
+            writes=False,
+            timeout=30,
+        )
     )
     if not result.text.endswith(END):
         raise Failed(

@@ -17,6 +17,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 
+from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, Refused, UsageError, bare, gather, none_reached
 from ...observed.state import HostState
@@ -30,14 +31,6 @@ from ..ownership import identity_path, named, token_of
 from ..rollout import lost_certificates
 from ..session import Session
 from .backup import in_place, own_key, staged
-
-_SCRIPT = r"""
-cd "$1" || exit 1
-shift
-for f do
-  [ ! -f "$f" ] || [ "$(stat -L -c %s "$f")" -gt 1048576 ] || { printf '%s|' "$f"; base64 -w0 <"$f"; echo; }
-done
-"""
 
 
 @dataclass(frozen=True)
@@ -111,7 +104,10 @@ def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str
         place = f"{told.config if told else ''}/pki/current"
         about = f"read the certificates in {place}"
         files = _parsed(
-            host.name, host.run(Command(_SCRIPT, (place, *NAMES), about=about, writes=False)).text
+            host.name,
+            host.run(
+                Command(scripts.load("observe/read_files"), (place, *NAMES), about=about, writes=False)
+            ).text,
         )
         regained.refuse_unreadable(host.name, files)
         return files

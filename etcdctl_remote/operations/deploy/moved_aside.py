@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
+from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
 from ...errors import Failed, Problem
@@ -16,15 +17,6 @@ from ...untrusted import digits
 WEEK = 7
 """Days for which data that was moved aside is not spoken of: until then somebody may want it back."""
 
-# For each directory: what tasks moved aside there, then what a restore made ready and never put in place. A directory's
-# time of change (ctime) is when it was renamed.
-_LOOK = rf"""
-days=$1; shift
-for place do
-  set -- "$place"/{ASIDE}.* "$place"/restored "$place"/restored.new
-  for found do [ ! -d "$found" ] || find "$found" -maxdepth 0 -ctime "+$((days - 1))" -exec du -skx {{}} +; done
-done
-"""
 
 _OURS = re.compile(rf"/(?:{ASIDE}\.[\w-]+|restored|restored\.new)$")
 """How tasks name such directories: others are no words for a command."""
@@ -33,7 +25,9 @@ _OURS = re.compile(rf"/(?:{ASIDE}\.[\w-]+|restored|restored\.new)$")
 def look(host: Host, places: tuple[str, ...], days: int = WEEK) -> dict[str, int]:
     """Say what has lain beside a member's data in these directories for so many days: bytes by path."""
     about = f"look for what was moved aside in {places[0]}"
-    text = host.run(Command(_LOOK, (str(days), *places), about=about, writes=False)).text
+    text = host.run(
+        Command(scripts.load("data/old_leftovers"), (str(days), *places), about=about, writes=False)
+    ).text
     try:
         lines = (line.split("\t") for line in text.splitlines())
         found = {path: digits(kilobytes) << 10 for kilobytes, path in lines}

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from ... import scripts
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError, refuse_mistakes
@@ -84,12 +85,15 @@ def refuse_unfit(cluster: ClusterSpec, now: ClusterState, name: str) -> None:
         raise Refused(f"{url} is the address of member {other.id:x}; nothing was changed", "see `members`")
 
 
-_HAS = 'ip -o addr show to "$1" | grep -q . || echo absent'
-
-
 def _refuse_absent(session: Session, name: str, address: str, old: str) -> None:
     """Refuse an address that the host does not have."""
-    command = Command(_HAS, (address,), about="look for the address", writes=False, root=False)
+    command = Command(
+        scripts.load("observe/has_address"),
+        (address,),
+        about="look for the address",
+        writes=False,
+        root=False,
+    )
     if session.fleet.hosts[name].run(command).text.split() == ["absent"]:
         raise Refused(
             f"{name} does not have the address {address}; nothing was changed",

@@ -17,7 +17,7 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from ... import untrusted
+from ... import scripts, untrusted
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
@@ -189,9 +189,6 @@ def _away(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> bool:
     return url not in listed or url != there.peer_url(there.node(node.name))
 
 
-_SOURCES = "for peer do ip -o route get \"$peer\" | sed -n 's/.* src \\([^ ]*\\).*/\\1/p'; done"
-
-
 def leaving_from(session: Session, cluster: ClusterSpec) -> Mapping[str, tuple[str, ...]]:
     """Name the addresses from which connections to the others leave, and that new certificates would not name any more.
 
@@ -203,7 +200,11 @@ def leaving_from(session: Session, cluster: ClusterSpec) -> Mapping[str, tuple[s
     def ask(host: Host) -> tuple[str, ...]:
         others = tuple(node.bind for node in cluster.nodes if node.name != host.name)
         command = Command(
-            _SOURCES, others, about="see from where connections leave", writes=False, root=False
+            scripts.load("observe/source_addresses"),
+            others,
+            about="see from where connections leave",
+            writes=False,
+            root=False,
         )
         known = node_profiles(cluster, cluster.node(host.name))[Kind.PEER].names
         found = set(host.run(command).text.split()) & _certified(held, host.name)

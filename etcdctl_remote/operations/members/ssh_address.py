@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from ... import untrusted
+from ... import scripts, untrusted
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Problem, Refused
@@ -44,9 +44,7 @@ def refuse_out_of_reach(session: Session, node: NodeSpec, old: str, new: str) ->
         fleet.close()
 
 
-_BOOT = Command(
-    "cat /proc/sys/kernel/random/boot_id", about="ask which machine it is", writes=False, root=False
-)
+_BOOT = Command(scripts.load("observe/boot_id"), about="ask which machine it is", writes=False, root=False)
 
 
 def refuse_another(known: Host, found: Host, address: str) -> None:

@@ -8,11 +8,12 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
+from ... import scripts
 from ...desired.host.hostspec import release_dir
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, Refused
 from ...observed.state import ClusterState, Data, HostState
-from ...observed.wal import NAMED, SEND, Reading, Tail
+from ...observed.wal import NAMED, Reading, Tail
 from ...plan.steps.recover import TakeOut
 from ...remote.exchange import Ending
 from ...remote.host import Command, Host
@@ -168,7 +169,12 @@ def _file(host: Host, places: tuple[str, str], back: int) -> Survivor | None:
         if reading.ended:
             raise _Enough
 
-    command = Command(SEND, (*places, str(back)), about=f"read where the log in {log} ends", writes=False)
+    command = Command(
+        scripts.load("restore/send_log"),
+        (*places, str(back)),
+        about=f"read where the log in {log} ends",
+        writes=False,
+    )
     code = 0
     with suppress(_Enough):
         code = host.stream(command, None, take, errors.take)

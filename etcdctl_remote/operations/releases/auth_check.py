@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from ... import scripts
 from ...desired.etcd import advisories, versions
 from ...desired.inventory.model import Version
 from ...errors import CommandFailed, Refused
@@ -37,7 +38,14 @@ def refuse_hidden(session: Session, now: ClusterState, stops: Collection[Version
 def _denied(host: Host, told: Told) -> str:
     """Return etcd's words where our certificate is no root user's; only such a one may list users, in any release."""
     try:
-        host.run(Command('exec "$@"', (*told.argv, "user", "list"), about="list etcd's users", writes=False))
+        host.run(
+            Command(
+                scripts.load("etcdctl/read"),
+                (*told.argv, "user", "list"),
+                about="list etcd's users",
+                writes=False,
+            )
+        )
     except CommandFailed as error:
         if found := DENIAL.search(error.stderr):
             return found[1]

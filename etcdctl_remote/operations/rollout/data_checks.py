@@ -11,6 +11,7 @@ from collections import Counter
 from collections.abc import Collection, Hashable, Mapping
 from dataclasses import dataclass
 
+from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed import etcdctl
@@ -112,7 +113,9 @@ def hashed(host: Host, told: Told, revision: int, wait: int = 30) -> Hash:
         "json",
     )
     about = "hash what it holds"
-    result = host.run(Command('exec "$@"', words, about=about, writes=False, timeout=wait + 30.0))
+    result = host.run(
+        Command(scripts.load("etcdctl/read"), words, about=about, writes=False, timeout=wait + 30.0)
+    )
     try:
         return _hash(result.text, revision)
     except ValueError as error:

@@ -13,12 +13,12 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from ... import untrusted
+from ...desired.host.hostspec import OWN
 from ...desired.host.spec import DirSpec, FileSpec
 from ...desired.inventory.model import ClusterSpec
 from ...observed.state import ClusterState
 from ...plan.step import Stage
 from ...plan.steps.node import Remove, WriteFiles
-from ...remote.as_owner import OWN
 from ..session import Session
 
 PATH = f"{OWN}/member-change"

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from itertools import chain
 
+from ... import scripts
 from ...desired.host.identity import Marker
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClusterSpec
@@ -28,7 +29,6 @@ TASKS = {"restore": "restore", "recover": "recovery", "readdress": "move"}
 """What makes a cluster anew, and what that is called."""
 ALLOWED = ("restore", "recover", "start", "stop", "destroy")
 """Tasks that run while a note is not done: each finishes it, takes it back, or only stops members."""
-_READ = '[ ! -f "$1" ] || head -c 200 -- "$1"'
 _UNDONE = "undone="
 _PUT = re.compile(f"{_UNDONE}[0-9a-f]{{1,16}}")
 """The word of a note that says which cluster an undo puts in place."""
@@ -193,7 +193,12 @@ def refuse_task(session: Session, task: str) -> None:
     """Refuse a task that changes hosts while a note is not done. A host that does not answer is left to the task."""
     if task in ALLOWED:
         return
-    read = Command(_READ, (kept_path(session.cluster),), about="read the note of a restore", writes=False)
+    read = Command(
+        scripts.load("restore/read_note"),
+        (kept_path(session.cluster),),
+        about="read the note of a restore",
+        writes=False,
+    )
     answers = session.fleet.spread(session.fleet.hosts, lambda host: host.run(read).text)
     note = _newest({name: text for name, text in answers.items() if isinstance(text, str)})
     if note and task != note.task:

@@ -6,14 +6,13 @@ from collections.abc import Collection, Iterator
 
 from ...desired.etcd import logs
 from ...desired.host import schedule
-from ...desired.host.hostspec import INSTALL_ROOT, UNIT_PATH
+from ...desired.host.hostspec import INSTALL_ROOT, OWN, UNIT_PATH
 from ...desired.inventory.model import ClusterSpec
 from ...observed.data_loss import data_paths
 from ...observed.state import Data, HostState
 from ...plan.step import Step
 from ...plan.steps.node import ForgetUnit, MoveAside, Remove
 from ...plan.steps.timer import ForgetTimer
-from ...remote.as_owner import OWN
 from ..ownership import identity_path, kept_path
 from . import pending_change
 

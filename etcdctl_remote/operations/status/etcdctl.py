@@ -7,9 +7,10 @@ import shlex
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import BinaryIO
 
+from ... import scripts
 from ...desired.inventory.model import PathsSpec
 from ...errors import UsageError, none_reached, on
-from ...observed.etcdctl import INSTALLED, WHERE_IT_LISTENS, argv
+from ...observed.etcdctl import argv
 from ...remote.host import Command
 from ..session import Session
 
@@ -51,8 +52,8 @@ def run_etcdctl(
     kept = tuple(flag for flag in base[1:] if flag.split("=", 1)[0] not in given)
     # What it does is not said in errors: the words may hold a password (--user root:…), or etcdctl asks for one.
     secret = bool(given & {"--user", "--password"}) or next(_plain(words), "") == "user"
-    script = INSTALLED + ("" if "--endpoints" in given else WHERE_IT_LISTENS) + 'exec "$@"'
-    command = Command(script, (base[0], *kept, *words), about="etcdctl", secret=secret)
+    args = ("typed" if "--endpoints" in given else "own", base[0], *kept, *words)
+    command = Command(scripts.load("etcdctl/run"), args, about="etcdctl", secret=secret)
     refused = False
 
     def watch(data: bytes) -> None:

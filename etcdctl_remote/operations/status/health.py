@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
+from ... import scripts
 from ...desired.inventory.model import NodeSpec, url
 from ...errors import Problem, Unreachable, bare, none_reached
 from ...observed import etcdctl
@@ -17,10 +18,6 @@ from ..session import Session
 TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""
 _STATUS = "\n@@status\n"
-_SCRIPT = f"""{etcdctl.INSTALLED}{etcdctl.WHERE_IT_LISTENS}"$@" health || exit
-printf '\\n@@status\\n'
-"$@" status 2>/dev/null || :
-"""
 
 
 @dataclass(frozen=True)
@@ -87,7 +84,10 @@ def _ask(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None]
     )
     try:
         result = host.run(
-            Command(_SCRIPT, command, about="health", writes=False, timeout=TIMEOUT + 10), check=False
+            Command(
+                scripts.load("etcdctl/health"), command, about="health", writes=False, timeout=TIMEOUT + 10
+            ),
+            check=False,
         )
     except Unreachable as problem:
         return _Mute(problem)

@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from statistics import median_high
 
-from ... import untrusted
+from ... import scripts, untrusted
 from ...desired.inventory.model import ClusterSpec
 from ...errors import CommandFailed, Failed, Refused, UsageError
 from ...observed.state import ClusterState
@@ -183,7 +183,10 @@ def _read(session: Session, now: ClusterState, key: str, *flags: str) -> list[ob
     """Read a key, or what else the flags of `etcdctl get` ask for."""
     node, argv = membership.asked(now)
     words = (*argv, "get", key, *flags, "-w", "json")
-    result = asked(session.fleet.hosts[node], Command('exec "$@"', words, about=f"read {key}", writes=False))
+    result = asked(
+        session.fleet.hosts[node],
+        Command(scripts.load("etcdctl/read"), words, about=f"read {key}", writes=False),
+    )
     try:
         return list(json.loads(result.text[result.text.index("{") :]).get("kvs") or ())
     except (ValueError, TypeError, AttributeError, RecursionError) as error:

@@ -4,35 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from ... import untrusted
+from ... import scripts, untrusted
 from ...errors import CommandFailed
 from ...observed.state import DENIAL, ClusterState
 from ...remote.host import Command, Host
 from ..step import Progress
-
-# Whoever led when the plan was made may not lead any more: only the member itself knows, and leadership that
-# went elsewhere by itself is as good; that nobody leads is another answer. Asked twice: to a member that hangs
-# for a moment etcd gives up after 5 s. One that does not run any more (3: systemctl(1)) leads nobody.
-_MOVE_LEADER = r"""
-to=$1; shift
-leads() {
-  for look in 1 2 3 4 5 6 7 8 9 10; do
-    status=$("$@" endpoint status -w json) || { systemctl -q is-active etcd; [ $? = 3 ] && return 1; exit 1; }
-    leader=$(printf '%s' "$status" | sed -n 's/.*"leader":\([0-9]*\).*/\1/p')
-    member=$(printf '%s' "$status" | sed -n 's/.*"member_id":\([0-9]*\).*/\1/p')
-    case $leader in ''|0) sleep 0.3 ;; *) [ "$leader" = "$member" ]; return ;; esac
-  done
-  echo "it knows no leader: the others are out of its reach, or elect one" >&2
-  exit 68
-}
-for try in 1 2; do
-  leads "$@" || exit 0
-  said=$("$@" move-leader "$to" 2>&1 >/dev/null) && exit 0
-done
-leads "$@" || exit 0
-printf '%s\n' "$said" >&2
-exit 69
-"""
 
 LEADS_STILL = 69
 """Exit code of the far script for leadership that etcd did not hand over (EX_UNAVAILABLE)."""
@@ -69,7 +45,7 @@ class MoveLeader:
     def run(self, host: Host, progress: Progress) -> str | None:
         values = (f"{self.member_id:x}", *self.etcdctl)
         try:
-            host.run(Command(_MOVE_LEADER, values, about=str(self), timeout=60))
+            host.run(Command(scripts.load("etcdctl/move_leader"), values, about=str(self), timeout=60))
         except CommandFailed as error:
             said = untrusted.line((error.stderr.strip() or "no message").split("\n")[-1])
             if error.exit_status == LEADERLESS and self.stops:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
+from ... import scripts
 from ...desired.host.identity import Marker
 from ...desired.host.spec import FileSpec
 from ...errors import CommandFailed, Failed, Refused
@@ -17,15 +18,6 @@ from ..step import Progress
 
 T = TypeVar("T")
 
-# $1 what etcd says of a state that passes by itself, $2 how many seconds that may take; then the command.
-_PATIENTLY = r"""
-passing=$1 left=$2; shift 2
-until said=$("$@" 2>&1); do
-  case $said in *"$passing"*) ;; *) left=0 ;; esac
-  [ "$left" -gt 0 ] || { printf '%s\n' "$said" >&2; exit 1; }
-  left=$((left - 1)); sleep 1
-done
-"""
 
 UNHEALTHY = "etcdserver: unhealthy cluster"
 """etcd's word while a voter is not linked for 5 s yet (`HealthInterval`): before 3.5.30 and 3.6.11
@@ -160,7 +152,7 @@ class RemoveMember:
             return
         words = (*self.etcdctl, "member", "remove", f"{self.member_id:x}")
         try:
-            host.run(Command('exec "$@" >/dev/null', words, about=str(self), timeout=30))
+            host.run(Command(scripts.load("etcdctl/change"), words, about=str(self), timeout=30))
         except CommandFailed as error:
             if _has(listed(host, self.etcdctl), self.member_id):
                 raise _told(error, _WHY_NOT_REMOVED) from error
@@ -197,7 +189,7 @@ class MoveMember:
             return
         words = (*self.etcdctl, "member", "update", f"{self.member_id:x}", f"--peer-urls={self.peer_url}")
         try:
-            host.run(Command('exec "$@" >/dev/null', words, about=str(self), timeout=30))
+            host.run(Command(scripts.load("etcdctl/change"), words, about=str(self), timeout=30))
         except CommandFailed as error:
             raise _told(
                 error, {"Peer URLs already exists": "another member has it: see `members`"}
@@ -222,7 +214,9 @@ def _asked(host: Host, etcdctl: Sequence[str]) -> str:
     words = (*etcdctl, "-w", "json", "member", "list")
     about = "ask for the member list"
     try:
-        text = host.run(Command('exec "$@"', words, about=about, writes=False, timeout=30)).text
+        text = host.run(
+            Command(scripts.load("etcdctl/read"), words, about=about, writes=False, timeout=30)
+        ).text
     except CommandFailed as error:
         raise _told(error, {}) from error
     return next((line for line in text.split("\n") if line.startswith('{"header"')), text)
@@ -232,7 +226,7 @@ def _patiently(
     etcdctl: Sequence[str], words: Sequence[str], passing: str, seconds: int, about: str
 ) -> Command:
     args = (passing, str(seconds), *etcdctl, *words)
-    return Command(_PATIENTLY, args, about=about, timeout=seconds * 3 + 30.0)
+    return Command(scripts.load("etcdctl/patiently"), args, about=about, timeout=seconds * 3 + 30.0)
 
 
 def _told(error: CommandFailed, why: dict[str, str]) -> CommandFailed:

@@ -8,14 +8,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from ... import scripts
 from ...desired.host import service
 from ...desired.host.hostspec import UNIT_PATH
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ...errors import CommandFailed, Refused
-from ...observed.data_directory import HOLDS, holding
+from ...observed.data_directory import holding
 from ...observed.state import Data
 from ...remote import files, units
-from ...remote.as_owner import AS_OWNER, TAKE_AWAY, inside
 from ...remote.host import Command, Host
 from ..step import Progress
 
@@ -24,135 +24,6 @@ if TYPE_CHECKING:
 
 HEAD_START = 3.0
 """Seconds a member has until the next one starts without it: a large database takes longer to load."""
-
-_CREATE_USER = r"""
-getent group "$1" >/dev/null || groupadd --system -- "$1"
-id -u "$1" >/dev/null 2>&1 || useradd --system --no-create-home --home-dir "$2" \
-  --gid "$1" --shell "$(command -v nologin || echo /bin/false)" --comment "etcd" -- "$1"
-"""
-
-# A mount point cannot be renamed: what is in it moves into a directory of its own there.
-_MOVE_ASIDE = (
-    AS_OWNER
-    + r"""
-[ -e "$1" ] || exit 0
-[ ! -s "$4" ] || as_owner "$1" sh -c 'rm -rf -- "$1" && cat >"$1"' sh "$1/etcdctl-remote.identity" <"$4" || exit 1
-mountpoint -q -- "$1" || { as_owner "${1%/*}" mv -T -- "$1" "$2"; exit; }
-hand_over "$1" '* .[!.]*' || exit 1
-"""
-    + inside(
-        r"""
-mkdir -p -- "$3"
-for entry in "$1"/* "$1"/.[!.]*; do
-  case $entry in */lost+found | */moved-aside.*) continue ;; esac
-  { [ ! -e "$entry" ] && [ ! -L "$entry" ]; } || mv -- "$entry" "$3/" || exit 1
-done
-"""
-    )
-)
-
-_HOLDING = HOLDS + "data=$1 wal=$2\ndata_holds\n"
-
-STOPPED = r"""
-active=$(systemctl show -p ActiveState --value etcd.service)
-case $active in
-  inactive | failed) ;;
-  *) echo "systemd says that etcd.service is ${active:-in no state}" >&2; exit 73 ;;
-esac
-"""
-"""Goes on only where systemd runs no etcd, and is not about to."""
-
-UNLOCKED = r"""
-db=$1/member/snap/db
-if [ -f "$db" ]; then
-  [ -r "$db" ] || { echo "$db is not its directory's owner's: \`sudo chown -R --reference=$1 $1\`" >&2; exit 1; }
-  flock -n "$db" true || { echo "$db is locked: an etcd that systemd did not start has it open" >&2; exit 73; }
-fi
-"""
-"""Goes on only where no etcd has the data in $1: it keeps a lock on its database, whoever started it."""
-
-# What decides is looked at in the instant before the move.
-_SET_ASIDE = (
-    AS_OWNER
-    + STOPPED
-    + 'for place do hand_over "$place" || exit 1; done\n'
-    + inside(
-        UNLOCKED
-        + r"""
-aside=moved-aside.$(date -u +%Y%m%dT%H%M%S)
-for place do
-  for entry in member wal wal.tmp; do
-    [ -e "$place/$entry" ] || continue
-    mkdir -p -- "$place/$aside" && mv -T -- "$place/$entry" "$place/$aside/$entry" || exit 1
-  done
-done
-"""
-    )
-)
-
-# $1 a directory of certificates: our sets in it go, others may keep theirs beside them. Then paths up to `--` go;
-# directories behind it go too if that left them empty.
-_REMOVE = (
-    AS_OWNER
-    + TAKE_AWAY
-    + r"""
-four='[0-9a-f][0-9a-f][0-9a-f][0-9a-f]'
-sets=".etcdctl-remote.* $four$four$four$four current"
-his='if mountpoint -q -- "$1"; then find "$1" -mindepth 1 -delete; else rm -rf -- "$1"; fi'
-others "$1"
-if [ -d "$1" ] && [ -z "$at" ]; then
-  (cd -- "$1" && for one in $sets; do take_away "$one" || exit; done) || exit 1
-elif [ -d "$1" ]; then
-  hand_over "$1" "$sets" && as_owner "$1" sh -c 'cd -- "$1" && rm -rf -- $2' sh "$1" "$sets" || exit 1
-fi
-shift
-while [ "$1" != -- ]; do
-  if [ -e "$1" ] || [ -L "$1" ]; then
-    others "${1%/*}"
-    if [ -z "$at" ]; then take_away "$1"; else hand_over "$1" '* .[!.]*' && as_owner "$1" sh -c "$his" sh "$1"; fi || exit 1
-  fi
-  shift
-done
-shift
-for parent do rmdir -- "$parent" 2>/dev/null; done
-exit 0
-"""
-)
-
-# Unpacked beside its final place and moved there whole: a directory that exists is complete.
-# The old and the new name never exist half-done, whenever the power goes. The archive goes
-# before the wait for the disk, which then need not take it. Exit 65: it holds no etcd, or none for this host.
-# tar may fill what a file system keeps for root, and etcd, which is not root, then ends: so four times the
-# archive has to be free for others, and the 64 MiB that etcd takes for its next piece of log.
-_UNPACK = r"""
-set -eu
-archive=$1 release=$2
-new="$release.new.$$"
-trap 'rm -rf "$new" "$archive"' EXIT
-trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
-room() {
-  df -Pk -- "${release%/*}/" | while read -r _ _ _ free _ mount; do
-    case $free in *[!0-9]*) continue ;; esac
-    [ "$free" -ge "$1" ] || { echo "$mount has $free KiB free, $1 KiB are needed" >&2; exit 28; }
-  done
-}
-rm -rf "$release".new.*
-mkdir -p "$new"
-room $(($(stat -c %s "$archive") / 256 + 65536)) || exit 28
-tar -xzf "$archive" -C "$new" --strip-components=1 --no-same-owner --no-same-permissions || {
-  rm -rf "$new"; room $(($(gzip -dc "$archive" | wc -c) / 1024 + 64)) || exit 28; exit 1
-}
-chmod -R u=rwX,go=rX "$new"
-for program in etcd etcdctl; do
-  [ -f "$new/$program" ] || { echo "it holds no $program one folder down" >&2; exit 65; }
-done
-ETCD_UNSUPPORTED_ARCH=arm64 "$new/etcd" --version >/dev/null || { echo "$new/etcd does not run on this host" >&2; exit 65; }
-rm -f "$archive"
-: >"$new/.complete"
-sync -f "$new"
-if [ -e "$release" ]; then mv -T "$release" "$release.broken.$(date +%Y%m%dT%H%M%S)"; fi
-mv -T "$new" "$release"
-"""
 
 
 BAD_ARCHIVE = 65
@@ -178,7 +49,7 @@ class CreateUser:
         return f"create system user {self.user}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        host.run(Command(_CREATE_USER, (self.user, self.home), about=str(self)))
+        host.run(Command(scripts.load("install/create_user"), (self.user, self.home), about=str(self)))
 
 
 @dataclass(frozen=True)
@@ -207,7 +78,11 @@ class InstallRelease:
 
         files.upload(host, self.archive, archive, self.sha256, sent=sent, durable=False)
         try:
-            host.run(Command(_UNPACK, (archive, release), about=f"unpack {archive}", timeout=300))
+            host.run(
+                Command(
+                    scripts.load("install/unpack"), (archive, release), about=f"unpack {archive}", timeout=300
+                )
+            )
         except CommandFailed as error:
             raise self._explained(error) from error
 
@@ -257,11 +132,9 @@ class InstallUnit:
         return f"write {self.unit.path}{stays}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        around = units.replace_unit(service.LINES)
+        by = units.replace_unit(service.LINES, lint=self.lint)
         try:
-            files.write(
-                host, files=(self.unit,), around=around if self.lint else files.Around(then=around.then)
-            )
+            files.write(host, files=(self.unit,), by=by)
         except CommandFailed as error:
             hint = units.MEND if error.exit_status == units.MISFIT else error.hint
             raise CommandFailed(error.host, error.about, error.exit_status, error.stderr, hint) from error
@@ -369,7 +242,7 @@ class MoveAside:
 
     def run(self, host: Host, progress: Progress) -> None:
         values = (self.path, f"{self.path}.{self.stamp}", f"{self.path}/{ASIDE}.{self.stamp}", self.identity)
-        host.run(Command(_MOVE_ASIDE, values, about=str(self)))
+        host.run(Command(scripts.load("data/move_aside"), values, about=str(self)))
 
 
 @dataclass(frozen=True)
@@ -385,11 +258,13 @@ class SetAside:
         return f"move what a first start left in {self.data} aside, unless its log has a record"
 
     def run(self, host: Host, progress: Progress) -> None:
-        seen = host.run(Command(_HOLDING, (self.data, self.wal), about="look at the data", writes=False))
+        seen = host.run(
+            Command(scripts.load("data/holds"), (self.data, self.wal), about="look at the data", writes=False)
+        )
         if Data.NO_LOG in holding(seen.text.splitlines()):
             places = (self.data, self.wal) if self.wal else (self.data,)
             try:
-                host.run(Command(_SET_ASIDE, places, about=str(self)))
+                host.run(Command(scripts.load("data/set_aside"), places, about=str(self)))
             except CommandFailed as error:
                 if error.exit_status != IN_USE:
                     raise
@@ -422,7 +297,7 @@ class Remove:
 
     def run(self, host: Host, progress: Progress) -> None:
         words = (self.certificates, *self.paths, "--", *self.parents)
-        host.run(Command(_REMOVE, words, about=self.title, timeout=600))
+        host.run(Command(scripts.load("files/remove"), words, about=self.title, timeout=600))
 
 
 @dataclass(frozen=True)

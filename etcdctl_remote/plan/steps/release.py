@@ -5,64 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
+from ... import scripts
+from ...desired.host.hostspec import OWN
 from ...errors import CommandFailed, Failed, Refused
-from ...remote.as_owner import OWN
 from ...remote.host import Command, Host
 from ..step import Progress
 from .membership import listed
 from .snapshot import received, said
-
-_V2 = r"""
-user=$1; shift
-(exec runuser -u "$user" -- "$@" 9>&-)
-"""
-
-# The member's own data may lie on that file system: one that is full ends etcd. What is saved is opened
-# by etcdutl, which came with 3.5; etcdctl of 3.4 does it itself. A host that went down meanwhile kept a copy of
-# all there is: we have the lock, so nobody needs it any more. The first release had it in `/var/tmp`, where others may
-# have put things of that name.
-_SAVE = r"""
-own=$1 need=$2; shift 2
-umask 077
-mkdir -p -- "$own" || exit 1
-rm -rf -- "$own"/snapshot.*
-find /var/tmp -maxdepth 1 -type d -user 0 -name 'etcdctl-remote-snapshot.*' -exec rm -rf -- {} + 2>/dev/null
-free=$(df --output=avail -B1 -- "$own" | tail -n 1) || exit
-[ "$free" -ge "$need" ] || { echo "$own has $free bytes free, and $need are needed" >&2; exit 1; }
-place=$(mktemp -d "$own/snapshot.XXXXXX") || exit 1
-trap 'rm -rf -- "$place"' EXIT
-trap 'trap "" HUP INT TERM PIPE; exit 1' HUP INT TERM PIPE
-"$@" --dial-timeout=5s --command-timeout=1h snapshot save "$place/db" >/dev/null || exit
-tool=${1%ctl}utl; [ -x "$tool" ] || tool=$1
-said=$("$tool" snapshot status "$place/db" 2>&1) || { echo "what was saved cannot be read: $said" >&2; exit 1; }
-cat -- "$place/db"
-"""
-
-_ENABLE = r"""
-to=$1; shift
-status=$("$@" endpoint status -w json) || exit
-case $status in *'"enabled":true,"targetVersion":"'"$to".0'"'*) exit 0 ;; esac
-"$@" downgrade validate "$to" >/dev/null && exec "$@" downgrade enable "$to" >/dev/null
-"""
-
-_CANCEL = r"""
-status=$("$@" endpoint status -w json) || exit
-case $status in *'"enabled":true'*) exec "$@" downgrade cancel >/dev/null ;; esac
-"""
-
-# Names are TERM-INDEX.snap, both in sixteen hex digits: the order of texts is that of numbers.
-_SNAPPED = r"""
-n=0
-while :; do
-  for file in "$1"/member/snap/*.snap; do
-    index=${file%.snap} index=${index##*-}
-    [ ! -e "$file" ] || [ ! "$index" \> "$2" ] || exit 0
-  done
-  n=$((n + 1))
-  [ "$n" -lt 150 ] || { echo "no snapshot beyond index $2 in $1/member/snap within 15 s" >&2; exit 1; }
-  sleep 0.1
-done
-"""
 
 ROOM = 5
 """A fifth of a database is to stay free where its snapshot lies for a moment."""
@@ -90,7 +39,7 @@ class CheckV2Store:
         wal = (f"--wal-dir={self.wal}",) if self.wal else ()
         words = (self.user, self.etcdutl, "check", "v2store", f"--data-dir={self.data}", *wal)
         try:
-            host.run(Command(_V2, words, about=str(self), timeout=600.0))
+            host.run(Command(scripts.load("releases/check_v2"), words, about=str(self), timeout=600.0))
         except CommandFailed as error:
             raise Refused(
                 f"{self.host}: {said(error.stderr)} ({self.data}): etcd 3.6 would not start on it; nothing was stopped",
@@ -126,7 +75,11 @@ class SaveSnapshot:
             raise Failed(f"{problem.message}; nothing was stopped", problem.hint) from problem
 
     def _command(self) -> Command:
-        return Command(_SAVE, (OWN, str(self.size + self.size // ROOM), *self.etcdctl), about=str(self))
+        return Command(
+            scripts.load("releases/save_checked"),
+            (OWN, str(self.size + self.size // ROOM), *self.etcdctl),
+            about=str(self),
+        )
 
     def _fetch(self, host: Host) -> None:
         folder = self.into.parent
@@ -159,7 +112,9 @@ class EnableDowngrade:
         return self.title or f"tell the cluster that it goes back to {self.line}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        host.run(Command(_ENABLE, (self.line, *self.etcdctl), about=str(self)))
+        host.run(
+            Command(scripts.load("releases/enable_downgrade"), (self.line, *self.etcdctl), about=str(self))
+        )
 
 
 @dataclass(frozen=True)
@@ -175,7 +130,7 @@ class CancelDowngrade:
         return self.title or "cancel the downgrade that is under way"
 
     def run(self, host: Host, progress: Progress) -> None:
-        host.run(Command(_CANCEL, self.etcdctl, about=str(self)))
+        host.run(Command(scripts.load("releases/cancel_downgrade"), self.etcdctl, about=str(self)))
 
 
 @dataclass(frozen=True)
@@ -200,7 +155,7 @@ class ListAnew:
                 continue
             urls = f"--peer-urls={','.join(member.peer_urls)}"
             words = (*self.etcdctl, "member", "update", f"{member.id:x}", urls)
-            host.run(Command('exec "$@" >/dev/null', words, about=str(self), timeout=30))
+            host.run(Command(scripts.load("etcdctl/change"), words, about=str(self), timeout=30))
 
 
 @dataclass(frozen=True)
@@ -216,4 +171,11 @@ class AwaitSnapshot:
         return f"wait for its snapshot beyond index {self.beyond}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        host.run(Command(_SNAPPED, (self.data, f"{self.beyond:016x}"), about=str(self), writes=False))
+        host.run(
+            Command(
+                scripts.load("releases/await_snapshot"),
+                (self.data, f"{self.beyond:016x}"),
+                about=str(self),
+                writes=False,
+            )
+        )

@@ -19,42 +19,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from ... import scripts
 from ...errors import Failed, Refused, unchanged
 from ...quantities import size
 from ...remote.exchange import Ending
 from ...remote.host import Command, Host
-
-PIPED = r"""
-# $1 where to work; then etcdctl against a member.
-piped() {
-  cd -- "$1" && ln -s /proc/self/fd/3 db.part || return 1
-  shift
-  "$@" get etcdctl-remote --limit=1 >/dev/null || return 1
-  "$@" --dial-timeout=5s --command-timeout=24h snapshot save db 3>&1 >&2 | cat
-}
-"""
-
-FELL = r"""
-# Of the etcd that writes `log`: why it has ended (a panic has its stack behind it), and whether it takes our certificate.
-# ` C | ` is how etcd 3.4 begins what ends it; a page beyond the end of a database is a `fault`.
-fell() {
-  grep -s -e '"level":"\(fatal\|panic\)' -e '^panic: ' -e '^fatal error: ' -e '^[-0-9]* [:.0-9]* C | ' log || tail -n 5 log
-}
-turned_away() {
-  grep -sh -m 1 'certificate has expired' log said || grep -s -m 1 'rejected connection.*certificate' log
-}
-"""
-
-_SAVE = (
-    PIPED
-    + r"""
-place=$(mktemp -d /run/etcdctl-remote.XXXXXX) || exit 1
-trap 'rm -rf -- "$place"' EXIT
-trap 'trap "" HUP INT TERM PIPE; exit 1' HUP INT TERM PIPE
-piped "$place" "$@"
-"""
-)
-
 
 _LONGEST = 1000
 _MEMBER = re.compile(rb'{"id":\d+,"peerURLs":\[([^]]{1,500})\][^{}]{0,200}?"name":"([^"\\]{1,200})"')
@@ -115,7 +84,9 @@ def members(path: Path) -> dict[str, str]:
 
 def fetch(host: Host, etcdctl: tuple[str, ...], into: Path, sent: Callable[[int], None], told: int) -> Sums:
     """Write a member's snapshot to a new file, for its owner only; Failed unless all of it came."""
-    return received(host, Command(_SAVE, etcdctl, about="save a snapshot"), into, sent, told)
+    return received(
+        host, Command(scripts.load("backups/snapshot"), etcdctl, about="save a snapshot"), into, sent, told
+    )
 
 
 def received(

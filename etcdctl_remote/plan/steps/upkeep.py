@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from ... import scripts
 from ...errors import CommandFailed, Failed, Refused
 from ...observed import auth, database_copies, etcdctl
 from ...observed.state import CORRUPT, DENIAL
@@ -22,34 +23,11 @@ LOG = 64 << 20
 PATIENT = 3600
 """Seconds for what etcd ends by itself however long it takes: to give up asking stops nothing."""
 
-# A revision that is compacted already: etcd says so once it has removed all of it.
-_COMPACT = r"""
-said=$("$@" 2>&1 >/dev/null) && exit 0
-case $said in *"required revision has been compacted"*) exit 0 ;; esac
-printf '%s\n' "$said" >&2
-exit 1
-"""
-
-# `alarm disarm` takes all there are: $1 is the one that must not be among them, if any.
-_DISARM = r"""
-never=$1; shift
-raised=$("$@" alarm list) || exit
-case $raised in
-  '') exit 0 ;;
-  *alarm:"${never:-none}"*) printf '%s\n' "$raised" >&2; exit 65 ;;
-esac
-"$@" alarm disarm >/dev/null
-"""
 
 ALARM = "/v3/maintenance/alarm"
 
 RAISED = 65
 """Exit code of the far script for an alarm that is not to be disarmed (EX_DATAERR)."""
-
-# No key has a revision below 0: the write is never done, and etcd refuses it all the same while it takes none.
-_PROVE = r"""
-printf 'mod("etcdctl-remote") < "0"\n\nput etcdctl-remote x\n\n\n' | "$@" txn >/dev/null
-"""
 
 
 @dataclass(frozen=True)
@@ -65,7 +43,7 @@ class RemoveCopies:
         return f"remove what a defragmentation left that was cut off ({size(self.left)})"
 
     def run(self, host: Host, progress: Progress) -> None:
-        host.run(Command(database_copies.REMOVE, (self.data,), about=str(self)))
+        host.run(Command(scripts.load("data/remove_copies"), (self.data,), about=str(self)))
 
 
 @dataclass(frozen=True)
@@ -92,7 +70,7 @@ class Defragment:
     def run(self, host: Host, progress: Progress) -> None:
         self.refuse_full(database_copies.look(host, self.data))
         words = (*self.etcdctl, f"--command-timeout={PATIENT}s", "defrag")
-        command = Command('exec "$@" >/dev/null', words, about="defragment", timeout=PATIENT + 30.0)
+        command = Command(scripts.load("etcdctl/change"), words, about="defragment", timeout=PATIENT + 30.0)
         asked(host, command, "`health` and `logs` say more; then run it again")
 
     def refuse_full(self, found: database_copies.Beside) -> None:
@@ -125,7 +103,7 @@ class Compact:
             "--physical",
             str(self.revision),
         )
-        asked(host, Command(_COMPACT, words, about=str(self), timeout=PATIENT + 30.0))
+        asked(host, Command(scripts.load("etcdctl/compact"), words, about=str(self), timeout=PATIENT + 30.0))
 
 
 @dataclass(frozen=True)
@@ -144,7 +122,7 @@ class DisarmAlarms:
     def run(self, host: Host, progress: Progress) -> None:
         never = "" if self.agreed else CORRUPT
         try:
-            asked(host, Command(_DISARM, (never, *self.etcdctl), about=str(self)))
+            asked(host, Command(scripts.load("etcdctl/disarm"), (never, *self.etcdctl), about=str(self)))
         except CommandFailed as error:
             if error.exit_status != RAISED:
                 raise
@@ -199,7 +177,7 @@ class ProveWrites:
         return "see that it takes writes"
 
     def run(self, host: Host, progress: Progress) -> None:
-        asked(host, Command(_PROVE, self.etcdctl, about=str(self)))
+        asked(host, Command(scripts.load("etcdctl/try_write"), self.etcdctl, about=str(self)))
 
 
 def asked(host: Host, command: Command, hint: str = "see `alarms`") -> Result:

@@ -20,7 +20,6 @@ from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from etcdctl_remote.lab.releases import BUILT_WITH_GO, FOR_TESTS
-from etcdctl_remote.observed import database_copies
 from tests.cluster import drive, filling, full, proof
 from tests.cluster.filling import Asking
 from tests.cluster.killing import CUT, KILLED, last_run
@@ -159,8 +158,10 @@ def _nobodys(ask: Asking, member: str) -> None:
         ask("/v3/maintenance/alarm", {"action": action, "memberID": id, "alarm": "CORRUPT"})
 
 
+LEFT_OVER = 10
+"""Seconds after which a copy counts as left over: see `scripts/lib/left_copies.sh`."""
 KILLED_IN_IT = f"""etcdctl.sh --command-timeout=60s defrag >/dev/null 2>&1 & sleep 0.5
-ls /var/lib/etcd/member/snap/db.tmp.* >/dev/null && systemctl kill -s KILL etcd && sleep {database_copies.IDLE}
+ls /var/lib/etcd/member/snap/db.tmp.* >/dev/null && systemctl kill -s KILL etcd && sleep {LEFT_OVER}
 until etcdctl.sh endpoint health >/dev/null 2>&1; do sleep 0.2; done
 {COPIES}"""
 """End an etcd in the middle of its copy, and wait until systemd has brought it back; how many copies lie there then."""

@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 
+from etcdctl_remote import scripts
 from etcdctl_remote.backups.drill import (
     BAD,
     FORMER,
@@ -23,11 +24,13 @@ from etcdctl_remote.backups.drill import (
     there,
 )
 from etcdctl_remote.backups.manifest import Content
+from etcdctl_remote.desired.host.hostspec import OWN
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.plan.steps.restore import MARGIN
-from etcdctl_remote.plan.steps.snapshot import FELL
-from etcdctl_remote.remote.as_owner import OWN
+from tests.shells import runs, sh
 from tests.unit.operations.here import Canned, Local, said
+
+pytestmark = runs()
 
 HASH = '[{"Endpoint":"x","HashKV":{"header":{"revision":%d},"hash":7,"compact_revision":3}}]\n'
 KEYS = '{"header":{"revision":%d},"kvs":[{"key":"YQ=="}],"more":true,"count":5}\n'
@@ -105,6 +108,7 @@ def test_what_the_first_release_left(tmp_path: Path) -> None:
     assert theirs.exists()
 
 
+@runs("backups/drill")
 def test_drills_at_the_same_time(tmp_path: Path) -> None:
     """Another begins, and sweeps, after any step with which one takes its place: that is still there."""
     stub(tmp_path / "bin", "etcdutl", 'echo "Error: no snapshot" >&2; exit 1')
@@ -162,16 +166,21 @@ def test_why_etcd_has_ended(tmp_path: Path, why: str) -> None:
     stack = "".join(f"bbolt@v1.4.3/db.go:{at} +0x26 fp=0x1\n" for at in range(9))
     before = "2026-12-20 18:59:28.581000 I | embed: snapshot count = 100000\n"
     (tmp_path / "log").write_text(f"{before}{why}\n{stack}")
-    done = subprocess.run(["sh", "-c", f"{FELL}fell"], cwd=tmp_path, capture_output=True, check=True)
+    done = subprocess.run(
+        sh(scripts.load("lib/fell") + "fell"), cwd=tmp_path, capture_output=True, check=True
+    )
     assert done.stdout.decode() == f"{why}\n"
 
 
 def test_a_log_that_is_not_there_yet(tmp_path: Path) -> None:
     """etcd has hardly begun: nothing is said of that, or it would stand before what went wrong."""
-    done = subprocess.run(["sh", "-c", f"{FELL}turned_away"], cwd=tmp_path, capture_output=True, check=False)
+    done = subprocess.run(
+        sh(scripts.load("lib/fell") + "turned_away"), cwd=tmp_path, capture_output=True, check=False
+    )
     assert (done.returncode > 0, done.stderr) == (True, b"")
 
 
+@runs("etcdctl/key_count")
 def test_a_member_has_time_to_hash(tmp_path: Path) -> None:
     """860 MB of small values took 12 s: etcdctl gives up after 5 unless it is told."""
     tool = tmp_path / "etcdctl"

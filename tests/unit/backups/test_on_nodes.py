@@ -21,6 +21,7 @@ from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.operations.backups.schedule import Shown, newest, show
+from tests.shells import runs
 from tests.unit.operations.here import Canned, Local, cluster, said, session
 
 NOW = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
@@ -159,6 +160,7 @@ def test_only_files_are_read(place: Path) -> None:
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root to become nobody")
+@runs("backups/list")
 def test_a_link_shows_no_more_than_its_owner_may_read(place: Path) -> None:
     """Who owns the folder could have root read him any file."""
     folder, secret = place / "backups", place / "secret"

@@ -11,10 +11,14 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.observed.data_directory import HOLDS, holding
+from etcdctl_remote import scripts
+from etcdctl_remote.observed.data_directory import holding
 from etcdctl_remote.observed.state import Data
+from tests.shells import runs, sh
 
 from .bolt import PAGE, database, log
+
+pytestmark = runs()
 
 FIRST, SECOND = "0000000000000000-0000000000000000.wal", "0000000000000001-0000000000000040.wal"
 HEAD = log(4, 1, 5, size=64 << 10)
@@ -25,8 +29,7 @@ ORDINARY: dict[str, Any] = {} if os.geteuid() else {"user": "nobody"}
 
 
 def holds(data: Path, wal: Path | None = None, **who: Any) -> tuple[Data, Data]:
-    script = f"{HOLDS}data=$1 wal=$2\ndata_holds\n"
-    words = ["sh", "-c", script, "sh", str(data), str(wal or "")]
+    words = sh(scripts.load("data/holds"), data, wal or "")
     done = subprocess.run(words, capture_output=True, text=True, check=True, **who)
     assert done.stderr == ""
     return holding(done.stdout.splitlines())
@@ -123,6 +126,7 @@ def test_what_cannot_be_read_is_unknown(
     (data / closed).chmod(before)
 
 
+@runs("data/holds")
 def test_a_log_elsewhere_that_cannot_be_read_leaves_both_unknown(open_folder: Path) -> None:
     """What a database without a log means depends on that log."""
     data = lay(open_folder / "data", {"member/snap/db": database()})

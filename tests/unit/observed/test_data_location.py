@@ -13,7 +13,10 @@ from etcdctl_remote.observed import wal
 from etcdctl_remote.observed.data_loss import lacking
 from etcdctl_remote.observed.observe import Question, command, parse
 from etcdctl_remote.observed.state import Astray, Data, HostState
+from tests.shells import runs, sh
 from tests.unit.observed.test_observe_script import NODE, SYSTEMCTL
+
+pytestmark = runs()
 
 UNIT = "/etc/systemd/system/etcd.service"
 MINE, OTHERS = (0xC1, 0xA1), (0xC2, 0xA1)
@@ -64,10 +67,9 @@ def look(
     paths = PathsSpec(config=str(config), data=inventory or f"{tmp_path}/data", wal=None, bin="/nowhere")
     cluster = ClusterSpec("demo", Version(3, 6, 14), (NODE,), Path("i.yaml"), paths=paths)
     asked = command(cluster, Question(NODE, ()))
-    text = asked.script.replace(UNIT, f"{tmp_path}/etcd.service")
     path = f"{tmp_path}/bin:/usr/bin:/bin"
     done = subprocess.run(
-        ["sh", "-c", text, "sh", *asked.args],
+        sh(asked.script, *asked.args, swapped={UNIT: tmp_path / "etcd.service"}),
         env={"PATH": path, "LC_ALL": "C"},
         capture_output=True,
         text=True,

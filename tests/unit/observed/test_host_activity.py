@@ -12,8 +12,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdctl_remote.observed.host_activity import AROUND, Around, around
+from etcdctl_remote import scripts
+from etcdctl_remote.observed.host_activity import Around, around
 from etcdctl_remote.observed.observe import parse
+from tests.shells import runs, sh
+
+pytestmark = runs()
 
 STAT = "stat=S 0 0 0 0 -1 4194560 3 2 0 2 7 5 5 2 10 -10 14 0 {ticks} 50225152 4078"
 STARTED = "UserspaceTimestampMonotonic={usec}"
@@ -110,7 +114,10 @@ def test_whatever_is_said_is_read(keys: list[str], value: str) -> None:
 def locked(path: Path) -> list[str]:
     """Ask the shell who has a file locked."""
     done = subprocess.run(
-        ["sh", "-c", f'{AROUND}\nlocked "$1"', "sh", str(path)], capture_output=True, text=True, check=False
+        sh(scripts.load("lib/host_activity") + 'locked "$1"', path),
+        capture_output=True,
+        text=True,
+        check=False,
     )
     assert done.stderr == ""
     return done.stdout.splitlines()
@@ -161,7 +168,9 @@ def lines_of_locks() -> list[str]:
 
 def test_the_shell_tells_since_when_this_machine_is_up() -> None:
     """From /proc alone, whether or not a systemd answers."""
-    done = subprocess.run(["sh", "-c", f"{AROUND}\naround"], capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        sh(scripts.load("lib/host_activity") + "around"), capture_output=True, text=True, check=False
+    )
     up = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
     booted = around(done.stdout.splitlines()).booted
     assert booted is not None

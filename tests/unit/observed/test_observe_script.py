@@ -13,7 +13,10 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version
 from etcdctl_remote.observed.observe import Question, command, parse
 from etcdctl_remote.observed.state import Data, HostState, Marker
+from tests.shells import runs, sh
 from tests.unit.memory import in_memory
+
+pytestmark = runs()
 
 NODE = NodeSpec("n1", "h1", address="10.0.0.1")
 
@@ -38,7 +41,7 @@ def script(
     sent = command(cluster, Question(NODE, tuple(str(path) for path in paths)))
     path = f"{tmp_path}/bin:/usr/bin:/bin"
     done = subprocess.run(
-        ["sh", "-c", sent.script, "sh", *sent.args],
+        sh(sent.script, *sent.args),
         env={"PATH": path, "LC_ALL": "C"}, capture_output=True, text=True, check=True,
     )  # fmt: skip
     assert systemctl != SYSTEMCTL or done.stderr == ""
@@ -46,6 +49,7 @@ def script(
     return parse("n1", f"{done.stdout}\n{done.stderr}")
 
 
+@runs("observe/host")
 def test_the_script_tells_kinds_apart(tmp_path: Path) -> None:
     """Files, directories, links, links to nothing, things that are not there, odd names."""
     plain, odd, link, dangling = (tmp_path / name for name in ("plain", "with space|bar", "link", "dangling"))

@@ -9,12 +9,15 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.observed.release_files import UNPACKED
+from etcdctl_remote import scripts
+from tests.shells import runs, sh
+
+pytestmark = runs()
 
 
 def whole(release: Path) -> bool:
-    script = f'{UNPACKED}\nunpacked "$1"'
-    return subprocess.run(["sh", "-c", script, "sh", str(release)], check=False).returncode == 0
+    script = scripts.load("lib/unpacked") + 'unpacked "$1"'
+    return subprocess.run(sh(script, release), check=False).returncode == 0
 
 
 @pytest.mark.parametrize(

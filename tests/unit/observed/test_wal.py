@@ -13,8 +13,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from etcdctl_remote import scripts
 from etcdctl_remote.observed import wal
-from etcdctl_remote.observed.wal import LONGEST, SEND, Reading, State, Tail, crc32c
+from etcdctl_remote.observed.wal import LONGEST, Reading, State, Tail, crc32c
+from tests.shells import runs, sh
 from tests.unit.observed.bolt import PAGE, database
 from tests.unit.observed.logs import MEMBER, Log
 from tests.waiting import PATIENCE
@@ -136,10 +138,11 @@ def test_nothing_there() -> None:
 
 
 def sent(data: Path, back: int) -> list[bytes]:
-    words = ["sh", "-c", SEND, "sh", str(data), "", str(back)]
+    words = sh(scripts.load("restore/send_log"), data, "", back)
     return subprocess.run(words, capture_output=True, check=True, timeout=PATIENCE).stdout.split(b"\n", 2)
 
 
+@runs("restore/send_log", "restore/send_log.owner")
 def test_how_large_a_database_is(tmp_path: Path) -> None:
     """What it holds counts, not the file, which etcd makes larger; the file's size where that is no database."""
     for folder in ("wal", "snap"):
@@ -147,7 +150,7 @@ def test_how_large_a_database_is(tmp_path: Path) -> None:
     (tmp_path / "member/wal/0.wal").touch()
     for content, size in ((database(size=16 << 20), 4 * PAGE), (b"torn" * 4096, 4 * 4096), (b"", 0)):
         (tmp_path / "member/snap/db").write_bytes(content)
-        words = ("sh", "-c", SEND, "sh", str(tmp_path), "", "0")
+        words = sh(scripts.load("restore/send_log"), tmp_path, "", 0)
         done = subprocess.run(words, capture_output=True, check=True)
         assert done.stdout.split()[1] == b"%d" % size
         assert not done.stderr
@@ -167,6 +170,7 @@ def test_the_last_file_is_sent(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("pipe", ["wal/0.wal", "snap/db"])
+@runs()
 def test_nobody_waits_for_a_pipe(tmp_path: Path, pipe: str) -> None:
     """In a log's place it is an error, in a database's that has no size."""
     for folder in ("wal", "snap"):

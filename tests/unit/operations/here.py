@@ -12,6 +12,7 @@ from etcdctl_remote.errors import CommandFailed, Problem
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Host, Result
+from tests.shells import sh
 
 Answer = Result | Exception
 Take = Callable[[bytes], None]
@@ -80,7 +81,7 @@ class Local:
         if sent:
             sent(len(data))
         done = subprocess.run(
-            ["sh", "-c", command.script, "sh", *map(self.rename, command.args)],
+            sh(command.script, *map(self.rename, command.args)),
             input=data, capture_output=True, check=False, env={"PATH": self.path, "LC_ALL": "C"},
         )  # fmt: skip
         if check and done.returncode:

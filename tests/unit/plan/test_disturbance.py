@@ -13,6 +13,7 @@ from typing import Any
 
 import etcdctl_remote
 import etcdctl_remote.plan as plan
+from etcdctl_remote import scripts
 from etcdctl_remote.plan.permit import disturbance
 
 HARMLESS = {
@@ -59,8 +60,8 @@ ELSEWHERE = {
 """Who else holds such a command, and why."""
 
 DISTURBS = re.compile(
-    r"""\bunits\.(stop|end|restart|systemctl)\b | \bunits\ import\b
-    | (?<!sudo\ )\bsystemctl\ (stop|restart|kill|try-restart)\b | \bsystemctl\("(stop|restart|kill)
+    r"""\bunits\.(stop|end|restart)\b | \bunits\ import\b
+    | (?<!sudo\ )\bsystemctl\ (stop|restart|kill|try-restart)\b
     | "member",\s+"(remove|promote|update)" | \bmember\ (remove|promote|update)\ \W{0,2}\$
     | \*\w+(\.\w+)*,[^)]*"defrag"\) | \bdefrag\ \W{0,2}\$
     | \*\w+(\.\w+)*,\s+"move-leader" | \bmove-leader\ \W{0,2}\$""",
@@ -106,9 +107,9 @@ def test_nothing_else_disturbs() -> None:
 
 
 def _disturbers(path: Path) -> Iterator[str]:
-    """Name the definitions with such a command, or with a constant that holds one."""
+    """Name the definitions with such a command, or with a constant or a script that holds one."""
     source = path.read_text("utf-8")
-    lines = source.splitlines()
+    lines = [_with_scripts(line) for line in source.splitlines()]
     told = [(node, "\n".join(lines[node.lineno - 1 : node.end_lineno])) for node in ast.parse(source).body]
     held = [name for node, text in told for name in _constants(node) if DISTURBS.search(text)]
     for node, text in told:
@@ -116,6 +117,11 @@ def _disturbers(path: Path) -> Iterator[str]:
         if uses and not _constants(node):
             name = getattr(node, "name", text)
             yield f"units.{name}" if path.name == "units.py" else name
+
+
+def _with_scripts(line: str) -> str:
+    """Put the text of each script in the place of its name."""
+    return re.sub(r'scripts\.load\("([^"]+)"\)', lambda found: scripts.load(found[1]), line)
 
 
 def _constants(node: ast.stmt) -> list[str]:

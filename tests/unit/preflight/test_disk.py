@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.observed.findings import Result
 from etcdctl_remote.preflight.disk import SIZE, WRITES, Latency, command, judge, read
-from etcdctl_remote.remote.privilege import script
+from tests.shells import runs, sh
 
 ONE = "1+0 records in\n1+0 records out\n2300 bytes (2.3 kB, 2.2 KiB) copied, {} s, 6.9 MB/s\n"
 
@@ -45,7 +45,7 @@ def test_the_probe_writes_measures_and_removes(tmp_path: Path) -> None:
     probe = command(str(data))
     assert probe.writes
     done = subprocess.run(
-        ["sh"], input=script(probe), capture_output=True, check=True, env={"PATH": "/usr/bin:/bin"}
+        sh(probe.script, *probe.args), capture_output=True, check=True, env={"PATH": "/usr/bin:/bin"}
     )
     writes = read(done.stdout.decode()).writes
     assert 0 < len(writes) <= WRITES
@@ -53,10 +53,12 @@ def test_the_probe_writes_measures_and_removes(tmp_path: Path) -> None:
     assert list(tmp_path.iterdir()) == []
 
 
+@runs("preflight/fsync", "preflight/fsync.owner")
 def test_a_directory_of_data_is_never_written_to(tmp_path: Path) -> None:
     """An existing data directory stays untouched: the probe goes beside it, on the same disk."""
     data = tmp_path / "etcd"
     data.mkdir()
     before = data.stat().st_mtime_ns
-    subprocess.run(["sh"], input=script(command(str(data))), capture_output=True, check=True)
+    probe = command(str(data))
+    subprocess.run(sh(probe.script, *probe.args), capture_output=True, check=True)
     assert data.stat().st_mtime_ns == before

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 import subprocess
 from dataclasses import replace
 from ipaddress import ip_address
@@ -11,12 +10,15 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote import scripts
 from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.preflight import facts, question
-from etcdctl_remote.remote.privilege import script
+from tests.shells import runs, sh
 
 from .wish import cluster, deployed
+
+pytestmark = runs()
 
 
 def test_a_running_member_is_read() -> None:
@@ -67,14 +69,14 @@ def test_places_name_the_file_system_under_each_path() -> None:
     assert deployed().places["/opt/etcd"].near.startswith("/opt")
 
 
+@runs("preflight/facts")
 def test_the_script_runs_in_a_plain_shell_and_reads_only() -> None:
-    """dash, here, without any of our files: no error output, and every section is there."""
-    shell = shutil.which("dash") or "sh"
+    """Here, without any of our files: no error output, and every section is there."""
     wish = replace(cluster(), paths=replace(cluster().paths, data="/nowhere/a/b", config="/nowhere"))
     command = question.command(wish)
     assert not command.writes
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
-    done = subprocess.run([shell], input=script(command), capture_output=True, env=environment, check=True)
+    done = subprocess.run(sh(command.script, *command.args), capture_output=True, env=environment, check=True)
     assert done.stderr == b""
     seen = facts.read(wish, "n1", done.stdout.decode())
     assert seen.data == "absent"
@@ -87,9 +89,9 @@ def test_the_script_runs_in_a_plain_shell_and_reads_only() -> None:
 def test_without_ip_the_kernels_own_tables_give_the_addresses() -> None:
     """A host without iproute2 still tells its addresses."""
     command = question.command(cluster())
-    bare = replace(command, script=command.script.replace("command -v ip >/dev/null", "false"))
+    bare = sh(command.script, *command.args, swapped={"command -v ip >/dev/null": "false"})
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
-    done = subprocess.run(["sh"], input=script(bare), capture_output=True, check=True, env=environment)
+    done = subprocess.run(bare, capture_output=True, check=True, env=environment)
     seen = facts.read(cluster(), "n1", done.stdout.decode())
     assert ("-", "127.0.0.1") in seen.addresses
 
@@ -151,8 +153,8 @@ def looked(folder: Path) -> facts.Facts:
     command = question.command(wish)
     args = tuple(str(folder / "etcd.service") if arg == UNIT_PATH else arg for arg in command.args)
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
-    text = script(replace(command, args=args))
-    done = subprocess.run(["sh"], input=text, capture_output=True, env=environment, check=True)
+    words = sh(command.script, *args)
+    done = subprocess.run(words, capture_output=True, env=environment, check=True)
     return facts.read(wish, "n1", done.stdout.decode())
 
 
@@ -187,9 +189,10 @@ def test_names_of_others_where_our_directory_goes(
         elif not path.endswith("/"):
             place.touch()
     wish = replace(cluster(), paths=replace(cluster().paths, config=str(config), data="/nowhere/a"))
-    text = script(question.command(wish))
+    command = question.command(wish)
+    words = sh(command.script, *command.args)
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
-    done = subprocess.run(["sh"], input=text, capture_output=True, env=environment, check=True)
+    done = subprocess.run(words, capture_output=True, env=environment, check=True)
     occupied = facts.read(wish, "n1", done.stdout.decode()).occupied
     assert tuple((place.path.removeprefix(str(config)), place.names) for place in occupied) == seen
     owner = f"{config.owner()}:{config.group()}" if seen else ""
@@ -199,10 +202,8 @@ def test_names_of_others_where_our_directory_goes(
 def test_every_program_that_scripts_run_is_asked_for() -> None:
     """A minimal image without one of them must fail here, not in the middle of a deploy."""
     asked = set(question.NEEDED.split())
-    folder = Path(question.__file__).parents[1]
-    text = "".join(
-        path.read_text() for floor in ("remote", "plan") for path in (folder / floor).rglob("*.py")
-    )
+    names = {f"{path.parent.name}/{path.stem}" for path in scripts.FOLDER.glob("*/*.sh")}
+    text = "".join(map(scripts.load, names - {"preflight/firewall"}))  # that one does without its programs
     starts = r"(^|[;|&({]|do|then|if|exec|!) *"
     run = {name for name in PROGRAMS if re.search(starts + name + ' [-"]', text, re.M)}
     assert {"find", "rmdir", "mountpoint"} <= run

@@ -8,10 +8,14 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import PathsSpec
-from etcdctl_remote.preflight.packages import PACKAGED, Package, beneath
+from etcdctl_remote.preflight.packages import Package, beneath
+from tests.shells import runs, sh
 
 from .wish import cluster
+
+pytestmark = runs()
 
 POSTINST = """#!/bin/sh
 # deb-systemd-invoke restart 'etcd.service', says a comment
@@ -28,16 +32,16 @@ fi
 """As Debian 12 and 13 have them."""
 
 
-def said(folder: Path, **scripts: str) -> list[str]:
+def said(folder: Path, **files: str) -> list[str]:
     """What the shell finds among a host's packages."""
     others = {"cron.postinst": "systemctl restart cron\n", "etcd-client.list": "/usr/bin/etcdctl\n"}
-    for name, text in (others | scripts).items():
+    for name, text in (others | files).items():
         (folder / name.replace("_", ".")).write_text(text)
-    script = PACKAGED.replace("/var/lib/dpkg/info", str(folder)) + 'packaged "$1"'
-    words = ["sh", "-c", script, "sh", "/var/lib/etcd"]
+    words = sh(scripts.load("preflight/packages"), "/var/lib/etcd", swapped={"/var/lib/dpkg/info": folder})
     return subprocess.run(words, capture_output=True, text=True, check=True).stdout.splitlines()
 
 
+@runs("preflight/packages")
 def test_debians_package(tmp_path: Path) -> None:
     """An update restarts, a purge deletes; its scripts go first, so that it does neither."""
     (found,) = beneath(cluster(), said(tmp_path, server_postinst=POSTINST, server_postrm=POSTRM))

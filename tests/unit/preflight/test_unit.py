@@ -18,6 +18,7 @@ from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.unit import customised, lint
 from etcdctl_remote.remote import host, units
 from etcdctl_remote.remote.fleet import Fleet
+from tests.shells import runs, sh
 
 from .wish import certificates, cluster, fresh
 
@@ -128,6 +129,7 @@ def test_without_systemd_there_is_nothing_to_ask() -> None:
         ("etcd.service: Failed to create etcd.service/start: Unit nope not found.", 1, "nope not found"),
     ],
 )
+@runs("systemd/lint")
 def test_a_program_that_is_not_there_yet_is_no_complaint(
     tmp_path: Path, said: str, status: int, refused: str
 ) -> None:
@@ -138,9 +140,8 @@ def test_a_program_that_is_not_there_yet_is_no_complaint(
     tool.write_text(f'#!/bin/sh\nfor unit do :; done\necho "{text}" >&2\nexit {status}\n', encoding="ascii")
     tool.chmod(0o755)
     command = units.lint(PROGRAM, service.LINES)
-    script = command.script.replace("/run/", f"{run}/")
     done = subprocess.run(
-        ["sh", "-c", script, "sh", *command.args],
+        sh(command.script, *command.args, swapped={"/run/": f"{run}/"}),
         input="[Service]\nNice=-10\nFoo=1\n",
         env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"},
         capture_output=True,

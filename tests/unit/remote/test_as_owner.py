@@ -12,13 +12,23 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.remote.as_owner import AS_OWNER, TAKE_AWAY, as_owner
+from etcdctl_remote import scripts
+from tests.shells import runs, sh
 from tests.unit.memory import in_memory
 from tests.waiting import PATIENCE, until
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="becomes another user, so it runs as root only")
+pytestmark = [
+    runs(),
+    pytest.mark.skipif(os.geteuid() != 0, reason="becomes another user, so it runs as root only"),
+]
 
 ETCD = pwd.getpwnam("daemon") if os.geteuid() == 0 else pwd.getpwuid(os.geteuid())
+AS_OWNER, TAKE_AWAY = scripts.load("lib/as_owner"), scripts.load("lib/take_away")
+
+
+def as_owner(script: str) -> str:
+    """A script that runs as the owner of $1."""
+    return f'{AS_OWNER}as_owner "$1" sh -c {shlex.quote(script)} sh "$@"'
 
 
 @pytest.fixture
@@ -32,7 +42,7 @@ def data(tmp_path: Path) -> Iterator[Path]:
 
 
 def run(script: str, *values: object) -> subprocess.CompletedProcess[str]:
-    words = ["sh", "-c", script, "sh", *map(str, values)]
+    words = sh(script, *values)
     return subprocess.run(words, capture_output=True, text=True, check=False, timeout=PATIENCE)
 
 
@@ -66,7 +76,7 @@ def test_whoever_ends_it_waits_until_he_has_cleared_up(data: Path) -> None:
     """What ends a command ends all of its processes, perhaps twice: the last one to go is the one with our lock."""
     clearing = """trap ': >"$1/clearing"; until [ -e "$1/go" ]; do sleep 0.05; done; rm "$1/mine"' EXIT
     trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE; : >"$1/mine"; while :; do sleep 0.1; done"""
-    words = ["sh", "-c", as_owner(clearing), "sh", str(data)]
+    words = sh(as_owner(clearing), data)
     with subprocess.Popen(words, start_new_session=True) as process:
         until((data / "mine").exists)
         os.killpg(process.pid, signal.SIGTERM)
@@ -81,7 +91,7 @@ def test_whoever_ends_it_waits_until_he_has_cleared_up(data: Path) -> None:
 
 def test_whoever_ends_its_shell_alone_ends_it(data: Path) -> None:
     """That is the process that an operator is told to end."""
-    words = ["sh", "-c", as_owner("echo; exec sleep 600"), "sh", str(data)]
+    words = sh(as_owner("echo; exec sleep 600"), data)
     with subprocess.Popen(words, stdout=subprocess.PIPE) as process:
         assert process.stdout
         assert process.stdout.readline()

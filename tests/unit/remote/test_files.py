@@ -9,9 +9,13 @@ import subprocess
 import tarfile
 from pathlib import Path
 
+from etcdctl_remote import scripts
 from etcdctl_remote.desired.host.spec import DirSpec, FileSpec, LinkSpec
 from etcdctl_remote.remote import files
 from etcdctl_remote.secret import Secret
+from tests.shells import runs, sh
+
+pytestmark = runs()
 
 KEY = FileSpec("/etc/etcd/pki/1/peer.key", Secret(b"key"), 0o640, "root", "etcd")
 UNIT = FileSpec("/etc/systemd/system/etcd.service", b"[Unit]\n")
@@ -33,23 +37,21 @@ def test_payload_is_a_tar_under_temporary_names() -> None:
     assert (link.issym(), link.linkname) == (True, "1")
 
 
-def test_command_names_sum_owners_and_moves_in_order() -> None:
-    """Directories first, then owners, then one rename a directory, links last."""
+def test_command_names_sum_directories_owners_and_places() -> None:
+    """Each as a value of its own: none is a piece of shell."""
     command, _ = files.written([KEY, UNIT], [DirSpec("/etc/etcd", 0o750, "root", "etcd")], [LINK], "77")
-    assert command.args[1] == hashlib.sha256(b"key[Unit]\n").hexdigest()
-    assert command.args[4:8] == ("dir", "/etc/etcd", "00750", "root:etcd")
-    assert command.args[8:11] == ("own", "root:etcd", "/etc/etcd/pki/1/.etcdctl-remote.77/peer.key")
-    assert command.args[11:14] == (
-        "sweep /etc/etcd/pki/1",
-        "sweep /etc/systemd/system",
-        "sweep /etc/etcd/pki",
-    )
-    assert command.args[14] == "former=$(readlink -- /etc/etcd/pki/current || :)"
-    assert command.args[15:18] == (
-        "mv -f -t /etc/etcd/pki/1 -- /etc/etcd/pki/1/.etcdctl-remote.77/peer.key",
-        "mv -f -t /etc/systemd/system -- /etc/systemd/system/.etcdctl-remote.77/etcd.service",
-        "mv -f -t /etc/etcd/pki -- /etc/etcd/pki/.etcdctl-remote.77/current",
-    )
+    assert command.args[0] == "sum=" + hashlib.sha256(b"key[Unit]\n").hexdigest()
+    assert command.args[2:] == (
+        "dir=/etc/etcd", "dir=00750", "dir=root:etcd",
+        "place=/etc/etcd/pki/1", "aside=/etc/etcd/pki/1/.etcdctl-remote.77",
+        "place=/etc/systemd/system", "aside=/etc/systemd/system/.etcdctl-remote.77",
+        "place=/etc/etcd/pki", "aside=/etc/etcd/pki/.etcdctl-remote.77",
+        "owner=root:etcd",
+        "file=/etc/etcd/pki/1/.etcdctl-remote.77/peer.key", "path=/etc/etcd/pki/1/peer.key",
+        "root:etcd=/etc/etcd/pki/1/.etcdctl-remote.77/peer.key",
+        "file=/etc/systemd/system/.etcdctl-remote.77/etcd.service", "path=/etc/systemd/system/etcd.service",
+        "link=/etc/etcd/pki/.etcdctl-remote.77/current", "generations=/etc/etcd/pki",
+    )  # fmt: skip
     assert command.writes
     assert command.root
 
@@ -71,7 +73,7 @@ def test_secret_is_shown_nowhere_but_in_the_payload() -> None:
 
 def run(words: str, *args: str) -> None:
     """Run the scripts' own functions."""
-    subprocess.run(["sh", "-eu", "-c", files._SWEEP + words, "sh", *args], check=True)
+    subprocess.run(sh(scripts.load("lib/write") + words, *args), check=True)
 
 
 def test_keys_of_old_generations_do_not_stay(tmp_path: Path) -> None:
@@ -80,11 +82,11 @@ def test_keys_of_old_generations_do_not_stay(tmp_path: Path) -> None:
     for name in (*names, "a-directory-of-16", "0" * 15):
         (tmp_path / name).mkdir()
     (tmp_path / "current").symlink_to(names[3])
-    run('retire "$1" "$2"', str(tmp_path), names[2])
+    run('former=$2; retire "$1"', str(tmp_path), names[2])
     kept = {"current", names[2], names[3], "a-directory-of-16", "0" * 15}
     assert {path.name for path in tmp_path.iterdir()} == kept
     for former in ("", names[3]):  # the first write, and one that changes nothing
-        run('retire "$1" "$2"', str(tmp_path), former)
+        run('former=$2; retire "$1"', str(tmp_path), former)
         assert {path.name for path in tmp_path.iterdir()} == kept
 
 

@@ -10,12 +10,12 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import chain, combinations, product
-from pathlib import Path
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from etcdctl_remote import scripts
 from etcdctl_remote.errors import (
     CommandFailed,
     Failed,
@@ -272,7 +272,8 @@ def both(them: list[Node], sick: dict[str, tuple[str, ...]]) -> list[str]:
 
 def test_the_lock_has_exit_codes_of_its_own() -> None:
     """What another script means by one of them would be told as a lock that somebody else has."""
-    root = Path(locks.__file__).parents[1]
     own = re.compile(rf"exit ({TAKEN}|{BUSY})\b")
-    found = {path.name for path in root.rglob("*.py") if own.search(path.read_text(encoding="utf-8"))}
-    assert found == {"fence.py"}
+    found = {
+        path.name for path in scripts.FOLDER.rglob("*.sh") if own.search(path.read_text(encoding="utf-8"))
+    }
+    assert found == {"lock.sh", "lock_files.sh", "under.sh"}

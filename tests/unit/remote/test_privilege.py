@@ -21,7 +21,7 @@ def test_line_holds_nothing_that_shells_read_differently(mode: Mode) -> None:
     """One quoted word; no newline, backslash, history sign or nested quote; the script is not in it."""
     text = line(mode, "0123abcd", 100, 60)
     before, quoted, after = text.split("'")
-    assert after == ""
+    assert after == f" sh READY-0123abcd 100 {mode}"
     assert not set("\\!\n`") & set(text)
     assert not set('$"*?~#<>|&;()[]{}') & set(before)
     assert "eval" in quoted

@@ -3,25 +3,16 @@
 from __future__ import annotations
 
 import os
-import shlex
 import subprocess
 from pathlib import Path
 
 import pytest
 
+from etcdctl_remote import scripts
 from etcdctl_remote.remote import units
-from etcdctl_remote.remote.host import Command
+from tests.shells import runs, sh
 
-
-def words(command: Command) -> str:
-    assert command.script == 'exec systemctl "$@"'
-    return " ".join(command.args)
-
-
-def test_systemctl() -> None:
-    """What is asked of systemd, word for word."""
-    assert words(units.stop()) == "stop etcd.service"
-    assert units.stop().about == "systemctl stop etcd.service"
+pytestmark = runs()
 
 
 def test_journal_only_reads() -> None:
@@ -41,17 +32,6 @@ def test_everything_else_writes() -> None:
     """So a read-only connection refuses it."""
     commands = (units.start(), units.stop(), units.load_unit(), units.forget_unit("/x"))
     assert all(command.writes and command.root for command in commands)
-
-
-def test_a_new_unit_is_linted_then_loaded() -> None:
-    """Both go with its write; an enabled unit is loaded by one reload, another by `enable` alone."""
-    around = units.replace_unit()
-    assert "systemd-analyze verify --man=no" in around.accept
-    *shell, script, _, unit = shlex.split(around.then)
-    assert shell == ["sh", "-c"]
-    assert unit == "etcd.service"
-    assert script == units.load_unit().script
-    assert [script.count(words) for words in ("systemctl daemon-reload", "systemctl enable")] == [1, 1]
 
 
 UNIT = """\
@@ -98,7 +78,7 @@ def test_what_systemd_would_ignore_is_refused(tmp_path: Path, said: str, status:
     unit.write_text(UNIT, encoding="ascii")
     tool.write_text(f'#!/bin/sh\nfor unit do :; done\necho "{said}" >&2\nexit {status}\n', encoding="ascii")
     tool.chmod(0o755)
-    words = [*shlex.split(units.replace_unit(["Old=1"]).accept), str(unit)]
+    words = sh(scripts.load("lib/lint") + 'ignorable=Old=1; lint_each "$1"', unit)
     env = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
     done = subprocess.run(words, env=env, capture_output=True, text=True, check=False)
     assert done.returncode == (units.MISFIT if refused else 0)

@@ -20,7 +20,7 @@ from etcdctl_remote.desired.host.schedule import Schedule
 from tests.unit.desired.wishes import wish
 
 NOW = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
-KNOWN = (("sh",), ("bash", "--posix"), ("busybox", "sh"), ("mksh",))
+KNOWN = (("dash",), ("bash", "--posix"), ("busybox", "sh"), ("mksh",))
 SHELLS = [shell for shell in KNOWN if shutil.which(shell[0])]
 EVERY = pytest.mark.parametrize("shell", SHELLS, ids=lambda shell: shell[0])
 

@@ -11,7 +11,10 @@ import pytest
 from etcdctl_remote.desired.inventory.model import PathsSpec
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.certificates.on_node import NodeCertificates, parse, read
+from tests.shells import runs
 from tests.unit.operations.here import Canned, Local, cluster, said, session
+
+pytestmark = runs()
 
 
 def node(folder: Path) -> Local:
@@ -62,6 +65,7 @@ def test_no_key_leaves_the_host(tmp_path: Path) -> None:
     assert b"YSBzZWNyZXQ" not in answer
 
 
+@runs("observe/certificates")
 def test_a_node_without_certificates(tmp_path: Path) -> None:
     """Nothing is installed: no files, and no error."""
     found = seen(Local("n1"), tmp_path / "none")

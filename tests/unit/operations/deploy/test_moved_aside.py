@@ -13,12 +13,14 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.deploy import moved_aside
 from etcdctl_remote.operations.status.status import status
+from tests.shells import runs
 from tests.unit.backups.stored import manifest, store
 from tests.unit.operations.here import Canned, Local, cluster, said, session
 
 UNIT = "\n@@told\ndata=/var/lib/etcd\nwal=\nconfig=/etc/etcd\n@@end\n"
 
 
+@runs("data/old_leftovers")
 def test_what_lies_beside_the_data(tmp_path: Path) -> None:
     """What tasks moved aside, and what a restore prepared; never the member's own, nor another's files."""
     for name in ("member", "moved-aside.20261220T101500", "restored", "lost+found"):

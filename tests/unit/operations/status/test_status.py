@@ -14,15 +14,16 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import PathsSpec
 from etcdctl_remote.errors import ConnectionLost, LoginFailed, Problem, TimedOut, Unreachable, UsageError
-from etcdctl_remote.observed.etcdctl import INSTALLED, WHERE_IT_LISTENS
 from etcdctl_remote.observed.report import EndpointHealth
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.status.etcdctl import choose, run_etcdctl, split, verb
 from etcdctl_remote.operations.status.health import health
 from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.remote.host import Result
+from tests.shells import runs
 from tests.unit.operations.here import Canned, Local, cluster, said, session
 
 HEALTHY = said('[{"endpoint":"https://10.0.0.1:2379","health":true,"took":"1.383097ms"}]')
@@ -123,6 +124,7 @@ def test_members_of_different_clusters_are_no_health() -> None:
     assert health(session(answering(0xA), replace(answering(0xA), name="n2"), spec=cluster(2))).healthy
 
 
+@runs("etcdctl/health")
 def test_health_asks_for_both(tmp_path: Path) -> None:
     """In one round trip; the status only where the read went through."""
     program = tmp_path / "etcdctl"
@@ -234,6 +236,7 @@ def etcdctl(opened: Session, arguments: str, node: str = "") -> Result:
     return Result(code, bytes(out), bytes(err))
 
 
+@runs("etcdctl/run")
 def test_output_and_exit_code_are_passed_on(echoing: PathsSpec) -> None:
     """As they are, failure or not."""
     found = etcdctl(session(Local("n1"), spec=cluster(1, echoing)), "get /a --prefix")
@@ -259,7 +262,7 @@ def test_arguments_are_never_pasted_into_the_script() -> None:
     host = Canned("n1")
     etcdctl(session(host, spec=cluster(1)), "put k '$(reboot)'")
     (asked,) = host.asked
-    assert asked.script == INSTALLED + WHERE_IT_LISTENS + 'exec "$@"'
+    assert asked.script == scripts.load("etcdctl/run")
     assert asked.args[-3:] == ("put", "k", "$(reboot)")
 
 
@@ -278,7 +281,7 @@ def test_flags_that_are_given_win(arguments: str, dropped: str) -> None:
     """etcdctl would take the last one anyway, or refuse both; after `--` nothing is a flag."""
     host = Canned("n1")
     etcdctl(session(host, spec=cluster(1)), arguments)
-    own = host.asked[0].args[1 : -len(shlex.split(arguments))]
+    own = host.asked[0].args[2 : -len(shlex.split(arguments))]
     assert {flag.split("=")[0] for flag in own} == {"--endpoints", "--cacert", "--cert", "--key"} - set(
         dropped.split()
     )

@@ -32,7 +32,10 @@ from etcdctl_remote.plan.steps.node import (
 )
 from etcdctl_remote.remote import units
 from etcdctl_remote.remote.host import Host
+from tests.shells import runs
 from tests.unit.operations.here import Canned, Local, said
+
+pytestmark = runs()
 
 
 def quiet(done: int, total: int) -> None:
@@ -118,6 +121,7 @@ def test_installing_twice_keeps_what_was_there(tmp_path: Path) -> None:
     assert (broken / "half").exists()
 
 
+@runs("files/upload", "install/unpack")
 def test_a_binary_of_another_architecture_is_not_installed(tmp_path: Path) -> None:
     """It is tried before the directory gets its name."""
     step = archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz", etcd="\x7fELFnot really")
@@ -216,6 +220,7 @@ def test_a_member_that_is_cut_off_may_stop(tmp_path: Path) -> None:
     assert not [call for call in calls(tmp_path) if "move-leader" in call]
 
 
+@runs("etcdctl/move_leader")
 def test_a_failed_question_fails_the_step(tmp_path: Path) -> None:
     """Not knowing is not "does not lead"."""
     with pytest.raises(CommandFailed):
@@ -333,6 +338,7 @@ def test_remove_takes_empty_parents_along(tmp_path: Path) -> None:
     assert [path.name for path in (tmp_path / "opt/etcd").iterdir()] == ["theirs"]
 
 
+@runs("data/move_aside", "data/move_aside.owner")
 def test_data_of_a_mount_point_moves_inside_it(tmp_path: Path) -> None:
     """The mount point stays; done again nothing moves."""
     data = tmp_path / "var/lib/etcd"
@@ -358,6 +364,7 @@ def test_remove_leaves_certificates_of_others(tmp_path: Path, linked: bool) -> N
     assert {path.name for path in pki.iterdir()} == {"ca.pem", "0123456789abcdeg"}
 
 
+@runs("files/remove")
 def test_a_mount_point_is_emptied_not_removed(tmp_path: Path) -> None:
     """`--delete-data` where the data has a disk of its own."""
     data = tmp_path / "var/lib/etcd"
@@ -369,6 +376,7 @@ def test_a_mount_point_is_emptied_not_removed(tmp_path: Path) -> None:
 # -- systemd ---------------------------------------------------------------------------------
 
 
+@runs("systemd/stop")
 def test_stop(tmp_path: Path) -> None:
     """A stop is waited for."""
     StopEtcd("n1").run(host(tmp_path, systemctl=""), quiet)
@@ -376,6 +384,7 @@ def test_stop(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("ends", [True, False])
+@runs("systemd/kill")
 def test_one_whose_data_is_replaced_is_not_waited_for(tmp_path: Path, ends: bool) -> None:
     """etcd gives clients that watch seven seconds: it has one, and is killed. systemd does not call that a failure."""
     state = '[ "$1" != show ] || echo ' + ("inactive" if ends else "deactivating")
@@ -404,6 +413,7 @@ def test_a_restart_that_lasts_is_not_waited_for(tmp_path: Path) -> None:
     assert len(calls(tmp_path)) > 10
 
 
+@runs("systemd/restart")
 def test_a_restart_that_systemd_refuses(tmp_path: Path) -> None:
     """Is told as what it is."""
     with pytest.raises(CommandFailed):
@@ -414,6 +424,7 @@ def test_a_restart_that_systemd_refuses(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("state", "verb"), [("dead", "start"), ("running", "start"), ("auto-restart", "restart")]
 )
+@runs("systemd/start")
 def test_start(tmp_path: Path, state: str, verb: str) -> None:
     """A start would be queued while systemd waits to try a crashed unit again: that is restarted."""
     StartEtcd("n1").run(host(tmp_path, systemctl=f'[ "$1" != show ] || echo {state}'), quiet)
@@ -440,6 +451,7 @@ def test_start_after_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
 @pytest.mark.parametrize(
     ("state", "then"), [("enabled", "daemon-reload"), ("disabled", "enable --quiet etcd.service")]
 )
+@runs("systemd/load")
 def test_load_unit(tmp_path: Path, state: str, then: str) -> None:
     """Enabling reloads too, so there is one reload either way."""
     LoadUnit("n1").run(host(tmp_path, systemctl=f'[ "$1" != is-enabled ] || echo {state}'), quiet)
@@ -456,6 +468,7 @@ def test_a_unit_that_systemd_complains_of_is_mended_in_the_inventory() -> None:
         assert hint in caught.value.hint
 
 
+@runs("systemd/forget")
 def test_forget_unit(tmp_path: Path) -> None:
     """Disabled while the file is there, then removed; drop-ins stay; done again it is no error."""
     unit = tmp_path / "etc/systemd/system/etcd.service"
@@ -472,6 +485,7 @@ def test_forget_unit(tmp_path: Path) -> None:
     assert [call.split()[1] for call in calls(tmp_path)[3:]] == ["daemon-reload", "reset-failed"]
 
 
+@runs("install/create_user")
 def test_create_user(tmp_path: Path) -> None:
     """A system user that cannot log in; one that exists is left as it is."""
     made = host(tmp_path, getent="exit 2", id="exit 1", groupadd="", useradd="")

@@ -20,11 +20,15 @@ from etcdctl_remote.plan.steps.node import MoveAside, Remove
 from etcdctl_remote.plan.steps.upkeep import RemoveCopies
 from etcdctl_remote.preflight import disk
 from etcdctl_remote.remote import files
+from tests.shells import runs
 from tests.unit.memory import in_memory
 from tests.unit.operations.here import Local
 from tests.unit.plan.released import MOVE_ASIDE
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="has files of two users, so it runs as root only")
+pytestmark = [
+    runs(),
+    pytest.mark.skipif(os.geteuid() != 0, reason="has files of two users, so it runs as root only"),
+]
 
 ETCD = 1
 """The number of `daemon`, user and group, on every Linux."""
@@ -126,6 +130,7 @@ def test_copies_that_are_left_over(data: Path) -> None:
     assert list(snap.iterdir()) == []
 
 
+@runs("observe/log_file")
 def test_a_log_that_is_a_link(data: Path) -> None:
     """Only what he may read himself is read; for a pipe nobody waits."""
     host: Any = Local("n1")
@@ -137,6 +142,7 @@ def test_a_log_that_is_a_link(data: Path) -> None:
         assert host.run(log_command(f"{data}/{name}"), check=False).text == ""
 
 
+@runs("files/write")
 def test_a_directory_in_one_of_his(data: Path) -> None:
     """One log's in another's, say, or a disk that was just mounted there; by a link he gets nobody else's."""
     host: Any = Local("n1")

@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from etcdctl_remote.desired.host.hostspec import OWN
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.plan.steps import snapshot
 from etcdctl_remote.plan.steps.release import (
@@ -22,10 +23,12 @@ from etcdctl_remote.plan.steps.release import (
     SaveSnapshot,
 )
 from etcdctl_remote.plan.steps.snapshot import Trailed, said
-from etcdctl_remote.remote.as_owner import OWN
 from etcdctl_remote.remote.host import Command
+from tests.shells import runs
 from tests.unit.operations.here import Canned, Local
 from tests.unit.operations.here import said as ended
+
+pytestmark = runs()
 
 BODY = bytes(range(256)) * 4
 SOUND = BODY + hashlib.sha256(BODY).digest()
@@ -127,6 +130,7 @@ def test_one_that_cannot_be_saved_says_why(tmp_path: Path) -> None:
         save(Streaming([], 5), tmp_path / "a.db")
 
 
+@runs("releases/save_checked")
 def test_a_host_without_room_for_it_is_left_alone(tmp_path: Path) -> None:
     """The member's own data may lie on that file system; with room the snapshot comes."""
     etcdctl = tmp_path / "etcdctl"
@@ -231,17 +235,20 @@ def asked(folder: Path) -> list[str]:
         ('[{"Status":{}}]', ["endpoint status -w json", "downgrade validate 3.6", "downgrade enable 3.6"]),
     ],
 )
+@runs("releases/enable_downgrade")
 def test_a_downgrade_is_enabled_once(tmp_path: Path, status: str, calls: list[str]) -> None:
     EnableDowngrade("n1", "3.6", fake(tmp_path, status)).run(Local("n1"), no_progress)  # type: ignore[arg-type]
     assert asked(tmp_path) == calls
 
 
 @pytest.mark.parametrize(("status", "count"), [(UNDER_WAY, 2), ('[{"Status":{}}]', 1)])
+@runs("releases/cancel_downgrade")
 def test_a_downgrade_is_cancelled_if_there_is_one(tmp_path: Path, status: str, count: int) -> None:
     CancelDowngrade("n1", fake(tmp_path, status)).run(Local("n1"), no_progress)  # type: ignore[arg-type]
     assert len(asked(tmp_path)) == count
 
 
+@runs("releases/await_snapshot")
 def test_a_snapshot_beyond_an_index_is_awaited(tmp_path: Path) -> None:
     """File names tell; one at that index is not enough."""
     place = tmp_path / "member" / "snap"

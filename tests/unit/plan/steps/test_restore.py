@@ -20,6 +20,7 @@ from etcdctl_remote.backups.drill import there
 from etcdctl_remote.errors import CommandFailed, Failed, Refused
 from etcdctl_remote.plan.steps.restore import Places, PrepareData, PutBack, SwapData
 from etcdctl_remote.remote.host import Command
+from tests.shells import runs
 from tests.unit.memory import in_memory
 from tests.unit.operations.here import Canned, Local
 from tests.unit.plan.released import PREPARE, SWAP
@@ -331,6 +332,7 @@ def test_what_cannot_be_restored_leaves_nothing(make: Make) -> None:
     assert [path.name for path in disks.log.iterdir()] == (["wal"] if disks.apart else [])
 
 
+@runs()
 def test_killed_for_want_of_memory(make: Make) -> None:
     """That blames no backup: nobody is sent to another one."""
     disks = make()
@@ -396,6 +398,13 @@ def test_data_that_an_etcd_of_roots_has_left(make: Make) -> None:
 
 
 @root
+@runs(
+    "restore/prepare",
+    "restore/prepare.owner",
+    "restore/swap",
+    "restore/swap_out.owner",
+    "restore/swap_in.owner",
+)
 def test_a_host_that_has_lost_its_disk_since(make: Make) -> None:
     """There is nothing to put back, and no reason to keep the others from it."""
     disks = make()
@@ -415,6 +424,7 @@ def released(disks: Disks, script: str, *values: str, backup: bytes = b"") -> No
 
 
 @root
+@runs("restore/put_back", "restore/put_back_out.owner", "restore/put_back_in.owner")
 def test_what_the_first_release_restored_is_undone(make: Make) -> None:
     """It kept what was there in directories of root's, with files of root's in them."""
     disks = make()

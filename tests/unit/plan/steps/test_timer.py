@@ -11,7 +11,10 @@ import pytest
 
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.plan.steps.timer import LONGEST, ForgetTimer, TakeBackup
+from tests.shells import runs
 from tests.unit.operations.here import Canned, Local, said
+
+pytestmark = runs()
 
 SYSTEMD = """#!/bin/sh
 # systemctl: a service that takes two looks, and ends so
@@ -32,6 +35,7 @@ def test_nobody_waits_for_it_after_us() -> None:
 
 
 @pytest.mark.parametrize("result", ["success", "exit-code"])
+@runs("backups/start", "backups/await")
 def test_it_is_waited_for(tmp_path: Any, result: str) -> None:
     """Its last line is the answer, or what went wrong."""
     for name, text in (
@@ -58,6 +62,7 @@ exec /bin/rm "$@"
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("setpriv"), reason="needs root to become nobody")
+@runs("backups/unschedule")
 def test_what_lies_among_backups_is_removed_by_their_owner(tmp_path: Path) -> None:
     """Root removes what is root's; backups stay, and so does their folder."""
     for place in (tmp_path, *tmp_path.parents):

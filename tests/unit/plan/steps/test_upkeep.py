@@ -22,7 +22,10 @@ from etcdctl_remote.plan.steps.upkeep import (
     ProveWrites,
     RemoveCopies,
 )
+from tests.shells import runs
 from tests.unit.operations.here import Local
+
+pytestmark = runs()
 
 Program = Callable[[str], tuple[str, ...]]
 
@@ -51,6 +54,7 @@ def run(step: Any) -> None:
     step.run(HERE, lambda done, total: None)
 
 
+@runs("data/defrag_room", "data/defrag_room.owner", "etcdctl/change")
 def test_auth_that_denies_it(etcdctl: Program, tmp_path: Path) -> None:
     """In etcd's own words, without its log; and the role that is missing is named."""
     denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
@@ -77,6 +81,7 @@ def copy(place: Path, name: str, size: int, age: float = 60) -> Path:
     return path
 
 
+@runs("data/remove_copies", "data/remove_copies.owner")
 def test_what_is_left_of_a_copy_is_told_from_one_that_is_written(tmp_path: Path) -> None:
     """One that a process has open, or that was written a moment ago, is somebody's; an hour ahead is a moment ago."""
     place = data(tmp_path)
@@ -123,6 +128,7 @@ GONE = "echo 'Error: etcdserver: mvcc: required revision has been compacted' >&2
 
 
 @pytest.mark.parametrize("does", ["exit 0", GONE])
+@runs("etcdctl/compact")
 def test_a_compaction_waits_for_this_member(tmp_path: Path, etcdctl: Program, does: str) -> None:
     """Whoever comes second is told that it is compacted: by then its own database is done, too."""
     run(Compact("n1", etcdctl(does), 42))
@@ -155,6 +161,7 @@ def test_alarms_are_disarmed(
     assert calls(tmp_path) == ["alarm list", *["alarm disarm"] * disarmed]
 
 
+@runs("etcdctl/disarm")
 def test_an_alarm_that_came_meanwhile_stays(tmp_path: Path, etcdctl: Program) -> None:
     """About data that differs, while the space was made: nobody has compared."""
     told = etcdctl("printf 'memberID:7 alarm:NOSPACE\nmemberID:8  alarm:CORRUPT \n'")
@@ -163,6 +170,7 @@ def test_an_alarm_that_came_meanwhile_stays(tmp_path: Path, etcdctl: Program) ->
     assert calls(tmp_path) == ["alarm list"]
 
 
+@runs("etcdctl/try_write")
 def test_the_proof_asks_for_what_is_never_done(tmp_path: Path, etcdctl: Program) -> None:
     """A transaction with a write in the branch that no key can take."""
     run(ProveWrites("n1", etcdctl(f"cat >{tmp_path}/txn")))

@@ -1,0 +1,46 @@
+"""Every shell program that runs on a host, and the loader that sends it.
+
+`NAME.sh` begins with a header: what it does, its arguments, and what it writes. Values reach it as arguments or on
+standard input; its text is the same for every cluster. `NAME.owner.sh` is a part that runs as the owner of a
+directory, and `lib/` has the functions that scripts share.
+
+No script lies on a host, so the loader resolves the two ways in which one names another:
+
+    . lib/NAME.sh         on a line of its own: replaced by the text of that file
+    "$(cat NAME.sh)"      the text of that script as one word, for `sh -c`
+
+Both mean the same to a shell that runs in this folder, and to shellcheck.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from functools import cache
+from pathlib import Path
+from typing import NewType
+
+Script = NewType("Script", str)
+"""The text of a file in this folder. Only this module makes one, so no other text can be a `Command`'s."""
+
+FOLDER = Path(__file__).parent
+
+_UNSENT = re.compile(r"^ *(#.*)?\n", re.M)
+"""Comment lines and empty lines: each command carries its script, so they stay here."""
+_NAMED = re.compile(r'^\. (?P<included>lib/\w+)\.sh\n|"\$\(cat (?P<quoted>[\w/.]+)\.sh\)"', re.M)
+
+
+@cache
+def load(name: str) -> Script:
+    """Return a script as it is sent: `load("systemd/start")`."""
+    text = (FOLDER / f"{name}.sh").read_text(encoding="utf-8")
+    return Script(_NAMED.sub(_resolved, _UNSENT.sub("", text)))
+
+
+def joined(first: Script, then: Script) -> Script:
+    """Run two scripts in one shell: the first shifts its own arguments away, or exits."""
+    return Script(first + then)
+
+
+def _resolved(found: re.Match[str]) -> str:
+    return load(found["included"]) if found["included"] else shlex.quote(load(found["quoted"]))

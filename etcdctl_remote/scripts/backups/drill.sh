@@ -1,0 +1,81 @@
+#!/bin/sh
+# Restore a snapshot in a temporary directory, start an etcd on it that listens on sockets there, and print what
+# it holds. It also runs on the operator's computer.
+# Arguments: $1 the folder of the programs, $2 of the certificates, $3 the snapshot, or - for standard input, $4
+# bytes that have to be free, $5 where to work, $6 the revision to compact to first, or 0, $7 where former
+# releases worked.
+# Writes: a directory in $5, removed at the end; removes those that killed runs left.
+#
+# Exit 28: no room. Exit 65: etcd refuses the snapshot. Any other failure says nothing about the snapshot. A run
+# locks `held` in its directory as long as its shell lives, and the file gets that name only once it is locked.
+# Process ids would not do: another container may share the place.
+
+. lib/fell.sh
+. lib/key_count.sh
+
+programs=$1 pki=$2 from=$3 need=$4 place=$5 compact=$6 former=$7
+umask 077
+sweep() {
+  for left in drill.*; do
+    [ -d "$left" ] || continue
+    if [ -e "$left/held" ]; then flock -n "$left/held" true; else [ -n "$(find "$left" -prune -mmin +1440)" ]; fi || continue
+    { read -r old <"$left/pid"; } 2>/dev/null && [ "/proc/$old/cwd" -ef "$left" ] && kill -9 "$old"
+    rm -rf -- "$left"
+  done
+}
+[ -L "$former" ] || [ ! -O "$former" ] || (cd -- "$former" && sweep; rmdir -- "$former" 2>/dev/null)
+mkdir -p -- "$place" && cd -- "$place" || exit 1
+sweep
+free=$(df -Pk . | { read -r _; read -r _ _ _ free _; echo "$free"; })
+[ "$free" -ge "$((need / 1024))" ] || { echo "$place has $free KiB free, $((need / 1024)) KiB are needed" >&2; exit 28; }
+own=$(mktemp -d "$place/drill.XXXXXX") && cd -- "$own" || exit 1
+trap '[ ! -s pid ] || { kill -9 "$(cat pid)"; wait; } 2>/dev/null; cd / && rm -rf -- "$own"' EXIT
+trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
+exec 4>begun && flock 4 && echo $$ >&4 && mv begun held || exit 1
+here="permission denied\|not permitted\|read-only file system\|input/output error\|too many open files"
+here="$here\|allocate memory\|out of memory\|temporarily unavailable\|failed to create new OS thread"
+bad() {
+  code=$?
+  [ "$code" -lt 129 ] || { echo "it was killed by signal $((code - 128)): for want of memory?" >&2; exit 1; }
+  cat said >&2 || exit 1
+  ! grep -qi "no space left\|quota exceeded" said || exit 28
+  [ "$code" -lt 126 ] && ! grep -qi "$here" said || exit 1
+  exit 65
+}
+alone() { env -i PATH="$PATH" "$@" 4>&-; }
+# shellcheck disable=SC2086 # `$idle` is a command with its flags, or nothing
+try() { rm -f said; alone nice -n 19 $idle "$@" >said 2>&1 || bad; }
+idle=; ! command -v ionice >/dev/null || idle="ionice -c 3"
+[ "$from" != - ] || { cat >snapshot || exit 28; from=snapshot; }
+tool=$programs/etcdutl; [ -x "$tool" ] || tool=$programs/etcdctl
+try "$tool" snapshot status "$from"
+try "$tool" snapshot restore "$from" --data-dir=data --name=drill \
+  --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1
+[ "$from" != snapshot ] || rm -f snapshot
+(
+exec 4>&-
+# shellcheck disable=SC2016,SC2086 # the inner shell expands its script; `$idle` as above
+alone ETCD_UNSUPPORTED_ARCH=arm64 sh -c 'echo $$ >pid; exec "$@"' sh \
+  nice -n 19 $idle "$programs/etcd" --name=drill --data-dir=data \
+  --listen-client-urls=unixs://localhost:0 --advertise-client-urls=unixs://localhost:0 --listen-peer-urls=unix://peer:0 \
+  --initial-cluster=drill=http://drill:1 --initial-advertise-peer-urls=http://drill:1 --client-cert-auth \
+  --cert-file="$pki/server.crt" --key-file="$pki/server.key" --trusted-ca-file="$pki/ca.crt"
+) >log 2>&1 &
+etcd=$!
+ask() {
+  alone "$programs/etcdctl" --endpoints=unixs://localhost:0 --cacert="$pki/ca.crt" --cert="$pki/etcdctl.crt" \
+    --key="$pki/etcdctl.key" --command-timeout=600s "$@"
+}
+until [ -S localhost:0 ] && ask --command-timeout=5s get etcdctl-remote --limit=1 >/dev/null 2>said; do
+  kill -0 "$etcd" 2>/dev/null || { fell >said; wait "$etcd"; bad; }
+  ! turned_away >&2 || exit 1
+  ! grep -q "etcdserver: \(user name\|permission denied\)" said || { cat said >&2; exit 1; }
+  sleep 0.1 4>&-
+done
+revision=$(ask endpoint status -w json | tr ',{}' '\n' | sed -n 's/^"revision"://p')
+[ "$compact" = 0 ] || ask compact --physical "$compact" >/dev/null || exit
+echo "$revision"
+holds "$revision" yes ask || exit
+ask alarm list || exit
+ask auth status 2>/dev/null | grep '^Authentication Status: true'
+exit 0

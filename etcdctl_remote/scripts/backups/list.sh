@@ -1,0 +1,31 @@
+#!/bin/sh
+# Print the state of the backup timer, with times in seconds since 1970, and the manifest of each backup on this
+# host.
+# Arguments: $1 the timer, $2 its service, $3 its script, $4 the folder of the backups.
+# Writes: nothing.
+#
+# A backup and its manifest are removed one after the other, so one alone does not count. The folder's owner may
+# have put links and pipes there: it is read as that user, and for 20 s at most.
+
+. lib/as_owner.sh
+. lib/section.sh
+
+timer=$1 service=$2 script=$3 folder=$4
+export TZ=UTC
+show() { systemctl show "$1" -p "$2" --value; }
+at() { [ -z "$1" ] || [ "$1" = n/a ] || date -d "$1" +%s; }
+section schedule; cat -- "$script" 2>/dev/null
+section timer; show "$timer" ActiveState; show "$timer" UnitFileState
+section next; at "$(show "$timer" NextElapseUSecRealtime)"
+section result; show "$service" Result
+section said; journalctl -q -t "${service%.service}" -n 1 -o json --output-fields=MESSAGE
+section backups
+# shellcheck disable=SC2016 # the inner shell expands it
+[ ! -d "$folder" ] || as_owner "$folder" timeout 20 sh -c '
+  for manifest in "$1"/*.json; do
+    [ -f "${manifest%.json}" ] && [ -f "$manifest" ] || continue
+    name=${manifest##*/}
+    case $name in *[!A-Za-z0-9._-]*) name=? ;; esac
+    printf " %s " "$name"; head -c 65536 -- "$manifest" | tr "\n" " "; echo
+  done' sh "$folder" | tail -c 1000000
+section end

@@ -1,0 +1,10 @@
+#!/bin/sh
+# The owner's part of `data/defrag_room.sh`.
+# Arguments: $1 the data directory; the open files on standard input.
+# Writes: nothing.
+
+. lib/left_copies.sh
+
+size() { stat -c %s -- "$1"; }
+df --output=avail -B1 -- "$1/member/snap" | tail -n 1
+left "$1" size

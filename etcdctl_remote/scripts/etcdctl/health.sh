@@ -1,0 +1,15 @@
+#!/bin/sh
+# Print the member's health and, if it is healthy, its status.
+# Arguments: $1 etcdctl, $2 the endpoint by the inventory, which the running member's replaces; then flags, and
+# `endpoint`.
+# Writes: nothing.
+
+. lib/etcdctl.sh
+. lib/section.sh
+
+require_installed "$1"
+where_it_listens
+[ -z "$at" ] || { program=$1; shift 2; set -- "$program" "--endpoints=$at" "$@"; }
+"$@" health || exit
+section status
+"$@" status 2>/dev/null || :

@@ -1,0 +1,27 @@
+#!/bin/sh
+# Move the leadership away from this member, if it leads.
+# Arguments: $1 the id of the new leader; then etcdctl with its endpoint and certificates.
+# Writes: moves the leadership.
+#
+# Exit 68: the member knows no leader. Exit 69: it still leads. Leadership that has moved by itself since the plan
+# is as good. It is tried twice, since etcd gives up after 5 s on a member that hangs for a moment. A member that
+# no longer runs (status 3, systemctl(1)) does not lead.
+
+to=$1; shift
+leads() {
+  for _ in 1 2 3 4 5 6 7 8 9 10; do
+    status=$("$@" endpoint status -w json) || { systemctl -q is-active etcd; [ $? = 3 ] && return 1; exit 1; }
+    leader=$(printf '%s' "$status" | sed -n 's/.*"leader":\([0-9]*\).*/\1/p')
+    member=$(printf '%s' "$status" | sed -n 's/.*"member_id":\([0-9]*\).*/\1/p')
+    case $leader in ''|0) sleep 0.3 ;; *) [ "$leader" = "$member" ]; return ;; esac
+  done
+  echo "it knows no leader: the others are out of its reach, or elect one" >&2
+  exit 68
+}
+for _ in 1 2; do
+  leads "$@" || exit 0
+  said=$("$@" move-leader "$to" 2>&1 >/dev/null) && exit 0
+done
+leads "$@" || exit 0
+printf '%s\n' "$said" >&2
+exit 69

@@ -1,0 +1,69 @@
+#!/bin/sh
+# Functions that print each etcd on the host that is not ours. Need `theirs`, `$nl` and `$data`.
+#
+# What a process says of itself is data: none of its paths is written to, and its program runs as `nobody`, for
+# `--version` only. k3s and rke2 contain an etcd. Our own drills keep their data in /var/lib/etcdctl-remote. A
+# container with its own network has a port of the host only if something listens there for it.
+
+# $1 a program of the host's, for its version; a script might do anything else
+version_of() {
+  case $1 in /*/etcd) ;; *) return ;; esac
+  [ "$(head -c 4 -- "$1" 2>/dev/null)" = "$(printf '\177ELF')" ] || return
+  setpriv --reuid=65534 --regid=65534 --clear-groups --no-new-privs timeout 2 /proc/self/fd/8 --version \
+    8<"$1" 2>/dev/null </dev/null | sed -n 's/^etcd Version: /version=/p'
+}
+running_others() {
+  for d in /proc/[0-9]*; do
+    name=; read -r name 2>/dev/null <"$d/comm"
+    case $name in etcd*|k3s*|rke2*) ;; *) continue ;; esac
+    db=$(find "$d/fd" -lname '*/member/snap/db*' -printf '%l\n' -quit 2>/dev/null)
+    case $db in ''|/var/lib/etcdctl-remote/*) continue ;; esac
+    tr '\0' '\n' 2>/dev/null <"$d/environ" | grep -q '^ETCDCTL_REMOTE_DIGEST=' && continue
+    theirs "process=${d#/proc/}"; theirs "data=${db%/member/snap/db*}"
+    echo "size=$(stat -L -c %s -- "$d/root$db" 2>/dev/null)"
+    theirs "unit=$(sed -n 's/.*[/]\([^/]*[.]\(service\|scope\)\).*/\1/p' "$d/cgroup" | head -n 1)"
+    grep -q kubepods "$d/cgroup" && echo pod=yes
+    [ "$d/root$db" -ef "$db" ] || echo elsewhere=yes
+    if [ "$d/root/" -ef / ]; then
+      program=$(readlink "$d/exe"); theirs "program=$program"; version_of "$program"
+    else
+      echo contained=yes
+      sed -n 's/^[ -]*image: .*etcd:v\{0,1\}\([0-9.]*\).*/version=\1/p' /etc/kubernetes/manifests/*.yaml | head -n 1
+    fi
+    inodes=$(find "$d/fd" -lname 'socket:*' -printf '%l ' 2>/dev/null)
+    grep -h ' 0A ' "$d/net/tcp" "$d/net/tcp6" 2>/dev/null | while read -r _ port _ _ _ _ _ _ _ inode _; do
+      case $inodes in *"[$inode]"*) port=${port##*:} ;; *) continue ;; esac
+      [ "$d/ns/net" -ef /proc/1/ns/net ] || grep -q ":$port 0*:0000 0A " /proc/1/net/tcp /proc/1/net/tcp6 || port=0
+      printf 'port=%d\n' "0x$port"
+    done | sort -u
+  done
+}
+# $1 what says where the data is, `data-dir` or a variable for it; the last one counts
+told_place() {
+  printf '%s\n' "$1" |
+    sed -n 's/.*\(ETCD_DATA_DIR=\|--data-dir[= ]\|^ *data-dir: *\)["'\'']\{0,1\}\([^"'\'' ]*\).*/\2/p' | tail -n 1
+}
+idle() {
+  [ -e "$1/member/snap/db" ] || [ -e "$1/member/wal" ] || return
+  theirs "idle=$1"; theirs "unit=$2"; echo "size=$(stat -c %s -- "$1/member/snap/db" 2>/dev/null)"; version_of "$3"
+}
+idle_others() {
+  for unit in $(cd / && grep -lsE '^[^#]*[/ ]etcd([ :"\\]|$)' etc/systemd/system/*.service run/systemd/system/*.service \
+    usr/lib/systemd/system/*.service lib/systemd/system/*.service | sed 's/.*[/]//' | sort -u); do
+    says=$(systemctl show "$unit" -p ExecStart -p Environment -p EnvironmentFiles -p MainPID)
+    case $says in *MainPID=0*) ;; *) continue ;; esac
+    start=$(printf '%s\n' "$says" | sed -n 's/^ExecStart=//p')
+    printf '%s\n' "$start" | grep -qE '[/ ]etcd([ :"]|$)' || continue
+    more=$(printf '%s\n' "$says" | sed -n 's/^EnvironmentFiles=\([^ ]*\).*/\1/p'
+      printf '%s\n' "$start" | sed -n 's/.*--config-file[= ]\([^ ;]*\).*/\1/p')
+    for file in $more; do says=$says$nl$(grep -v '^ *#' -- "$file" 2>/dev/null); done
+    program=${start#*path=}; idle "$(told_place "$says")" "$unit" "${program%% *}"
+  done
+  for f in /etc/kubernetes/manifests/*.yaml; do
+    [ -e "$f" ] && grep -qE '^[ -]*image: .*etcd' "$f" && idle "$(told_place "$(cat -- "$f")")" "$f"
+  done
+  for f in "$data"/*/member; do
+    case $f in "$data"/moved-aside.*|"$data"/restored*) ;; *) idle "${f%/member}" ;; esac
+  done
+}
+others_etcd() { running_others; idle_others; }

@@ -1,0 +1,41 @@
+#!/bin/sh
+# Functions that print what `$data`, and `$wal` if it is set, hold.
+#
+# What cannot be read is unknown, never empty. The log's first bytes are sent only where no etcd runs, or `$config`
+# does not say which member it is. Root reads, since an etcd that ran as root may have left the files; `some`
+# follows no link and waits for no pipe. Every gate runs this, so it starts few programs.
+
+# $1 a file, $2 from where on, $3 how many bytes
+some() { dd if="$1" skip="$2" count="$3" bs=32768 iflag=nofollow,nonblock,skip_bytes,count_bytes status=none; }
+holds() {
+  seen=$(ls -A -- "$1" 2>&1) || {
+    case $seen in *"No such file"*) echo absent ;; *) echo unknown ;; esac
+    return
+  }
+  found=empty
+  while IFS= read -r name; do
+    case $name in ''|"$2"|lost+found|wal.tmp|.touch|moved-aside.*|restored|restored.new) ;; *) found=other ;; esac
+  done <<EOF
+$seen
+EOF
+  echo "$found"
+}
+unread() {
+  while IFS= read -r line; do case $line in ''|*"No such file"*) ;; *) echo "unread $line" ;; esac; done <<EOF
+$1
+EOF
+}
+data_holds() {
+  log=${wal:-$data/member}/wal db=$data/member/snap/db first=0000000000000000-0000000000000000.wal
+  holds "$data" member; [ -z "$wal" ] || holds "$wal" wal
+  unread "$(ls -A -- "$data/member" "$data/member/snap" "$log" 2>&1 >/dev/null)"
+  if size=$(stat -c %s -- "$db" 2>&1); then echo "db $size"; else unread "$size"; fi
+  set -- "$log"/*.wal
+  [ -e "$1" ] || return 0
+  # The head of a log (sum, ids, empty snapshot) ends within 80 bytes in 3.4 to 3.7. What cannot be read counts as a record.
+  if [ $# = 1 ] && [ "$1" = "$log/$first" ] && [ -z "$({ some "$1" 80 4016 2>/dev/null || echo x; } | tr -d '\0')" ]
+  then echo "log bare"; return 0; fi
+  echo "log -"
+  if [ -n "${places-}" ] || [ "${pid:-0}" = 0 ] || [ ! -L "${config-}/member" ]
+  then shift $(($# - 1)); echo "begins $(some "$1" 0 256 2>/dev/null | base64 -w0)"; fi
+}

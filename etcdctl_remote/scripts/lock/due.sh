@@ -1,0 +1,9 @@
+#!/bin/sh
+# Go on only if it is not too late; exit 79 otherwise. It stands before the first writing script after a gate.
+# Arguments: $1 the host's uptime, in seconds, by which it has to begin; then the arguments of the script that
+# follows.
+# Writes: nothing.
+
+read -r _up _ </proc/uptime
+[ "${_up%%.*}" -le "$1" ] || exit 79
+shift

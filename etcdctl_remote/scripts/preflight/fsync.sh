@@ -1,0 +1,15 @@
+#!/bin/sh
+# Measure fdatasync on the file system of a directory, which need not exist yet.
+# Arguments: $1 the directory; then those of `preflight/fsync.owner.sh` from $2 on.
+# Writes: a temporary file, removed at the end.
+#
+# The file goes into the directory only if that is a mount point, and else above it: it should not lie among
+# etcd's data.
+
+. lib/as_owner.sh
+
+p=/$1; while [ ! -d "$p" ]; do p=${p%/*}; p=${p:-/}; done
+up=$(dirname -- "$p")
+if [ "$p" != / ] && [ "$(stat -c %d -- "$p")" = "$(stat -c %d -- "$up")" ]; then p=$up; fi
+shift; set -- "$p" "$@"
+as_owner "$1" sh -c "$(cat preflight/fsync.owner.sh)" sh "$@"

@@ -1,0 +1,9 @@
+#!/bin/sh
+# Validate and enable a downgrade, unless it is enabled already.
+# Arguments: $1 the target, as MAJOR.MINOR; then etcdctl with its endpoint and certificates.
+# Writes: enables the downgrade in etcd.
+
+to=$1; shift
+status=$("$@" endpoint status -w json) || exit
+case $status in *'"enabled":true,"targetVersion":"'"$to".0'"'*) exit 0 ;; esac
+"$@" downgrade validate "$to" >/dev/null && exec "$@" downgrade enable "$to" >/dev/null

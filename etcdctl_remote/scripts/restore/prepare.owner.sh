@@ -1,0 +1,39 @@
+#!/bin/sh
+# The owner's part of `restore/prepare.sh`. A snapshot that was never written to has revision 0 here.
+# Arguments: those of `restore/prepare.sh`.
+# Writes: `restored.new`, then `restored`; removes former ones.
+
+data=$1 wal=$2 size=$4 margin=$5; shift 5
+umask 077
+new=$data/restored.new log=${wal:+$wal/restored.new}
+rm -rf -- "$data/restored" "$new" ${wal:+"$wal/restored" "$log"} || exit 1
+free=$(df -Pk -- "$data/" | { read -r _; read -r _ _ _ free _; echo "$free"; })
+need=$(((size * 2 + margin) / 1024))
+[ "$free" -ge "$need" ] || { echo "$data has $free KiB free, $need KiB are needed" >&2; exit 28; }
+trap 'rm -rf -- "$new" $log' EXIT
+trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
+mkdir -- "$new" ${wal:+"$log"} && cat >"$new/snapshot" || exit 28
+bad() {
+  code=$?
+  [ "$code" -lt 129 ] || { echo "it was killed by signal $((code - 128)): for want of memory?" >&2; exit 1; }
+  printf '%s\n' "$said" >&2
+  case $said in *"no space left"*) exit 28 ;; *) exit 65 ;; esac
+}
+tool=$1
+for word do
+  shift
+  case $word in --raise-revision=*)
+    above=${word#*:} by=${word#*=} by=${by%:*}
+    said=$("$tool" snapshot status "$new/snapshot" -w json 2>&1) || bad
+    revision=$(printf '%s\n' "$said" | tr ',{}' '\n' | sed -n 's/^"revision"://p')
+    [ "$revision" -ge 0 ] 2>/dev/null || { echo "$tool does not tell the revision of the snapshot: $said" >&2; exit 1; }
+    [ $((above - revision)) -le "$by" ] || by=$((above - revision))
+    word=--bump-revision=$by ;;
+  esac
+  set -- "$@" "$word"
+done
+said=$("$@" "$new/snapshot" --data-dir="$new/data" ${wal:+"--wal-dir=$log/wal"} 2>&1) || bad
+rm -f -- "$new/snapshot"
+mv -T -- "$new/data/member" "$new/member" && rmdir -- "$new/data" && sync -f -- "$new" || exit 1
+[ -z "$wal" ] || mv -T -- "$log" "$wal/restored" || exit 1
+mv -T -- "$new" "$data/restored"

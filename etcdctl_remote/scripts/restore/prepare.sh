@@ -1,0 +1,15 @@
+#!/bin/sh
+# Restore the snapshot on standard input into `restored`, beside the member's data. Exit 28: no room. Exit 65:
+# etcd refuses the snapshot.
+# Arguments: $1 the data directory, $2 that of the log or nothing, $3 etcd's user, $4 the snapshot's bytes, $5
+# bytes that stay free; then etcdutl (etcdctl for 3.4) and its arguments, among them our
+# `--raise-revision=LEAST:ABOVE`.
+# Writes: `restored` in both directories, which are made if they are missing.
+
+. lib/as_owner.sh
+. lib/directory.sh
+
+for place in "$1" "$2"; do
+  [ -z "$place" ] || { [ -d "$place" ] || directory "$place" 700 "$3:$3"; } && hand_over "$place" || exit 1
+done
+as_owner "$1" sh -c "$(cat restore/prepare.owner.sh)" sh "$@"

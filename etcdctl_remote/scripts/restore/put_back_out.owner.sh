@@ -1,0 +1,10 @@
+#!/bin/sh
+# As the directory's owner: move the restored data aside, if it is in place.
+# Arguments: those of `restore/put_back.sh`.
+# Writes: renames.
+
+. lib/restore_places.sh
+. lib/stopped.sh
+
+require_unlocked "$1"
+[ ! -e "$data/$kept/whole" ] || clear_to "$made"

@@ -1,0 +1,20 @@
+#!/bin/sh
+# As the directory's owner: move the member's data aside.
+# Arguments: those of `restore/swap.sh`; the old identity on standard input.
+# Writes: renames; a copy of the identity, and `whole`.
+
+. lib/restore_places.sh
+. lib/stopped.sh
+
+require_unlocked "$1"
+log=$data/restored/member; [ -z "$wal" ] || log=$wal/restored
+{ [ -d "$data/restored/member" ] && [ -d "$log/wal" ]; } ||
+  { echo "$data/restored is not there: nothing was prepared" >&2; exit 1; }
+if [ -e "$data/$kept/whole" ]; then
+  clear_to "$made"
+else
+  whose=$data/$kept/etcdctl-remote.identity
+  { mkdir -p -- "$data/$kept" && rm -rf -- "$whose" && cat >"$whose"; } || exit 1
+  clear_to "$kept"
+  : >"$data/$kept/whole" || exit 1
+fi

@@ -1,0 +1,11 @@
+#!/bin/sh
+# Start a unit without waiting for it.
+# Arguments: $1 the unit.
+# Writes: starts the unit.
+#
+# While systemd waits to retry a crashed unit, it only queues a start, for up to RestartSec. It takes a restart at
+# once (src/core/service.c, `service_start`), and there is no process to lose then.
+
+verb=start
+[ "$(systemctl show -p SubState --value "$1")" != auto-restart ] || verb=restart
+exec systemctl $verb --no-block "$1"

@@ -1,0 +1,73 @@
+"""Run the scripts for hosts under both shells that hosts have as `sh`: dash (Debian, Ubuntu) and bash (the others).
+
+A test with the mark `runs` is run once for each. It starts scripts by `sh(…)`, as the host `Local` does. The mark may
+name scripts: the test then fails unless the shell was really given each. `tests/unit/scripts/test_folder.py` holds
+that every script is named so.
+"""
+
+from __future__ import annotations
+
+import shutil
+import tempfile
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote import scripts
+
+SHELLS = ("dash", "bash")
+runs = pytest.mark.runs
+
+_NOTING = """#!/bin/sh
+printf '%s\\0' "${{2-}}" >>{folder}/given
+exec {program} "$@"
+"""
+_chosen: list[Path] = []
+"""The folder with the `sh` of the test under way."""
+
+
+def sh(script: str, *args: object, swapped: Mapping[str, object] | None = None) -> list[str]:
+    """Spell the command that runs a script, and every `sh` that it starts, by the test's shell.
+
+    `swapped` replaces texts in the script: a host's fixed paths by a test's own.
+    """
+    text = script
+    for old, new in (swapped or {}).items():
+        assert old in text
+        text = text.replace(old, str(new))
+    if not _chosen:
+        return ["sh", "-c", text, "sh", *map(str, args)]
+    (folder,) = _chosen
+    with (folder / "given").open("a", encoding="utf-8") as given:
+        given.write(f"{script}\0")
+    return [f"{folder}/real/sh", "-c", f"PATH={folder}:$PATH\n{text}", "sh", *map(str, args)]
+
+
+@contextmanager
+def chosen(shell: str, names: list[str]) -> Iterator[None]:
+    """Have `sh` be this shell, and see at the end that it was given the scripts of these names."""
+    with tempfile.TemporaryDirectory(prefix="shell.") as made:
+        folder = Path(made)
+        _install(shell, folder)
+        _chosen.append(folder)
+        try:
+            yield
+        finally:
+            _chosen.clear()
+        given = (folder / "given").read_text(encoding="utf-8", errors="replace").split("\0")
+    assert [name for name in names if scripts.load(name) not in given] == [], f"not run by {shell}"
+
+
+def _install(shell: str, folder: Path) -> None:
+    """Put an `sh` and a `bash` there that note their script, whichever user starts them."""
+    program = shutil.which(shell)
+    assert program, f"there is no {shell}: scripts/setup installs it"
+    (folder / "real").mkdir()
+    (folder / "real/sh").symlink_to(program)  # bash behaves as POSIX says under this name
+    for name, real in (("sh", folder / "real/sh"), ("bash", shutil.which("bash"))):
+        (folder / name).write_text(_NOTING.format(folder=folder, program=real), encoding="utf-8")
+    (folder / "given").touch()
+    for path, mode in (("", 0o755), ("real", 0o755), ("sh", 0o755), ("bash", 0o755), ("given", 0o666)):
+        (folder / path).chmod(mode)

@@ -1,0 +1,47 @@
+"""Stand-ins for the programs of a host, and a way to run a script among them."""
+
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Mapping
+from pathlib import Path
+
+from etcdctl_remote import scripts
+from tests.shells import sh
+from tests.waiting import PATIENCE
+
+SYSTEM = "/usr/sbin:/usr/bin:/sbin:/bin"
+
+
+class Programs:
+    """A folder that comes first in PATH; each program in it notes its calls."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder / "bin"
+        self.folder.mkdir()
+        (self.folder / "calls").touch()
+        self.path = f"{self.folder}:{SYSTEM}"
+
+    def add(self, name: str, does: str = "") -> str:
+        """Make a program; its path."""
+        path = self.folder / name
+        path.write_text(f'#!/bin/sh\necho "{name} $*" >>{self.folder}/calls\n{does}\n')
+        path.chmod(0o755)
+        return str(path)
+
+    @property
+    def calls(self) -> list[str]:
+        return (self.folder / "calls").read_text().splitlines()
+
+    def run(
+        self, name: str, *args: object, swapped: Mapping[str, object] | None = None, given: bytes = b""
+    ) -> tuple[int, str, str]:
+        """Run a script to its end: exit code, standard output and standard error."""
+        words, env = sh(scripts.load(name), *args, swapped=swapped), {"PATH": self.path, "LC_ALL": "C"}
+        done = subprocess.run(words, input=given, env=env, capture_output=True, timeout=PATIENCE, check=False)
+        return done.returncode, done.stdout.decode(), done.stderr.decode()
+
+    def start(self, name: str, *args: object) -> subprocess.Popen[str]:
+        """Start a script that stays until its input is closed."""
+        pipe, env = subprocess.PIPE, {"PATH": self.path, "LC_ALL": "C"}
+        return subprocess.Popen(sh(scripts.load(name), *args), stdin=pipe, stdout=pipe, env=env, text=True)

@@ -1,0 +1,222 @@
+"""The folder `scripts` is all that runs on hosts: these tests hold what docs/architecture.md tells an auditor."""
+
+from __future__ import annotations
+
+import ast
+import re
+import subprocess
+from collections.abc import Iterator
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote import scripts
+from etcdctl_remote.desired.host import render, schedule
+from tests.unit.desired.wishes import wish
+
+PACKAGE = scripts.FOLDER.parent
+TESTS = Path(__file__).parents[2]
+TEXTS = {
+    str(path.relative_to(scripts.FOLDER).with_suffix("")): path.read_text("utf-8")
+    for path in sorted(scripts.FOLDER.rglob("*.sh"))
+}
+PROGRAMS = {name for name in TEXTS if not name.startswith("lib/")}
+
+
+@cache
+def sources() -> dict[str, ast.Module]:
+    """All Python of the package, but for the lab's, which reaches its own containers only."""
+    paths = (path.relative_to(PACKAGE) for path in PACKAGE.rglob("*.py"))
+    return {
+        str(path): ast.parse((PACKAGE / path).read_text("utf-8")) for path in paths if path.parts[0] != "lab"
+    }
+
+
+@cache
+def every_call() -> list[tuple[str, ast.Call]]:
+    nodes = ((file, node) for file, tree in sources().items() for node in ast.walk(tree))
+    return [(file, node) for file, node in nodes if isinstance(node, ast.Call)]
+
+
+def called(call: ast.Call) -> str:
+    return getattr(call.func, "attr", getattr(call.func, "id", ""))
+
+
+def calls(name: str) -> list[tuple[str, ast.Call]]:
+    """Find the calls of a function or method, with their files."""
+    return [(file, call) for file, call in every_call() if called(call) == name]
+
+
+def loaded(node: ast.expr) -> str | None:
+    """The NAME of `scripts.load("NAME")`; None for any other expression."""
+    found = re.fullmatch(r"scripts\.load\('([\w/.]+)'\)", ast.unparse(node))
+    return found[1] if found else None
+
+
+def commands() -> Iterator[tuple[str, ast.Call]]:
+    """Find where a command for a host is made. The class of tasks has the same name."""
+    defines = {
+        file for file, tree in sources().items() if "Command" in (getattr(n, "name", "") for n in tree.body)
+    }
+    return ((file, call) for file, call in calls("Command") if file not in defines)
+
+
+# -- nothing else runs -------------------------------------------------------------------------
+
+
+def test_every_command_is_a_file_of_the_folder() -> None:
+    """By a fixed name: no text is formatted, joined or chosen by a value."""
+    found = {f"{file}:{call.lineno}": loaded(call.args[0]) for file, call in commands()}
+    assert len(found) > 50
+    assert {where for where, name in found.items() if name not in PROGRAMS} == set()
+
+
+def test_only_the_lock_changes_the_script_of_a_command() -> None:
+    """It puts another script of the folder before it."""
+    changed = [
+        (file, word.value)
+        for file, call in calls("replace")
+        for word in call.keywords
+        if word.arg == "script"
+    ]
+    assert [(file, ast.unparse(value)) for file, value in changed] == [
+        ("remote/fence.py", "scripts.joined(guard, command.script)")
+    ]
+    assert {file for file, _ in calls("Script")} == {"scripts/__init__.py"}
+
+
+def test_there_are_three_ways_to_start_a_program_over_ssh() -> None:
+    """A command, a relay, and the checksum on a server that stores backups."""
+    assert [file for file, _ in calls("exec_command")] == ["remote/connection.py"]
+    assert not calls("invoke_shell")
+    opened = [call for _, call in calls("session") if ast.unparse(call.func).endswith("link.session")]
+    assert sorted(ast.unparse(call.args[0]) for call in opened) == [
+        "f'exec {shlex.join(relaying(address, port))}'",
+        "f'sha256sum -- {shlex.quote(path)}'",
+        "shown",
+    ]
+
+
+def test_no_argument_is_a_program_for_a_shell() -> None:
+    """Only the script that reads a command evaluates text, and only two modules spell `-c`: with a script after it."""
+    assert [name for name in TEXTS if re.search(r"\beval\b", code(name))] == ["ssh/boot"]
+    after = {
+        file: node.elts[at + 2]
+        for file, tree in sources().items()
+        for node in ast.walk(tree)
+        if isinstance(node, ast.Tuple | ast.List)
+        for at in range(len(node.elts) - 2)
+        if [getattr(word, "value", "") for word in node.elts[at : at + 2]] in (["sh", "-c"], ["bash", "-c"])
+    }
+    assert {file: loaded(word) for file, word in after.items()} == {
+        "backups/drill.py": "backups/drill",
+        "remote/tunnels.py": "ssh/relay",
+    }
+
+
+def test_no_python_string_is_a_shell_program() -> None:
+    """Messages may quote one line for an operator."""
+    shell = re.compile(r'"\$[@1-9{(]|; (do|then)$|^ *(done|fi|esac)$|2>/dev/null', re.M)
+    for path, tree in sources().items():
+        documents = {id(node.value) for node in ast.walk(tree) if isinstance(node, ast.Expr)}
+        for node in ast.walk(tree):
+            if isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in documents:
+                assert not ("\n" in node.value and shell.search(node.value)), f"{path}:{node.lineno}"
+
+
+def test_what_stays_on_a_node_and_runs_there() -> None:
+    """Two scripts and four lines of units, all in `templates`."""
+    texts = {path.name: path.read_text("utf-8") for path in render.templates().iterdir()}
+    assert {name for name, text in texts.items() if ".sh." in name or text.startswith("#!")} == {
+        "etcd-backup.sh.j2",
+        "etcdctl.sh.j2",
+    }
+    assert sorted(line for text in texts.values() for line in re.findall(r"^Exec.*", text, re.M)) == [
+        "ExecStart=/bin/sh {{ script }}",
+        "ExecStart={{ bin }}/etcd{% for flag, value in flags %} \\",
+        "ExecStartPost=+/bin/sh -c '[ -L {{ marker }} ] || exec ln -sT identity {{ marker }}'",
+        "ExecStartPre=+/bin/sh -c '[ ! -L {{ marker }} ] || ls {{ log }}/*.wal >/dev/null'",
+    ]
+
+
+def test_shellcheck_has_no_warning_for_the_rendered_scripts() -> None:
+    """`make lint` cannot read a template. They carry no directives: their bytes on nodes must stay as released."""
+    known = (
+        "SC1007,SC1090,SC3012,SC3045"  # `a= b=`; a sourced variable; `\\<` and `ulimit -v`, which dash has
+    )
+    backup = schedule.files(wish(), schedule.Schedule(("n1",)), "n1")[0].data.decode()
+    for text in (backup, render.etcdctl_sh(wish())):
+        words = ["shellcheck", "--norc", "--shell=sh", "--severity=warning", f"--exclude={known}", "-"]
+        done = subprocess.run(words, input=text, capture_output=True, text=True, check=False)
+        assert (done.returncode, done.stdout) == (0, "")
+
+
+# -- the files ---------------------------------------------------------------------------------
+
+
+def code(name: str) -> str:
+    """A file without its comment lines."""
+    return re.sub(r"^ *#.*\n", "", TEXTS[name], flags=re.M)
+
+
+def test_every_file_is_used() -> None:
+    """By Python, or by another script."""
+    by_python = {loaded(call) for _, call in calls("load")}
+    by_scripts = {
+        found for name in TEXTS for found in re.findall(r"(?:^\. |\(cat )(\S+)\.sh", code(name), re.M)
+    }
+    assert TEXTS.keys() - by_python - by_scripts == set()
+
+
+def test_every_script_is_run_under_both_shells() -> None:
+    """Some test of `make test` names it in `runs`, and so fails unless it runs it. They include all of `lib/`."""
+    named = {
+        name
+        for folder in ("unit", "contract")
+        for path in (TESTS / folder).rglob("test_*.py")
+        for names in re.findall(r"^@runs\(([^)]*)\)", path.read_text("utf-8"), re.M)
+        for name in re.findall(r'"([^"]+)"', names)
+    }
+    assert named == PROGRAMS
+
+
+def test_every_script_has_a_header() -> None:
+    """What it does, its arguments, and what it writes."""
+    header = re.compile(r"#!/bin/(sh|bash)\n(# .*\n)+# Arguments: (.*\n# )+Writes: ")
+    assert {name for name in PROGRAMS if not header.match(TEXTS[name])} == set()
+
+
+def test_what_a_dry_run_may_send_writes_nothing() -> None:
+    """A connection that only reads goes by `writes=False`, an auditor by the header: they agree."""
+    reading = {loaded(call.args[0]) for _, call in commands() if "writes=False" in ast.unparse(call)}
+    assert "observe/host" in reading
+    assert {name for name in reading if "\n# Writes: nothing.\n" not in TEXTS[name]} == set()
+
+
+# -- the loader --------------------------------------------------------------------------------
+
+
+def test_no_comment_is_sent_and_each_script_fits_in_an_argument() -> None:
+    """Linux takes 128 KiB in one; a streamed script is one, together with its arguments."""
+    for name in PROGRAMS:
+        assert not re.search(r"^ *(#|\. lib/)|\(cat \S+\.sh\)", scripts.load(name), re.M), name
+        assert len(scripts.load(name)) < 32 << 10, name
+
+
+def test_dropping_comments_changes_no_program() -> None:
+    """As it would in a quoted text or a here-document: bash prints the same function of both."""
+
+    def parsed(texts: list[str]) -> list[str]:
+        program = "".join(f"f() {{\n{text}}}\ndeclare -f f\n" for text in texts)
+        done = subprocess.run(["bash"], input=program, capture_output=True, text=True, check=True)
+        return done.stdout.splitlines()
+
+    sent = [scripts._UNSENT.sub("", text) for text in TEXTS.values()]
+    assert parsed(sent) == parsed(list(TEXTS.values()))
+
+
+def test_a_script_that_is_not_there() -> None:
+    """It fails here, before anything is sent."""
+    with pytest.raises(FileNotFoundError):
+        scripts.load("systemd/none")

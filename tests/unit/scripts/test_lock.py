@@ -1,0 +1,61 @@
+"""The scripts of the lock, without SSH; tests/contract has runs that compete for it."""
+
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from etcdctl_remote.remote.fence import LATE, LOST, TAKEN
+from tests.shells import runs
+
+from .programs import Programs
+
+
+@contextmanager
+def held(host: Programs, folder: Path, holder: str) -> Iterator[subprocess.Popen[str]]:
+    """Have a run hold the lock."""
+    with host.start("lock/hold", folder / "lock", folder / "busy", holder, 0, 600) as process:
+        assert process.stdout.readline() == "1\n"
+        yield process
+
+
+@runs("lock/hold")
+def test_a_second_run_is_told_who_has_the_lock(host: Programs, tmp_path: Path) -> None:
+    """With the process that holds it."""
+    with held(host, tmp_path, "ann") as process:
+        found = host.run("lock/hold", tmp_path / "lock", tmp_path / "busy", "bob", 0, 600)
+    assert found == (TAKEN, "", f"ann\n{process.pid}\n1\n")
+
+
+@runs("lock/under", "lock/number")
+def test_a_command_goes_on_only_for_the_holder(host: Programs, tmp_path: Path) -> None:
+    """Not for another run, and not once the lock is free."""
+
+    def under(holder: str) -> tuple[int, str, str]:
+        return host.run("lock/under", tmp_path / "busy", tmp_path / "lock", holder, 2, "restart etcd", "")
+
+    with held(host, tmp_path, "ann"):
+        host.run("lock/number", tmp_path / "lock", 2)
+        assert under("ann") == (0, "", "")
+        assert (tmp_path / "busy").read_text().endswith(" restart etcd\n")
+        assert under("bob")[0] == TAKEN
+    assert under("ann") == (TAKEN, "", f"{LOST}\n")
+
+
+@runs("lock/beside")
+def test_a_check_goes_on_only_while_no_run_has_the_lock(host: Programs, tmp_path: Path) -> None:
+    """It notes what it does, for a run that comes meanwhile."""
+    values = (tmp_path / "busy", tmp_path / "lock", "listen")
+    assert host.run("lock/beside", *values) == (0, "", "")
+    assert (tmp_path / "busy").read_text().endswith(" listen\n")
+    with held(host, tmp_path, "ann"):
+        assert host.run("lock/beside", *values)[0] == TAKEN
+
+
+@runs("lock/due")
+def test_a_command_that_comes_too_late(host: Programs) -> None:
+    """By the host's uptime."""
+    up = int(float(Path("/proc/uptime").read_text().split()[0]))
+    assert [host.run("lock/due", by)[0] for by in (up - 1, up + 600)] == [LATE, 0]

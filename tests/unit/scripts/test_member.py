@@ -1,0 +1,90 @@
+"""Scripts that work on a member's files or ask its etcdctl, where the tests of their steps run none."""
+
+from __future__ import annotations
+
+import fcntl
+from pathlib import Path
+
+from etcdctl_remote.plan.steps.node import IN_USE
+from tests.shells import runs
+
+from .programs import Programs
+
+
+@runs("etcdctl/read")
+def test_a_question_has_etcdctls_answer(host: Programs) -> None:
+    """Both outputs, and its exit code."""
+    etcdctl = host.add("etcdctl", 'echo "$2"; echo no >&2; exit 3')
+    assert host.run("etcdctl/read", etcdctl, "get", "$(a b)") == (3, "$(a b)\n", "no\n")
+
+
+@runs("etcdctl/patiently")
+def test_only_an_error_that_passes_is_tried_again(host: Programs) -> None:
+    """Once a second, for as many seconds as it is given."""
+    host.add("sleep")
+    etcdctl = host.add("etcdctl", "echo unhealthy cluster; exit 1")
+    assert host.run("etcdctl/patiently", "not in sync", 2, etcdctl, "a") == (1, "", "unhealthy cluster\n")
+    assert host.run("etcdctl/patiently", "unhealthy", 2, etcdctl, "b")[0] == 1
+    assert host.calls == ["etcdctl a", *["etcdctl b", "sleep 1"] * 2, "etcdctl b"]
+
+
+@runs("releases/check_v2")
+def test_the_v2_store_is_checked_as_etcds_user(host: Programs) -> None:
+    """With the tool's exit code."""
+    host.add("runuser", "exit 3")
+    assert host.run("releases/check_v2", "etcd", "etcdutl", "check")[0] == 3
+    assert host.calls == ["runuser -u etcd -- etcdutl check"]
+
+
+@runs("backups/snapshot")
+def test_a_snapshot_is_printed_and_never_stored(host: Programs, tmp_path: Path) -> None:
+    """etcdctl writes to NAME.part; what it prints itself is no part of the snapshot."""
+    etcdctl = host.add("etcdctl", '[ "$1" = get ] || { printf snapshot >db.part; echo saved; }')
+    found = host.run("backups/snapshot", etcdctl, swapped={"/run/": f"{tmp_path}/"})
+    assert found == (0, "snapshot", "saved\n")
+    assert list(tmp_path.iterdir()) == [host.folder]
+
+
+@runs("data/set_aside", "data/set_aside.owner")
+def test_data_is_set_aside_only_while_no_etcd_has_it(host: Programs, tmp_path: Path) -> None:
+    """Neither one that systemd runs, nor one that locks the database."""
+    data, wal = tmp_path / "data", tmp_path / "log"
+    for folder in (data / "member/snap", wal / "wal"):
+        folder.mkdir(parents=True)
+    host.add("systemctl", "echo activating")
+    assert host.run("data/set_aside", data, wal)[0] == IN_USE
+    host.add("systemctl", "echo inactive")
+    with (data / "member/snap/db").open("w") as database:
+        fcntl.flock(database, fcntl.LOCK_EX)
+        assert host.run("data/set_aside", data, wal)[0] == IN_USE
+    assert host.run("data/set_aside", data, wal) == (0, "", "")
+    (aside,) = data.iterdir()
+    assert aside.name.startswith("moved-aside.")
+    assert (aside / "member/snap/db").exists()
+    assert (wal / aside.name / "wal").exists()
+
+
+@runs("observe/read_files")
+def test_only_small_regular_files_are_read(host: Programs, tmp_path: Path) -> None:
+    """A missing one is left out."""
+    (tmp_path / "small").write_text("abc")
+    (tmp_path / "large").write_bytes(bytes((1 << 20) + 1))
+    assert host.run("observe/read_files", tmp_path, "none", "bin", "large", "small") == (
+        0,
+        "small|YWJj\n",
+        "",
+    )
+
+
+@runs("observe/boot_id")
+def test_the_id_of_this_boot(host: Programs) -> None:
+    """The kernel's."""
+    assert host.run("observe/boot_id")[1] == Path("/proc/sys/kernel/random/boot_id").read_text()
+
+
+@runs("restore/read_note")
+def test_a_missing_note_is_no_error(host: Programs, tmp_path: Path) -> None:
+    """Of one that is there, no more is read than a note can have."""
+    assert host.run("restore/read_note", tmp_path / "note") == (0, "", "")
+    (tmp_path / "note").write_text("x" * 300)
+    assert host.run("restore/read_note", tmp_path / "note") == (0, "x" * 200, "")

@@ -1,0 +1,80 @@
+"""The scripts that carry a command, without SSH; tests/contract has them behind a real sshd."""
+
+from __future__ import annotations
+
+import getpass
+import socket
+import subprocess
+
+from etcdctl_remote import scripts
+from etcdctl_remote.remote.privilege import NO_MORE, piece
+from etcdctl_remote.remote.tunnels import relaying
+from tests.shells import runs, sh
+from tests.waiting import PATIENCE
+
+from .programs import Programs
+
+
+@runs("ssh/boot")
+def test_boot_reads_the_script_and_leaves_it_the_rest(host: Programs) -> None:
+    """The mark comes first on both outputs, and the script's exit code is passed on."""
+    text = b"pwd; umask; cat; exit 7"
+    found = host.run("ssh/boot", "READY", len(text), "plain", given=text + b"data")
+    assert found == (7, "READY\n/\n0022\ndata", "READY\n")
+
+
+@runs("ssh/before_sudo")
+def test_what_was_before_sudo_is_added(host: Programs) -> None:
+    """Input, output and user, behind the command's own arguments."""
+    _, said, _ = host.run("ssh/before_sudo", "echo", "own")
+    own, given, printed, user = said.split()
+    assert (own, given[:5], printed[:5], user) == ("own", "pipe:", "pipe:", getpass.getuser())
+
+
+@runs("ssh/recorded")
+def test_a_pipe_that_sudo_put_between_is_named(host: Programs) -> None:
+    """Without sudo there is nothing to compare."""
+    assert host.run("ssh/recorded") == (0, "", "")
+    before = {"stdin": "pipe:[1]", "stdout": "pipe:[2]", "asks": "free", "login": "ops", "PATH": host.path}
+    done = subprocess.run(sh(scripts.load("ssh/recorded")), env=before, capture_output=True, check=True)
+    assert done.stdout == b"input free ops\noutput free ops\n"
+
+
+@runs("ssh/has_sudo", "ssh/nothing")
+def test_sudo_is_found_and_not_run(host: Programs) -> None:
+    """Nor does the script that only tests whether keys may be sent run anything."""
+    sudo = host.add("sudo")
+    assert host.run("ssh/has_sudo") == (0, f"{sudo}\n", "")
+    assert host.run("ssh/nothing") == (0, "", "")
+    assert host.calls == []
+
+
+@runs("ssh/stream")
+def test_a_streamed_script_gets_its_pieces_and_ends_with_our_input(host: Programs) -> None:
+    """The end of its own input does not end it."""
+    with host.start("ssh/stream", 0, "cat; echo read; exec sleep 600") as process:
+        process.stdin.write((piece(b"one ") + piece(b"two\n") + NO_MORE).decode())
+        process.stdin.flush()
+        assert [process.stdout.readline() for _ in range(2)] == ["one two\n", "read\n"]
+        assert process.poll() is None
+        process.stdin.close()
+        assert process.wait(PATIENCE) == 143
+
+
+@runs("ssh/relay")
+def test_a_relay_carries_both_ways() -> None:
+    """By bash, whichever shell starts it."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        words = sh('exec "$@"', *relaying(*server.getsockname()))
+        server.settimeout(PATIENCE)
+        pipe = subprocess.PIPE
+        with (
+            subprocess.Popen(words, stdin=pipe, stdout=pipe, bufsize=0) as process,
+            server.accept()[0] as peer,
+        ):
+            process.stdin.write(b"?")
+            assert peer.recv(1) == b"?"
+            peer.sendall(b"!")
+            assert process.stdout.read(1) == b"!"
+            process.stdin.close()
+            assert process.wait(PATIENCE) == 0

@@ -1,0 +1,139 @@
+"""The scripts that write units, and the trial start, with a systemd that answers as it is told."""
+
+from __future__ import annotations
+
+import getpass
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdctl_remote import scripts
+from etcdctl_remote.desired.host.spec import FileSpec
+from etcdctl_remote.errors import CommandFailed
+from etcdctl_remote.remote import files, units
+from etcdctl_remote.remote.host import Command
+from tests.shells import runs
+from tests.unit.operations.here import Local
+
+from .programs import Programs
+
+STRICT = 'for unit do :; done; ! grep -q bad "$unit" || echo "$unit:1: Unknown key, ignoring." >&2'
+"""A systemd-analyze that complains of a unit with the word `bad`."""
+
+
+def write(host: Programs, by: Command, texts: dict[Path, str]) -> None:
+    here: Any = Local("n1", host.path)
+    files.write(here, [FileSpec(str(path), text.encode()) for path, text in texts.items()], by=by)
+
+
+def of_systemctl(host: Programs) -> list[str]:
+    return [call.removeprefix("systemctl ") for call in host.calls if call.startswith("systemctl ")]
+
+
+@runs("systemd/write_unit")
+@pytest.mark.parametrize(
+    ("state", "loads"), [("enabled", "daemon-reload"), ("disabled", "enable --quiet etcd.service")]
+)
+def test_a_unit_is_linted_before_it_takes_its_place(
+    host: Programs, tmp_path: Path, state: str, loads: str
+) -> None:
+    """One that is refused leaves no trace. Another is loaded by one reload, or by `enable` alone."""
+    host.add("systemd-analyze", STRICT)
+    host.add("systemctl", f'[ "$1" != is-enabled ] || echo {state}')
+    unit = tmp_path / "it's $a place" / "etcd.service"
+    unit.parent.mkdir()
+    unit.write_text("old")
+    with pytest.raises(CommandFailed, match="systemd would ignore bad=1") as caught:
+        write(host, units.replace_unit(), {unit: "bad=1\n"})
+    assert (caught.value.exit_status, unit.read_text(), of_systemctl(host)) == (units.MISFIT, "old", [])
+    assert list(unit.parent.iterdir()) == [unit]
+    write(host, units.replace_unit(["bad=1"]), {unit: "bad=1\n"})
+    assert (unit.read_text(), of_systemctl(host)) == ("bad=1\n", ["is-enabled etcd.service", loads])
+    assert list(unit.parent.iterdir()) == [unit]
+
+
+@runs()
+def test_a_unit_that_needs_no_lint(host: Programs, tmp_path: Path) -> None:
+    """It is written and loaded all the same."""
+    host.add("systemd-analyze", STRICT)
+    host.add("systemctl")
+    write(host, units.replace_unit(lint=False), {tmp_path / "etcd.service": "bad=1\n"})
+    assert host.calls == ["systemctl is-enabled etcd.service", "systemctl enable --quiet etcd.service"]
+
+
+@runs("systemd/await_start")
+def test_a_start_that_fails_is_left_to_the_gate(host: Programs) -> None:
+    """The wait for it succeeds."""
+    host.add("systemctl", "exit 1")
+    assert host.run("systemd/await_start", "etcd.service")[0] == 0
+    assert host.calls == ["systemctl start etcd.service"]
+
+
+@runs("systemd/write_timer")
+def test_a_timer_starts_once_both_units_are_accepted(host: Programs, tmp_path: Path) -> None:
+    """If the second is refused, the first does not take its place either."""
+    host.add("systemd-analyze", STRICT)
+    host.add("systemctl")
+    service, timer = tmp_path / "units/b.service", tmp_path / "units/b.timer"
+    with pytest.raises(CommandFailed, match="systemd would ignore bad=1"):
+        write(host, units.replace_timer("b.timer"), {service: "A=1\n", timer: "bad=1\n"})
+    assert list(timer.parent.iterdir()) == []
+    write(host, units.replace_timer("b.timer"), {service: "A=1\n", timer: "B=1\n"})
+    assert sorted(timer.parent.iterdir()) == [service, timer]
+    assert of_systemctl(host) == ["daemon-reload", "enable --quiet --now b.timer"]
+
+
+@runs("systemd/journal")
+def test_the_journal_is_journalctls(host: Programs) -> None:
+    """Its output and its exit code."""
+    host.add("journalctl", 'echo "$@"; exit 3')
+    assert host.run("systemd/journal", "-u", "etcd.service") == (3, "-u etcd.service\n", "")
+
+
+def trial(host: Programs, folder: Path, says: str) -> dict[str, object]:
+    """Make a systemd whose trial unit says this and keeps a copy of the unit; the paths to swap for it."""
+    for name in ("mount", "umount", "journalctl"):
+        host.add(name)
+    started = f"cp {folder}/system/t.service {folder}/started; printf '{says}' >{folder}/trial/said"
+    host.add("systemctl", f'[ "$1" != start ] || {{ {started}; }}')
+    (folder / "system/etcd.service.d").mkdir(parents=True)
+    return {"/run/systemd/system": folder / "system", "/etc/systemd/system": folder / "system"}
+
+
+UNIT = f"[Unit]\nAfter=x\n[Service]\nUser={getpass.getuser()}\nSyslogIdentifier=%n\n"
+
+
+@runs("install/trial")
+def test_a_trial_has_the_service_sections_only(host: Programs, tmp_path: Path) -> None:
+    """Of the unit and of each drop-in, with etcd's name for `%n`; nothing stays."""
+    swapped, place = trial(host, tmp_path, "@@0\\n"), tmp_path / "trial"
+    place.mkdir()
+    (place / "unit").write_text(UNIT)
+    (place / "last").write_text("Type=oneshot\n")
+    (tmp_path / "system/etcd.service.d/own.conf").write_text("[Unit]\nConflicts=y\n[Service]\nNice=1\n")
+    assert host.run("install/trial", place, "t.service", swapped=swapped) == (0, "", "")
+    service = (tmp_path / "started").read_text().partition("[Service]")[2]
+    assert service.split() == [
+        f"User={getpass.getuser()}",
+        "SyslogIdentifier=etcd.service",
+        "Nice=1",
+        "Type=oneshot",
+    ]
+    assert not place.exists()
+    assert not (tmp_path / "system/t.service").exists()
+
+
+@runs("install/rehearse")
+def test_a_rehearsal_ends_as_its_trial_does(host: Programs, tmp_path: Path) -> None:
+    """Files and trial take one round trip."""
+    swapped, place = trial(host, tmp_path, "no client\\n@@81\\n"), tmp_path / "trial"
+    sent = [FileSpec(f"{place}/unit", UNIT.encode()), FileSpec(f"{place}/last", b"")]
+    by = Command(scripts.load("install/rehearse"), (str(place), "t.service"))
+    command, payload = files.written(sent, (), (), "0", by)
+    assert host.run("install/rehearse", *command.args, swapped=swapped, given=payload) == (
+        81,
+        "",
+        "no client\n",
+    )
+    assert not place.exists()
