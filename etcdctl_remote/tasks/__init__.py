@@ -13,7 +13,7 @@ from invoke.exceptions import Exit
 
 from ..errors import UsageError
 from . import backups, certificates, lab, members, upkeep
-from .flags import command, inventory_path
+from .flags import command, helps, inventory_path
 from .recovery import recover, restore
 from .releases import downgrade, upgrade, versions
 from .rolling import may, restart
@@ -34,6 +34,14 @@ if TYPE_CHECKING:
 
 
 @command
+@helps(
+    cluster="the cluster's name",
+    node="NAME=ADDRESS; repeatable, once for each node",
+    version="the etcd release, for example 3.6.14 (default: the newest that is known)",
+    user="the login user (default: what OpenSSH's configuration says)",
+    inventory="the file to write (default inventory.yaml); never over one",
+    schema="write the inventory's JSON Schema to standard output instead",
+)
 def init(
     context: Context,
     cluster: str = "",
@@ -144,6 +152,7 @@ def stop(
 
 
 @command
+@helps(delete_data="delete the data directories instead of moving them aside")
 def destroy(
     context: Context,
     inventory: str = "",
@@ -194,6 +203,10 @@ def status(context: Context, inventory: str = "", output: str = "text") -> None:
 
 
 @command
+@helps(
+    command="etcdctl's own arguments, quoted as one: 'member list -w table'",
+    node="on this node (default: the first that can be reached)",
+)
 def etcdctl(context: Context, command: str = "", inventory: str = "", node: str = "") -> None:
     """Run etcdctl on a node: -c 'member list -w table'; its exit code is passed on."""
     import sys
@@ -215,6 +228,11 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
 
 
 @command
+@helps(
+    node="only this node",
+    lines="how many of the last lines of each node",
+    follow="go on with what comes, until Ctrl-C",
+)
 def logs(
     context: Context,
     inventory: str = "",
@@ -250,6 +268,10 @@ def logs(
 
 
 @command
+@helps(
+    run="the id of one run, as the list shows it: step by step",
+    last="how many runs to list (default 20, with -o json all)",
+)
 def audit(context: Context, inventory: str = "", output: str = "text", run: str = "", last: int = 0) -> None:
     """List what was done to this cluster; --run ID shows one run step by step.
 

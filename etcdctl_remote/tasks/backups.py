@@ -6,12 +6,17 @@ from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from .flags import command, inventory_path
+from .flags import command, helps, inventory_path
 from .running import screen, unasking, ways_on
 from .schedule import backup_schedule
 
 
 @unasking
+@helps(
+    node="save through this one (default: the follower that is furthest)",
+    drill="restore it once, and compare: what was never restored is no backup",
+    with_pki="add all certificates and keys, for whom `backup.encrypt` names: then blank hosts are enough",
+)
 def backup_save(
     context: Context,
     node: str = "",
@@ -56,6 +61,7 @@ def backup_save(
 
 
 @unasking
+@helps(name="only this one, in whichever store it lies", all_="all there are, not only the newest")
 def backup_verify(
     context: Context, name: str = "", all_: bool = False, inventory: str = "", output: str = "text"
 ) -> None:
@@ -84,6 +90,10 @@ def backup_verify(
 
 
 @command
+@helps(
+    check="exit 1 if a place has no drilled backup as young as backup.max_age",
+    metrics="write a Prometheus textfile, too: FILE.prom",
+)
 def backup_list(
     context: Context, inventory: str = "", output: str = "text", check: bool = False, metrics: str = ""
 ) -> None:

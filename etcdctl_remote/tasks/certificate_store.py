@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
-from .flags import inventory_path
+from .flags import helps, inventory_path
 from .running import screen, unasking, ways_on
 
 if TYPE_CHECKING:
@@ -16,6 +16,11 @@ if TYPE_CHECKING:
 
 
 @unasking
+@helps(
+    import_="CERT,KEY: the CA for clients and servers, its chain up to the root behind it",
+    import_peer="CERT,KEY: the CA for peers (left out: it is made)",
+    passphrase="where that of an encrypted key comes from: ask, env:NAME or fd:NUMBER",  # noqa: S106 (help)
+)
 def certs_init(
     context: Context,
     import_: str = "",
@@ -53,6 +58,11 @@ def certs_init(
 
 
 @unasking
+@helps(
+    out="the file to write (default certs/CLUSTER-DATE.tar.age); never over one",
+    recipient="an age recipient or SSH public key to encrypt for; repeatable",
+    passphrase="where a passphrase comes from instead: ask, env:NAME or fd:NUMBER",  # noqa: S106 (help)
+)
 def certs_backup(
     context: Context,
     out: str = "",
@@ -93,6 +103,12 @@ def certs_backup(
 
 
 @unasking
+@helps(
+    from_="the backup",
+    from_hosts="without any copy: take what the nodes hold, all but the keys of the CAs",
+    identity="what opens it: file of an age identity or SSH private key (default pki.ca_key.identity)",
+    passphrase="where its passphrase comes from, if it has one: ask, env:NAME or fd:NUMBER",  # noqa: S106 (help)
+)
 def certs_restore(
     context: Context,
     from_: str = "",

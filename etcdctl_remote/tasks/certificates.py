@@ -11,7 +11,7 @@ from invoke.exceptions import Exit
 
 from ..errors import UsageError
 from .certificate_store import certs_backup, certs_init, certs_restore
-from .flags import command, inventory_path
+from .flags import command, helps, inventory_path
 from .running import Asked, change, changing, look, screen, unasking, ways_on
 
 if TYPE_CHECKING:
@@ -28,6 +28,11 @@ if TYPE_CHECKING:
 
 
 @command
+@helps(
+    within="what counts as expiring: 30d, 12h, 2w (default: a third of its life is left)",
+    fail_within="exit 1 if one ends within this time, or is not as it should be",
+    metrics="write a Prometheus textfile, too: FILE.prom",
+)
 def certs_list(
     context: Context,
     inventory: str = "",
@@ -93,6 +98,15 @@ def _kept(wrong: list[UsageError]) -> Iterator[None]:
 
 
 @unasking
+@helps(
+    name="whose it is: the common name, and etcd's user where auth is on",
+    kind="ready-made: apiserver, prometheus or patroni",
+    usage="client, server, or both: client,server",
+    names="host names and addresses in it, separated by commas",
+    days="how long it is valid (default: pki.leaf_days of the inventory)",
+    out="write the certificate, its key and the CAs into this folder",
+    csr="sign this request (PEM or DER): the key stays with its owner",
+)
 def certs_issue(
     context: Context,
     name: str = "",
@@ -131,6 +145,7 @@ def certs_issue(
 
 
 @unasking
+@helps(out="the folder for the files", name="whose certificate (default: operator, issued at need)")
 def certs_export(
     context: Context, out: str = "", name: str = "", inventory: str = "", output: str = "text"
 ) -> None:
@@ -152,6 +167,12 @@ def certs_export(
 
 
 @changing
+@helps(
+    name="whose certificates: all of that name that have not ended",
+    serial="one certificate by its serial, hex, as `openssl x509 -noout -serial` prints it",
+    crl="a list made by the owner of the CA, or copied from a node; one for each CA: ca.crl,peer-ca.crl",
+    confirm="the cluster's name: agreement to revoke a serial that nobody here knows",
+)
 def certs_revoke(context: Context, asked: Asked, name: str = "", serial: str = "", crl: str = "") -> None:
     """Revoke --name NAME or --serial HEX; success once every member was seen to refuse it.
 

@@ -25,7 +25,7 @@ from ..outlet import present
 from ..secret import veiled
 from .inventory_choice import ENVIRONMENT, inventory_path
 
-__all__ = ["ENVIRONMENT", "HELP", "OWN", "SHORT", "Command", "command", "inventory_path"]
+__all__ = ["ENVIRONMENT", "HELP", "SHORT", "Command", "command", "helps", "inventory_path"]
 
 SHORT = {"inventory": "i", "output": "o", "yes": "y", "dry_run": "n", "command": "c", "follow": "f"}
 
@@ -35,149 +35,9 @@ HELP = {
     "yes": "do not ask",
     "dry_run": "show what would be done; nothing is touched",
     "confirm": "the cluster's name: agreement to what can cost data, or the quorum",
-    "node": "only this node",
-    "command": "etcdctl's own arguments, quoted as one: 'member list -w table'",
-    "lines": "how many of the last lines of each node",
-    "follow": "go on with what comes, until Ctrl-C",
-    "delete_data": "delete the data directories instead of moving them aside",
-    "within": "renew what ends within this time, 30d say (default: a third of its life is left)",
-    "only": "server, peer, client; several with commas between",
     "no_canary": "do not write and read meanwhile to measure what applications see",
-    "force": "renew even what is fine",
-    "if_needed": "say nothing where nothing is due: for cron",
-    "back": "put the certificates before the current ones in force again",
-    "ca": "replace the CAs: trust both, leaves from the new, trust the new only",
-    "ca_only": "replace only the CA of client or peer",
-    "pause_before_leaves": "with --ca: stop once both are trusted, for clients to take the bundle",
-    "pause_before_drop": "with --ca: stop before the old CA is dropped, for clients to move",
-    "run": "the id of one run, as the list shows it: step by step",
-    "last": "how many runs to list (default 20, with -o json all)",
 }
-OWN = {
-    "upgrade": {
-        "to": "the release to run, X.Y.Z",
-        "pause": "stop after each member; the same command goes on",
-    },
-    "downgrade": {"to": "the line to go back to, X.Y, or an older patch of the one that runs, X.Y.Z"},
-    "init": {
-        "inventory": "the file to write (default inventory.yaml); never over one",
-        "cluster": "the cluster's name",
-        "node": "NAME=ADDRESS; repeatable, once for each node",
-        "version": "the etcd release, for example 3.6.14 (default: the newest that is known)",
-        "user": "the login user (default: what OpenSSH's configuration says)",
-        "schema": "write the inventory's JSON Schema to standard output instead",
-    },
-    "rotate_certs": {
-        "node": "only this node; repeatable",
-        "confirm": "the cluster's name: where a CA has expired all members restart together",
-    },
-    "restart": {
-        "node": "only this node; repeatable",
-        "again": "has no effect: every run restarts all members that are named",
-    },
-    "may": {
-        "act": "stop, restart, remove, promote, defragment or move-leader",
-        "node": "to which member: a node, or a member's hex id; repeatable, then all at one time",
-    },
-    "defrag": {
-        "node": "only this node; repeatable",
-        "free": "per cent of the file that have to be free",
-        "size": "MiB that the file has to have",
-        "budget": "seconds that a member may answer nobody; above that it is refused",
-    },
-    "compact": {
-        "revision": "discard what was before this revision",
-        "older_than": "discard what is older: 24h, 7d; somebody has to have noted the revision of that time",
-        "confirm": "the cluster's name: agreement to go ahead of a kube-apiserver that compacts it",
-    },
-    "etcdctl": {"node": "on this node (default: the first that can be reached)"},
-    "move_leader": {"to": "the node that is to lead (default: the follower that has applied the most)"},
-    "add_node": {"name": "only this node; repeatable (default: all of the inventory that are no members)"},
-    "promote": {"name": "only this node (default: whoever is a learner)"},
-    "remove_node": {"name": "the node; a member of no node by its name or its id in hex"},
-    "replace_node": {
-        "name": "the node whose member goes",
-        "with_": "the node of the inventory that takes its place (default: the same)",
-    },
-    "readdress": {
-        "name": "the node (default: all that are elsewhere)",
-        "address": "its new address (default: what the inventory has)",
-    },
-    "certs_init": {
-        "import_": "CERT,KEY: the CA for clients and servers, its chain up to the root behind it",
-        "import_peer": "CERT,KEY: the CA for peers (left out: it is made)",
-        "passphrase": "where that of an encrypted key comes from: ask, env:NAME or fd:NUMBER",
-    },
-    "certs_backup": {
-        "out": "the file to write (default certs/CLUSTER-DATE.tar.age); never over one",
-        "recipient": "an age recipient or SSH public key to encrypt for; repeatable",
-        "passphrase": "where a passphrase comes from instead: ask, env:NAME or fd:NUMBER",
-    },
-    "certs_restore": {
-        "from_": "the backup",
-        "from_hosts": "without any copy: take what the nodes hold, all but the keys of the CAs",
-        "identity": "what opens it: file of an age identity or SSH private key (default pki.ca_key.identity)",
-        "passphrase": "where its passphrase comes from, if it has one: ask, env:NAME or fd:NUMBER",
-    },
-    "certs_list": {
-        "within": "what counts as expiring: 30d, 12h, 2w (default: a third of its life is left)",
-        "fail_within": "exit 1 if one ends within this time, or is not as it should be",
-        "metrics": "write a Prometheus textfile, too: FILE.prom",
-    },
-    "backup_list": {
-        "check": "exit 1 if a place has no drilled backup as young as backup.max_age",
-        "metrics": "write a Prometheus textfile, too: FILE.prom",
-    },
-    "lab_up": {
-        "name": "the lab's name: its files are in .lab/NAME",
-        "nodes": "how many nodes",
-        "os": "debian12 or debian13",
-    },
-    "lab_down": {"name": "the lab's name"},
-    "backup_save": {
-        "node": "save through this one (default: the follower that is furthest)",
-        "drill": "restore it once, and compare: what was never restored is no backup",
-        "with_pki": "add all certificates and keys, for whom `backup.encrypt` names: then blank hosts are enough",
-    },
-    "backup_verify": {
-        "name": "only this one, in whichever store it lies",
-        "all_": "all there are, not only the newest",
-    },
-    "restore": {
-        "from_": "latest, a name that `backup.list` shows, a file, or an address",
-        "undo": "put back what was there before the last restore",
-        "foreign": "take a backup of another cluster",
-    },
-    "recover": {"node": "take what this one holds (default: the one whose log goes furthest)"},
-    "backup_schedule": {
-        "every": "how often one of the nodes takes a backup: 15m, 1h, 6h, 1d (default 6h)",
-        "keep": "how many each node keeps at most (default 14)",
-        "days": "remove those that are older (default 30)",
-        "max_size": "how much they may take on each node, 10G say (default 10G)",
-        "show": "only show what each node has, did last, and does next",
-        "remove": "take the schedule away from all nodes; backups stay",
-    },
-    "certs_issue": {
-        "name": "whose it is: the common name, and etcd's user where auth is on",
-        "kind": "ready-made: apiserver, prometheus or patroni",
-        "usage": "client, server, or both: client,server",
-        "names": "host names and addresses in it, separated by commas",
-        "days": "how long it is valid (default: pki.leaf_days of the inventory)",
-        "out": "write the certificate, its key and the CAs into this folder",
-        "csr": "sign this request (PEM or DER): the key stays with its owner",
-    },
-    "certs_export": {
-        "name": "whose certificate (default: operator, issued at need)",
-        "out": "the folder for the files",
-    },
-    "certs_revoke": {
-        "name": "whose certificates: all of that name that have not ended",
-        "serial": "one certificate by its serial, hex, as `openssl x509 -noout -serial` prints it",
-        "crl": "a list made by the owner of the CA, or copied from a node; one for each CA: ca.crl,peer-ca.crl",
-        "confirm": "the cluster's name: agreement to revoke a serial that nobody here knows",
-    },
-}
-"""What a flag means in one task only."""
+"""The flags that mean the same in all tasks. The help of any other stands beside its task: see `helps`."""
 
 SPANS = ("within", "fail_within", "older_than")
 """Flags with a span of time: a negative one is told as such."""
@@ -211,7 +71,7 @@ class Command(Task):  # type: ignore[type-arg]
         opts = super().arg_opts(name, default, taken_names)
         long = opts["names"][0]
         opts["names"] = (long, SHORT[name]) if name in SHORT else (long,)
-        opts["help"] = OWN.get(self.body.__name__, {}).get(name) or HELP.get(name)
+        opts["help"] = vars(self.body).get("help", {}).get(name) or HELP.get(name)
         return opts
 
     def get_arguments(self, ignore_unknown_help: bool | None = None) -> list[Argument]:
@@ -319,6 +179,16 @@ def keep_compiled() -> None:
 
 
 Body = Callable[..., None]
+
+
+def helps(**texts: str) -> Callable[[Body], Body]:
+    """Give the flags of one task their help; written below `command`."""
+
+    def attach(body: Body) -> Body:
+        vars(body)["help"] = texts
+        return body
+
+    return attach
 
 
 def command(body: Body) -> Command:

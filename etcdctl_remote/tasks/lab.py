@@ -9,7 +9,7 @@ from invoke.context import Context
 
 from ..errors import UsageError
 from ..installed import adding
-from .flags import command
+from .flags import command, helps
 from .running import screen, unasking
 
 if TYPE_CHECKING:
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 
 @unasking
+@helps(nodes="how many nodes", os="debian12 or debian13", name="the lab's name: its files are in .lab/NAME")
 def lab_up(
     context: Context, nodes: int = 3, os: str = "debian12", name: str = "lab", output: str = "text"
 ) -> None:
@@ -50,6 +51,7 @@ def lab_list(context: Context, output: str = "text") -> None:
 
 
 @unasking
+@helps(name="the lab's name")
 def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
     """Remove a lab that was made in this folder: its nodes, its network, its files."""
     lab = _lab_nodes()

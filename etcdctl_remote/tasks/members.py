@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from .flags import command, inventory_path
+from .flags import command, helps, inventory_path
 from .running import Asked, change, changing, look, screen
 
 if TYPE_CHECKING:
@@ -29,6 +29,7 @@ def members(context: Context, inventory: str = "", output: str = "text") -> None
 
 
 @changing
+@helps(to="the node that is to lead (default: the follower that has applied the most)")
 def move_leader(context: Context, asked: Asked, to: str = "") -> None:
     """Hand leadership to --to NODE, or to the follower that has applied the most."""
     from ..operations.members import arguments as mistakes
@@ -44,6 +45,7 @@ def move_leader(context: Context, asked: Asked, to: str = "") -> None:
 
 
 @changing
+@helps(name="only this node; repeatable (default: all of the inventory that are no members)")
 def add_node(
     context: Context,
     asked: Asked,
@@ -64,6 +66,7 @@ def add_node(
 
 
 @changing
+@helps(name="only this node (default: whoever is a learner)")
 def promote(context: Context, asked: Asked, name: str = "") -> None:
     """Make a learner a voter; etcd itself refuses one that has not caught up, and nothing overrides it."""
     from ..operations.members import arguments as mistakes
@@ -79,6 +82,7 @@ def promote(context: Context, asked: Asked, name: str = "") -> None:
 
 
 @changing
+@helps(name="the node; a member of no node by its name or its id in hex")
 def remove_node(context: Context, asked: Asked, name: str = "") -> None:
     """Remove --name NODE (or a member of no node, by name or id): off the list, off its host, out of the inventory.
 
@@ -99,6 +103,10 @@ def remove_node(context: Context, asked: Asked, name: str = "") -> None:
 
 
 @changing
+@helps(
+    name="the node whose member goes",
+    with_="the node of the inventory that takes its place (default: the same)",
+)
 def replace_node(context: Context, asked: Asked, name: str = "", with_: str = "") -> None:
     """Replace --name NODE: a dead disk by the same host, a dead host by --with NEW of the inventory."""
     from ..operations.members import arguments as mistakes
@@ -116,6 +124,10 @@ def replace_node(context: Context, asked: Asked, name: str = "", with_: str = ""
 
 
 @changing
+@helps(
+    name="the node (default: all that are elsewhere)",
+    address="its new address (default: what the inventory has)",
+)
 def readdress(context: Context, asked: Asked, name: str = "", address: str = "") -> None:
     """Take all members, or --name NODE, to where the inventory has them; or that one to --address IP of its host.
 

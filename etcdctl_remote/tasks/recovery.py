@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
+from .flags import helps
 from .running import Asked, change, changing, consent_on, screen, ways_on
 
 if TYPE_CHECKING:
@@ -15,6 +16,11 @@ if TYPE_CHECKING:
 
 
 @changing
+@helps(
+    from_="latest, a name that `backup.list` shows, a file, or an address",
+    undo="put back what was there before the last restore",
+    foreign="take a backup of another cluster",
+)
 def restore(
     context: Context, asked: Asked, from_: str = "", undo: bool = False, foreign: bool = False
 ) -> None:
@@ -85,6 +91,7 @@ def restore(
 
 
 @changing
+@helps(node="take what this one holds (default: the one whose log goes furthest)")
 def recover(context: Context, asked: Asked, node: str = "") -> None:
     """Bring a cluster back whose quorum is lost for good, out of the data that goes furthest, or that of --node.
 

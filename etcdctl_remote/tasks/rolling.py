@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from .flags import command, inventory_path
+from .flags import command, helps, inventory_path
 from .running import Asked, change, changing, look, screen
 
 if TYPE_CHECKING:
@@ -17,6 +17,9 @@ if TYPE_CHECKING:
 
 
 @changing
+@helps(
+    node="only this node; repeatable", again="has no effect: every run restarts all members that are named"
+)
 def restart(
     context: Context,
     asked: Asked,
@@ -42,6 +45,10 @@ def restart(
 
 
 @command
+@helps(
+    act="stop, restart, remove, promote, defragment or move-leader",
+    node="to which member: a node, or a member's hex id; repeatable, then all at one time",
+)
 def may(
     context: Context,
     inventory: str = "",

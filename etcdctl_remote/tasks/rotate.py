@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from ..errors import UsageError, refuse_mistakes
-from .flags import inventory_path
+from .flags import helps, inventory_path
 from .running import Asked, change, changing
 
 if TYPE_CHECKING:
@@ -21,6 +21,19 @@ if TYPE_CHECKING:
 
 
 @changing
+@helps(
+    only="server, peer, client; several with commas between",
+    node="only this node; repeatable",
+    within="renew what ends within this time, 30d say (default: a third of its life is left)",
+    force="renew even what is fine",
+    if_needed="say nothing where nothing is due: for cron",
+    back="put the certificates before the current ones in force again",
+    ca="replace the CAs: trust both, leaves from the new, trust the new only",
+    ca_only="replace only the CA of client or peer",
+    pause_before_leaves="with --ca: stop once both are trusted, for clients to take the bundle",
+    pause_before_drop="with --ca: stop before the old CA is dropped, for clients to move",
+    confirm="the cluster's name: where a CA has expired all members restart together",
+)
 def rotate_certs(
     context: Context,
     asked: Asked,

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from .flags import command, inventory_path
+from .flags import command, helps, inventory_path
 from .running import Asked, change, look, screen
 
 if TYPE_CHECKING:
@@ -19,6 +19,14 @@ if TYPE_CHECKING:
 
 
 @command
+@helps(
+    every="how often one of the nodes takes a backup: 15m, 1h, 6h, 1d (default 6h)",
+    keep="how many each node keeps at most (default 14)",
+    days="remove those that are older (default 30)",
+    max_size="how much they may take on each node, 10G say (default 10G)",
+    show="only show what each node has, did last, and does next",
+    remove="take the schedule away from all nodes; backups stay",
+)
 def backup_schedule(
     context: Context,
     every: str = "",

@@ -8,7 +8,7 @@ from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from .flags import command, inventory_path
+from .flags import command, helps, inventory_path
 from .running import Asked, change, changing, look, screen
 
 if TYPE_CHECKING:
@@ -18,6 +18,12 @@ if TYPE_CHECKING:
 
 
 @changing
+@helps(
+    node="only this node; repeatable",
+    free="per cent of the file that have to be free",
+    size="MiB that the file has to have",
+    budget="seconds that a member may answer nobody; above that it is refused",
+)
 def defrag(
     context: Context,
     asked: Asked,
@@ -48,6 +54,11 @@ def defrag(
 
 
 @changing
+@helps(
+    revision="discard what was before this revision",
+    older_than="discard what is older: 24h, 7d; somebody has to have noted the revision of that time",
+    confirm="the cluster's name: agreement to go ahead of a kube-apiserver that compacts it",
+)
 def compact(context: Context, asked: Asked, revision: int = 0, older_than: str = "") -> None:
     """Discard the history of keys before --revision N, or what is --older-than 24h, and wait until it is gone.
 

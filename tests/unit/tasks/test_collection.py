@@ -22,7 +22,7 @@ from etcdctl_remote.operations.session import Session
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.tasks import namespace
-from etcdctl_remote.tasks.flags import HELP, OWN, SHORT
+from etcdctl_remote.tasks.flags import HELP, SHORT
 from etcdctl_remote.tasks.lab import lab_up
 from etcdctl_remote.tasks.running import consent_on
 from tests.unit.operations.here import Canned, session
@@ -116,7 +116,8 @@ def test_every_task_says_what_it_does(name: str) -> None:
     first = (TASKS[name].__doc__ or "").strip().splitlines()[0]
     assert first
     assert len(first) < 110
-    own = OWN.get(name.replace(".", "_").replace("-", "_"), {})
+    own = vars(TASKS[name].body).get("help", {})
+    assert own.keys() <= flags(name).keys(), "help for a flag that the task does not have"
     for flag, argument in flags(name).items():
         assert argument.help
         assert argument.help == (own.get(flag) or HELP[flag])
