@@ -1,4 +1,4 @@
-"""The tasks about backups; like `tasks`: arguments → operation → exit code, no logic."""
+"""The tasks about backups."""
 
 from __future__ import annotations
 

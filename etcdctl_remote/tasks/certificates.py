@@ -1,7 +1,8 @@
-"""The tasks about certificates; like `tasks`: arguments → operation → exit code, no logic."""
+"""The tasks about certificates."""
 
 from __future__ import annotations
 
+import functools
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
@@ -18,10 +19,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from datetime import timedelta
     from pathlib import Path
-
-    from ..operations.consent import Consent
-    from ..operations.session import Session
-    from ..plan.step import Plan
 
 
 # -- look --------------------------------------------------------------------------------------
@@ -184,10 +181,7 @@ def certs_revoke(context: Context, asked: Asked, name: str = "", serial: str = "
 
     wanted = Wanted(name, serial, crl)
     refuse_bad_input(inventory_path(asked.inventory), wanted)
-
-    def run(opened: Session, consent: Consent) -> Plan:
-        return operation(opened, consent, wanted)
-
+    run = functools.partial(operation, wanted=wanted)
     noted = {"name": name, "serial": serial, "crl": bool(crl)}
     done = "every member refuses it, and takes a good certificate: seen on new connections"
     change("certs.revoke", run, asked, done, noted=noted)

@@ -1,4 +1,4 @@
-"""The tasks of local labs: nodes that are real hosts, to try things on; like `tasks`: no logic."""
+"""The tasks of local labs: nodes that are real hosts, to try things on."""
 
 from __future__ import annotations
 

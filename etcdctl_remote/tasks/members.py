@@ -1,7 +1,8 @@
-"""The tasks about members; like `tasks`: arguments → operation → exit code, no logic."""
+"""The tasks about members."""
 
 from __future__ import annotations
 
+import functools
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
@@ -33,14 +34,10 @@ def members(context: Context, inventory: str = "", output: str = "text") -> None
 def move_leader(context: Context, asked: Asked, to: str = "") -> None:
     """Hand leadership to --to NODE, or to the follower that has applied the most."""
     from ..operations.members import arguments as mistakes
+    from ..operations.members.move_leader import move_leader as operation
 
     mistakes.known(inventory_path(asked.inventory), to)
-
-    def run(opened: Session, consent: Consent) -> Plan:
-        from ..operations.members.move_leader import move_leader as operation
-
-        return operation(opened, consent, to)
-
+    run = functools.partial(operation, to=to)
     change("move-leader", run, asked, f"{to or 'another member'} leads", partial=True, noted={"to": to})
 
 
@@ -53,14 +50,10 @@ def add_node(
 ) -> None:
     """Add nodes of the inventory that are no members: as learners, promoted once they have caught up."""
     from ..operations.members import arguments as mistakes
+    from ..operations.members.add import add_node as operation
 
     mistakes.known(inventory_path(asked.inventory), *name)
-
-    def run(opened: Session, consent: Consent) -> Plan:
-        from ..operations.members.add import add_node as operation
-
-        return operation(opened, consent, tuple(dict.fromkeys(name)))
-
+    run = functools.partial(operation, named=tuple(dict.fromkeys(name)))
     done = "they vote and serve: seen by a majority. Next: `members`"
     change("add-node", run, asked, done, partial=True, noted={"name": name})
 
@@ -70,14 +63,10 @@ def add_node(
 def promote(context: Context, asked: Asked, name: str = "") -> None:
     """Make a learner a voter; etcd itself refuses one that has not caught up, and nothing overrides it."""
     from ..operations.members import arguments as mistakes
+    from ..operations.members.promote import promote as operation
 
     mistakes.known(inventory_path(asked.inventory), name)
-
-    def run(opened: Session, consent: Consent) -> Plan:
-        from ..operations.members.promote import promote as operation
-
-        return operation(opened, consent, name)
-
+    run = functools.partial(operation, name=name)
     change("promote", run, asked, "it votes", partial=True, noted={"name": name})
 
 
@@ -89,14 +78,10 @@ def remove_node(context: Context, asked: Asked, name: str = "") -> None:
     Data is moved aside. What leaves just a quorum needs --confirm CLUSTER, given or typed.
     """
     from ..operations.members import arguments as mistakes
+    from ..operations.members.remove import remove_node as operation
 
     mistakes.remove_node(inventory_path(asked.inventory), name)
-
-    def run(opened: Session, consent: Consent) -> Plan:
-        from ..operations.members.remove import remove_node as operation
-
-        return operation(opened, consent, name)
-
+    run = functools.partial(operation, name=name)
     noted = {"name": name}
     done = "it is no member any more: seen by a majority"
     change("remove-node", run, asked, done, partial=True, noted=noted)
@@ -110,14 +95,10 @@ def remove_node(context: Context, asked: Asked, name: str = "") -> None:
 def replace_node(context: Context, asked: Asked, name: str = "", with_: str = "") -> None:
     """Replace --name NODE: a dead disk by the same host, a dead host by --with NEW of the inventory."""
     from ..operations.members import arguments as mistakes
+    from ..operations.members.replace import replace_node as operation
 
     mistakes.replace_node(inventory_path(asked.inventory), name, with_)
-
-    def run(opened: Session, consent: Consent) -> Plan:
-        from ..operations.members.replace import replace_node as operation
-
-        return operation(opened, consent, name, with_ or name)
-
+    run = functools.partial(operation, old=name, new=with_ or name)
     noted = {"name": name, "with": with_}
     done = "the new member votes and serves: seen by a majority"
     change("replace-node", run, asked, done, partial=True, noted=noted)

@@ -1,7 +1,8 @@
-"""The tasks that bring a whole cluster back; like `tasks`: arguments → operation → exit code, no logic."""
+"""The tasks that bring a whole cluster back."""
 
 from __future__ import annotations
 
+import functools
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
@@ -10,8 +11,6 @@ from .flags import helps
 from .running import Asked, change, changing, consent_on, screen, ways_on
 
 if TYPE_CHECKING:
-    from ..operations.consent import Consent
-    from ..operations.session import Session
     from ..plan.step import Plan
 
 
@@ -57,10 +56,7 @@ def restore(
     if undo:
         done = "what was there before the restore serves again. Next: `health`, `backup`"
         with spool(spool_dir()) as folder, hint_on_lost_host("restore --undo"):
-
-            def undone(opened: Session, consent: Consent) -> Plan:
-                return back(opened, consent, folder)
-
+            undone = functools.partial(back, folder=folder)
             change("restore", undone, asked, done, noted={"undo": True})
         return
     cluster, out = reader.load(inventory_path(asked.inventory)), screen(asked.output)
@@ -81,10 +77,7 @@ def restore(
         insisting = replace(consent, show=told, confirm=asked.confirm, clock=lambda: 0.0)
         if done := restore_certificates(cluster, source, insisting):
             out.note(done)
-
-        def run(opened: Session, consent: Consent) -> Plan:
-            return operation(opened, consent, source)
-
+        run = functools.partial(operation, backup=source)
         done = "every member serves what the backup holds. Next: `health`, `backup`"
         with hint_on_lost_host("restore"):
             change("restore", run, asked, done, noted={"from": source.name, "foreign": foreign})
@@ -107,10 +100,7 @@ def recover(context: Context, asked: Asked, node: str = "") -> None:
     path = inventory_path(asked.inventory)
     arguments.known(path, node)
     with spool(spool_dir()) as folder, hint_on_lost_host("recover"):
-
-        def run(opened: Session, consent: Consent) -> Plan:
-            return operation(opened, consent, folder, node)
-
+        run = functools.partial(operation, folder=folder, node=node)
         change(
             "recover",
             run,
@@ -119,3 +109,6 @@ def recover(context: Context, asked: Asked, node: str = "") -> None:
             partial=asked.dry_run,
             noted={"node": node},
         )
+
+
+TASKS = (restore, recover)

@@ -1,7 +1,8 @@
-"""The tasks that change what members run, and tell of it; like `tasks`: no logic beyond their flags."""
+"""The tasks that change what members run, and tell of it."""
 
 from __future__ import annotations
 
+import functools
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
@@ -32,18 +33,14 @@ def upgrade(context: Context, asked: Asked, to: str = "", pause: bool = False) -
     """Bring the cluster to a newer release, --to X.Y.Z, over all between, member by member; --pause after each."""
     from ..desired.etcd.upgrade_path import asked_for
     from ..desired.inventory.reader import load
+    from ..operations.releases.upgrade import Request
+    from ..operations.releases.upgrade import upgrade as operation
 
     if not to:
         raise UsageError("to which release?", "give --to X.Y.Z; `versions` lists the newest of each line")
     target = asked_for(to)
     load(inventory_path(asked.inventory))
-
-    def run(opened: Session, consent: Consent) -> Plan:
-        from ..operations.releases.upgrade import Request
-        from ..operations.releases.upgrade import upgrade as operation
-
-        return operation(opened, consent, Request(target, pause))
-
+    run = functools.partial(operation, request=Request(target, pause))
     change("upgrade", run, asked, "done", noted={"to": to, "pause": pause})
 
 
@@ -67,3 +64,6 @@ def downgrade(context: Context, asked: Asked, to: str = "") -> None:
         return operation(opened, consent, target)
 
     change("downgrade", run, asked, "done", noted={"to": to})
+
+
+TASKS = (versions, upgrade, downgrade)

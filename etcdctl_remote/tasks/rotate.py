@@ -1,4 +1,4 @@
-"""The task that renews certificates and replaces CAs; like `tasks`: no logic beyond its flags."""
+"""The task that renews certificates and replaces CAs."""
 
 from __future__ import annotations
 
@@ -171,3 +171,6 @@ def _apart(leaves: Mapping[str, object], authorities: Mapping[str, object]) -> I
             "--pause-before-leaves and --pause-before-drop at once",
             "the first pause comes first: give one, and the other when you go on",
         )
+
+
+TASKS = (rotate_certs,)

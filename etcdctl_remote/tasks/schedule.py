@@ -1,4 +1,4 @@
-"""The task about backups that the nodes take on their own; like `tasks`: no logic."""
+"""The task about backups that the nodes take on their own."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
-"""The tasks that look after a cluster's database; like `tasks`: arguments → operation → exit code, no logic."""
+"""The tasks that look after a cluster's database."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+import functools
 
 from invoke.collection import Collection
 from invoke.context import Context
@@ -10,11 +10,6 @@ from invoke.exceptions import Exit
 
 from .flags import command, helps, inventory_path
 from .running import Asked, change, changing, look, screen
-
-if TYPE_CHECKING:
-    from ..operations.consent import Consent
-    from ..operations.session import Session
-    from ..plan.step import Plan
 
 
 @changing
@@ -38,17 +33,13 @@ def defrag(
     """
     from ..errors import UsageError
     from ..operations.members import arguments
+    from ..operations.upkeep.defrag import Worth
+    from ..operations.upkeep.defrag import defrag as operation
 
     if free > 100:
         raise UsageError(f"--free {free}: no file has more than 100 per cent", "without it, 45 are enough")
     arguments.known(inventory_path(asked.inventory), *node)
-
-    def run(opened: Session, consent: Consent) -> Plan:
-        from ..operations.upkeep.defrag import Worth
-        from ..operations.upkeep.defrag import defrag as operation
-
-        return operation(opened, consent, Worth(free, size), budget, node)
-
+    run = functools.partial(operation, worth=Worth(free, size), budget=budget, nodes=node)
     noted = {"node": node, "free": free, "size": size, "budget": budget}
     change("defrag", run, asked, "every member has caught up", partial=True, noted=noted)
 
@@ -66,17 +57,13 @@ def compact(context: Context, asked: Asked, revision: int = 0, older_than: str =
     """
     from ..desired.inventory.durations import parse_duration
     from ..errors import UsageError
+    from ..operations.upkeep.compact import Wanted
+    from ..operations.upkeep.compact import compact as operation
 
     if bool(revision) == bool(older_than):
         raise UsageError("how far? One of --revision N and --older-than 24h", "give one of them")
     age = parse_duration(older_than, "--older-than") if older_than else None
-
-    def run(opened: Session, consent: Consent) -> Plan:
-        from ..operations.upkeep.compact import Wanted
-        from ..operations.upkeep.compact import compact as operation
-
-        return operation(opened, consent, Wanted(revision, age))
-
+    run = functools.partial(operation, wanted=Wanted(revision, age))
     noted = {"revision": revision, "older_than": older_than}
     done = "it is gone. Next: `defrag` gives the room back to the disk"
     change("compact", run, asked, done, partial=True, noted=noted)
