@@ -163,6 +163,15 @@ def refuse_mistakes(found: Iterable[UsageError]) -> None:
         raise UsageError("; ".join(each.message for each in wrong), "; ".join(hints))
 
 
+@contextmanager
+def collecting(wrong: list[UsageError]) -> Iterator[None]:
+    """Keep a mistake in `wrong` and go on, so that `refuse_mistakes` tells all at once."""
+    try:
+        yield
+    except UsageError as mistake:
+        wrong.append(mistake)
+
+
 def gather(failures: Mapping[str, Exception], doing: str) -> Problem:
     """Fold the failures of several hosts into one error of the gravest kind; nothing is lost.
 

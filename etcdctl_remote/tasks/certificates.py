@@ -3,20 +3,18 @@
 from __future__ import annotations
 
 import functools
-from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from ..errors import UsageError
+from ..errors import UsageError, collecting, refuse_mistakes
 from .certificate_store import certs_backup, certs_init, certs_restore
 from .flags import command, helps, inventory_path
 from .running import Asked, change, changing, look, screen, unasking, ways_on
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
     from datetime import timedelta
     from pathlib import Path
 
@@ -69,26 +67,15 @@ def _monitoring(
     file = Path(metrics).expanduser() if metrics else None
     wrong: list[UsageError] = []
     window, limit = None, None
-    with _kept(wrong):
+    with collecting(wrong):
         window = parse_duration(within, "--within") if within is not None else None
-    with _kept(wrong):
+    with collecting(wrong):
         limit = parse_duration(fail_within, "--fail-within") if fail_within is not None else None
     if file:
-        with _kept(wrong):
+        with collecting(wrong):
             writable(file)
-    if wrong:
-        hints = dict.fromkeys(mistake.hint for mistake in wrong if mistake.hint)
-        raise UsageError("; ".join(mistake.message for mistake in wrong), "; ".join(hints))
+    refuse_mistakes(wrong)
     return window, limit, file
-
-
-@contextmanager
-def _kept(wrong: list[UsageError]) -> Iterator[None]:
-    """Go on after a mistake, and keep it: all are told at once."""
-    try:
-        yield
-    except UsageError as mistake:
-        wrong.append(mistake)
 
 
 # -- for applications --------------------------------------------------------------------------

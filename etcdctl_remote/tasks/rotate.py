@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import functools
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
-from ..errors import UsageError, refuse_mistakes
+from ..errors import UsageError, collecting, refuse_mistakes
 from .flags import helps, inventory_path
 from .running import Asked, change, changing
 
@@ -14,10 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from ..operations.certificates.replace_ca import Task
-    from ..operations.consent import Consent
-    from ..operations.session import Session
     from ..pki.generation import Due
-    from ..plan.step import Plan
 
 
 @changing
@@ -49,6 +47,10 @@ def rotate_certs(
     pause_before_drop: bool = False,
 ) -> None:
     """Renew what is due, without a restart; --ca replaces the CA itself, in two rolling restarts."""
+    from ..operations.certificates.replace_ca import replace_ca
+    from ..operations.certificates.roll_back import roll_back
+    from ..operations.certificates.rotate import rotate
+
     replaces = ca or bool(ca_only)
     for_leaves = {"--only": only, "--node": node, "--within": within is not None, "--force": force}
     for_leaves |= {"--if-needed": if_needed, "--back": back}
@@ -58,29 +60,20 @@ def rotate_certs(
     refuse_mistakes([*wrong, *_strange(asked.inventory, node, ca_only)])
     if replaces:
         task = _replacement(ca_only, leaves=pause_before_leaves, drop=pause_before_drop)
-        _replace(asked, ca_only, task)
+        run = functools.partial(replace_ca, task=task)
+        change("rotate-certs", run, asked, "done", noted={"ca": ca_only or "all", "pause": task.pause})
         return
-    due = _due(only, node, within, force=force)
-
-    def renew(session: Session, consent: Consent) -> Plan:
-        from ..operations.certificates.roll_back import roll_back
-        from ..operations.certificates.rotate import rotate
-
-        return roll_back(session, consent) if back else rotate(session, consent, due)
-
+    renew = functools.partial(rotate, due=_due(only, node, within, force=force))
     noted = {"only": only, "node": node, "within": within, "force": force, "back": back}
-    change("rotate-certs", renew, asked, "done", partial=True, noted=noted, quiet=if_needed)
-
-
-def _replace(asked: Asked, ca_only: str, task: Task) -> None:
-    """Replace the CAs."""
-
-    def operation(session: Session, consent: Consent) -> Plan:
-        from ..operations.certificates.replace_ca import replace_ca
-
-        return replace_ca(session, consent, task)
-
-    change("rotate-certs", operation, asked, "done", noted={"ca": ca_only or "all", "pause": task.pause})
+    change(
+        "rotate-certs",
+        roll_back if back else renew,
+        asked,
+        "done",
+        partial=True,
+        noted=noted,
+        quiet=if_needed,
+    )
 
 
 def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due:
@@ -109,43 +102,37 @@ def _words(only: str) -> list[str]:
     return [word.strip() for word in only.split(",")] if only else []
 
 
-def _wrong_values(only: str, within: str | None, ca_only: str) -> Iterator[UsageError]:
+def _wrong_values(only: str, within: str | None, ca_only: str) -> list[UsageError]:
     from ..desired.inventory.durations import parse_duration
     from ..pki.profiles import Kind
     from ..pki.rotation import BOTH
 
+    wrong: list[UsageError] = []
     if within is not None:
-        try:
+        with collecting(wrong):
             parse_duration(within, "--within")
-        except UsageError as mistake:
-            yield mistake
     known = [kind.value for kind in Kind]
     if unknown := [word for word in _words(only) if word not in known]:
-        yield UsageError(f"--only {', '.join(unknown)}", f"of: {', '.join(known)}")
+        wrong.append(UsageError(f"--only {', '.join(unknown)}", f"of: {', '.join(known)}"))
     if ca_only and ca_only not in BOTH:
-        yield UsageError(f"--ca-only {ca_only}", "client or peer")
+        wrong.append(UsageError(f"--ca-only {ca_only}", "client or peer"))
+    return wrong
 
 
-def _strange(inventory: str, nodes: list[str], ca_only: str) -> Iterator[UsageError]:
+def _strange(inventory: str, nodes: list[str], ca_only: str) -> list[UsageError]:
     """Hold the flags against the inventory, before any host is asked."""
     from ..desired.inventory.reader import load
     from ..operations.certificates.replace_ca import refuse_shared
     from ..operations.certificates.rotate import refuse_unknown
     from ..pki.rotation import BOTH
 
-    try:
+    wrong: list[UsageError] = []
+    with collecting(wrong):
         cluster = load(inventory_path(inventory))
-    except UsageError as mistake:
-        yield mistake
-        return
-    try:
-        refuse_unknown(nodes, cluster)
-    except UsageError as mistake:
-        yield mistake
-    try:
+        with collecting(wrong):
+            refuse_unknown(nodes, cluster)
         refuse_shared(cluster, [which for which in BOTH if ca_only == which] or BOTH)
-    except UsageError as mistake:
-        yield mistake
+    return wrong
 
 
 def _apart(leaves: Mapping[str, object], authorities: Mapping[str, object]) -> Iterator[UsageError]:
