@@ -34,6 +34,7 @@ def test_no_text_is_compared_searched_or_cut() -> None:
         "stage.title == stopping_of(name)",
         'plan.title in ("deploy", "restart")',
         '"again" in problem.hint',
+        '"timed out" in bare(host, problem)',
         '"sudo" not in error.message.lower()',
         'error.message.replace("; nothing was changed", "")',
         'str(step).endswith("from the member list")',
