@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 
 from ..errors import UsageError
 from ..plan.entries import Entry, Tell, entries, quiet
-from ..plan.format1 import without_facts
 from ..quantities import seconds, size
 from .tables import Cell, Table
 
@@ -156,11 +155,14 @@ def runs_document(found: Iterable[Run]) -> dict[str, object]:
 
 
 def run_document(run: Run) -> dict[str, object]:
-    """Return the JSON shape of `audit --run ID`: the summary and every entry, in format 1."""
-    entries = [
-        {key: value for key, value in without_facts(entry).items() if key != "run"} for entry in run.entries
-    ]
-    return {**_summary(run), "entries": entries}
+    """Return the JSON shape of `audit --run ID`: the summary and every entry."""
+    return {**_summary(run), "entries": [_published(entry) for entry in run.entries]}
+
+
+def _published(fields: Entry) -> Entry:
+    """Leave out the run, and what the journal has gained since the shape of this document was fixed."""
+    shown = {key: value for key, value in fields.items() if key not in ("run", "kind", "code")}
+    return {**shown, "stages": [*map(_published, shown["stages"])]} if shown.get("stages") else shown
 
 
 def _summary(run: Run) -> dict[str, object]:

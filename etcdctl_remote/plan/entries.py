@@ -7,20 +7,17 @@ from __future__ import annotations
 
 import json
 import os
-import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime
 from pathlib import Path
 from typing import Any
-
-from .format1 import with_facts
 
 Entry = dict[str, Any]
 Tell = Callable[[str], None]
 
 _KINDS: dict[type | tuple[type, ...], str] = {
     str: "run at event task cluster who boot host step title text error message release cluster_id name sha256 manifest why "
-    "kind removes code",
+    "kind code",
     int: "pid exit changes number total revision before after acknowledged lost",
     (int, float): "clock seconds longest_gap",
     dict: "arguments",
@@ -72,7 +69,7 @@ def entry(line: str) -> Entry | None:
         found = json.loads(line)
     except (ValueError, RecursionError):
         return None
-    return with_facts(found) if isinstance(found, dict) and _sound(found) else None
+    return found if isinstance(found, dict) and _sound(found) else None
 
 
 def backwards(path: Path) -> Iterator[str]:
@@ -96,8 +93,6 @@ def _sound(found: Mapping[str, Any]) -> bool:
     if found.get("run") is None or (event := found.get("event")) is None or not _timed(found.get("at")):
         return False
     if any(found.get(name) is None for name in _NEEDED.get(event, ())):
-        return False
-    if not re.fullmatch("[0-9a-f]*", found.get("removes") or ""):
         return False
     asked = (found.get("arguments") or {}).values()
     return all(map(_argument, asked)) and all(map(_stage, found.get("stages") or ()))

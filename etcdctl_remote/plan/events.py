@@ -28,8 +28,6 @@ class StepStarted:
     step: str
     stops: bool = False
     """Whether it takes that host's etcd away, for a moment or for good."""
-    removes: int | None = None
-    """The id of the member that it takes off the list, if it does."""
 
 
 @dataclass(frozen=True)

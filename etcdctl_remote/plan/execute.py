@@ -22,7 +22,6 @@ from .keys import refuse_recorded
 from .permit import Permit, disturbance, refuse_unpermitted, stops
 from .step import Gate, Passing, Plan, Stage, Step
 from .steps.leadership import MoveLeader
-from .steps.membership import RemoveMember
 
 FRESH = 2.0
 """Seconds: an observation older than this decides nothing."""
@@ -161,8 +160,7 @@ class Executor:
     def _steps(self, host: Host, steps: list[Step], stage: Stage, seen: ClusterState | None) -> None:
         """Run one host's steps. The journal, or a step before, may have kept us waiting: the gate is asked again then."""
         for step in steps:
-            removes = step.member_id if isinstance(step, RemoveMember) else None
-            self.tell(StepStarted(step.host, str(step), stops(step), removes))
+            self.tell(StepStarted(step.host, str(step), stops(step)))
             began = self.clock()
             try:
                 gated = step is steps[0] or bool(self.disturbs(step))

@@ -3,8 +3,8 @@
 One JSON object a line, flushed to disk before the step it announces touches its host. No
 secrets: steps are titles, errors are messages, and file contents never enter.
 
-Texts are for people. Later runs go by the facts beside them: the `kind` of a stage, the member that a step
-`removes`, the `code` of an error. `format1` supplies them for entries that were written without.
+Texts are for people, and no later run goes by them. Beside them stand the `kind` of a stage and the `code` of an
+error, which stay when a text is reworded. Older journals lack these two.
 """
 
 from __future__ import annotations
@@ -140,8 +140,8 @@ class Journal:
         match event:
             case StageStarted(number, total, title, hosts, kind):
                 self._write("stage", number=number, total=total, title=title, hosts=hosts, kind=kind.value)
-            case StepStarted(host, step, removes=member):
-                self._write("step", host=host, step=step, removes=None if member is None else f"{member:x}")
+            case StepStarted(host, step):
+                self._write("step", host=host, step=step)
             case StepDone(host, step, seconds):
                 self._write("done", host=host, step=step, seconds=round(seconds, 3))
             case Said(host, text):

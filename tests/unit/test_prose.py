@@ -10,20 +10,18 @@ import etcdctl_remote
 from tests.unit.prose import uses
 
 ALLOWED = {
-    "format1": "reads the frozen texts of journals that were written without facts",
     "bare": "leaves out the host's name where the host is named beside the message; it looks for no word of ours",
     "_hints": "folds hints that differ only in a command for their host; it looks for no word of ours",
 }
-"""Modules and functions, by their own name: where they lie does not matter."""
+"""Functions, by their own name: where they lie does not matter."""
 
 
 def test_no_text_is_compared_searched_or_cut() -> None:
     """Give the stage a kind, the error a class, or the record a field, and ask for that."""
     package = Path(etcdctl_remote.__file__).parent
     found = uses({str(path.relative_to(package)): path.read_text() for path in package.rglob("*.py")})
-    places = {use: {Path(use.module).stem, use.function} & ALLOWED.keys() for use in found}
-    assert [f"{use.module}:{use.line}: {use.code}" for use, allowed in places.items() if not allowed] == []
-    assert set().union(*places.values()) == ALLOWED.keys(), "an exception is no longer needed"
+    assert [f"{use.module}:{use.line}: {use.code}" for use in found if use.function not in ALLOWED] == []
+    assert {use.function for use in found} == ALLOWED.keys(), "an exception is no longer needed"
 
 
 @pytest.mark.parametrize(

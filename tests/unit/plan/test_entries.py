@@ -20,7 +20,7 @@ SOUND: list[Entry] = [
      "arguments": {"name": "n1", "node": ["n1"], "dry_run": False}, "clock": 1.5, "pid": 1, "boot": "b"},
     {"run": "a", "event": "plan", "changes": 1, "stages": [{"title": "Stop n1", "kind": "stop-removed",
                                                             "steps": [{"host": "n1", "step": "x"}]}]},
-    {"run": "a", "event": "step", "host": "n1", "step": "remove n1 (a1) from the member list", "removes": "a1"},
+    {"run": "a", "event": "step", "host": "n1", "step": "remove n1 (a1) from the member list"},
     {"run": "a", "at": "2026-12-20T10:00:00+00:00", "event": "revision", "cluster_id": "c1", "revision": 5},
     {"run": "a", "event": "defragmented", "host": "n1", "before": 9, "after": 4, "seconds": 1},
     {"run": "a", "event": "backup", "manifest": "0a"},

@@ -67,7 +67,7 @@ def test_one_run_line_by_line(tmp_path: Path) -> None:
         {**common, "event": "plan", "title": "deploy demo", "changes": 2, "stages": [stage]},
         {**common, "event": "stage", "number": 1, "total": 1, "title": "Write", "hosts": ["n1", "n2"],
          "kind": "other"},
-        {**common, "event": "step", "host": "n1", "step": "write /a", "removes": None},
+        {**common, "event": "step", "host": "n1", "step": "write /a"},
         {**common, "event": "done", "host": "n1", "step": "write /a", "seconds": 0.123},
         {**common, "event": "said", "host": "n1", "text": "not quite"},
         {**common, "event": "failed", "host": "n2", "step": "write /b", "error": "disk full"},
