@@ -188,5 +188,5 @@ def floor_of(watch: Stopwatch, archive: Path) -> Floor:
     for node in cluster.nodes:
         spec = want.spec(node, HostState(node.name), formed=False)
         pack(spec, watch.folder / f"{node.name}.tar")
-        pack(switch_certificates.parted(want, spec)[0], watch.folder / f"{node.name}.pki.tar")
+        pack(switch_certificates.split_off_pki(want, spec)[0], watch.folder / f"{node.name}.pki.tar")
     return Floor(watch.lab, cluster, archive, watch.folder)

@@ -12,8 +12,8 @@ from dataclasses import dataclass, field, replace
 
 from ..desired.inventory.model import ClusterSpec
 from ..errors import UsageError
-from ..pki import signing
-from ..pki.signing import Signer
+from ..pki import backup_key
+from ..pki.backup_key import Signer
 from ..pki.store import Store
 from ..plan.journal import beside, lines, saved
 from .manifest import Manifest
@@ -28,7 +28,7 @@ class Provenance:
     """The sums of manifests that the journal has."""
     made: tuple[str, ...] = ()
     """The names of the backups that were made here, in their order."""
-    lacks: str = f"there is no {signing.FILE} here that could tell"
+    lacks: str = f"there is no {backup_key.FILE} here that could tell"
     """Why no signature can be checked, where there is no key."""
 
     @property
@@ -56,7 +56,7 @@ def read_provenance(cluster: ClusterSpec) -> Provenance:
         made, noted = saved(lines(beside(cluster.source)))
         journal = Provenance(noted=noted, made=made)
     try:
-        return replace(journal, signer=signing.read(Store.beside(cluster).root))
+        return replace(journal, signer=backup_key.read(Store.beside(cluster).root))
     except UsageError as problem:
         return replace(journal, lacks=problem.message)
 

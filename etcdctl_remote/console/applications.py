@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from ..desired.inventory.model import ClusterSpec
 from ..operations.certificates.application_files import OPERATOR
-from ..operations.certificates.issue import Handed
-from ..pki.csr import told
+from ..operations.certificates.issue import Issuance
+from ..pki.outgoing_csr import describe_subject
 from .sections import etcdctl, kubeadm, sections
 
 
-def document(cluster: ClusterSpec, handed: Handed) -> dict[str, object]:
+def document(cluster: ClusterSpec, handed: Issuance) -> dict[str, object]:
     """The certificate as JSON; no key is in it."""
     one = handed.certificate
     found = {
@@ -31,17 +31,17 @@ def document(cluster: ClusterSpec, handed: Handed) -> dict[str, object]:
     return {**found, **sections(cluster, handed)}
 
 
-def issued(cluster: ClusterSpec, handed: Handed) -> str:
+def issued(cluster: ClusterSpec, handed: Issuance) -> str:
     """Say what was issued, where it is, and how it is used."""
     return "\n\n".join([_made(handed), *sections(cluster, handed).values()])
 
 
-def _made(handed: Handed) -> str:
+def _made(handed: Issuance) -> str:
     """Say what was issued, and where it is."""
     one = handed.certificate
     usages = " and ".join(one.leaf.usages)
     lines = [
-        f"{usages} certificate for {one.name}: {told(one.leaf.subject)}, serial {one.leaf.serial}, "
+        f"{usages} certificate for {one.name}: {describe_subject(one.leaf.subject)}, serial {one.leaf.serial}, "
         f"until {one.leaf.not_after:%Y-%m-%d}, by {one.leaf.issuer}"
     ]
     dialled = sorted(name for name in one.leaf.names if not name.startswith("urn:"))
@@ -50,7 +50,7 @@ def _made(handed: Handed) -> str:
     return "\n".join(lines)
 
 
-def _kept(handed: Handed) -> str:
+def _kept(handed: Issuance) -> str:
     """Say where it lies, and how the application gets it."""
     return (
         f"{handed.kept}\n`certs.export --name {handed.certificate.name} --out FOLDER` writes what the application "
@@ -58,7 +58,7 @@ def _kept(handed: Handed) -> str:
     )
 
 
-def exported(cluster: ClusterSpec, handed: Handed) -> tuple[str, dict[str, object]]:
+def exported(cluster: ClusterSpec, handed: Issuance) -> tuple[str, dict[str, object]]:
     """What was given out, with a line for etcdctl and what its kind is told by; as text, and as a document."""
     one = handed.certificate
     line, snippets = etcdctl(cluster, handed), sections(cluster, handed)

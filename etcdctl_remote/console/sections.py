@@ -9,7 +9,7 @@ from pathlib import Path
 import yaml
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec, url
-from ..operations.certificates.issue import Handed
+from ..operations.certificates.issue import Issuance
 from ..pki.applications import stem
 from ..pki.bundle import CA
 from ..pki.issued import Issued
@@ -22,7 +22,7 @@ OWN_KEY = "OWNERS-KEY-FILE"
 """Stands for the key of whoever made a request: where that is, only its owner knows."""
 
 
-def sections(cluster: ClusterSpec, handed: Handed) -> dict[str, str]:
+def sections(cluster: ClusterSpec, handed: Issuance) -> dict[str, str]:
     """How the kind of application is told of its certificate; by name, as the document has it."""
     one = handed.certificate
     if "client" not in one.leaf.usages:
@@ -36,7 +36,7 @@ def sections(cluster: ClusterSpec, handed: Handed) -> dict[str, str]:
     return by_kind.get(one.kind, {})
 
 
-def etcdctl(cluster: ClusterSpec, handed: Handed) -> str:
+def etcdctl(cluster: ClusterSpec, handed: Issuance) -> str:
     """A line for a shell, which works wherever the files and the network are.
 
     etcdctl warns of each variable with its prefix that it does not know: ours is taken from it.
@@ -118,7 +118,7 @@ def _patroni(cluster: ClusterSpec, places: tuple[str, str, str]) -> str:
     return "\n".join([_yaml({"etcd3": etcd3}), *notes, *_yaml(login).splitlines()[1:]])
 
 
-def _places(handed: Handed) -> tuple[str, str, str]:
+def _places(handed: Issuance) -> tuple[str, str, str]:
     """Paths of CAs, certificate and key, as far as they are known here."""
     one = handed.certificate
     name = stem(one.name, one.kind)

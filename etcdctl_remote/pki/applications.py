@@ -68,7 +68,7 @@ class Application:
 
 
 @dataclass(frozen=True)
-class Asked:
+class IssueOptions:
     """What was asked for, as it was typed."""
 
     name: str = ""
@@ -84,7 +84,7 @@ def stem(name: str, kind: str) -> str:
     return KINDS[kind].stem or name
 
 
-def application(cluster: ClusterSpec, asked: Asked) -> Application:
+def application(cluster: ClusterSpec, asked: IssueOptions) -> Application:
     """Check what was asked for; UsageError names everything that is wrong."""
     kind, wrong = asked.kind, []
     if kind not in KINDS:

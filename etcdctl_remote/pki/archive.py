@@ -23,7 +23,7 @@ LARGEST = 256 << 20
 MOST = 100_000
 """Files; that of 250 nodes has about six thousand."""
 _LINK = "current"
-_SPARE = ".lock"
+_LOCK = ".lock"
 
 Tree = Mapping[str, bytes | str]
 """Content of files, and targets of links, by their paths in the store."""
@@ -50,7 +50,7 @@ def tree(root: Path) -> Tree:
 def _walk(root: Path, folder: Path) -> Iterator[tuple[str, bytes | str]]:
     for path in folder.iterdir():
         name = str(path.relative_to(root))
-        if path.name.startswith(PARTIAL) or name == _SPARE:
+        if path.name.startswith(PARTIAL) or name == _LOCK:
             continue
         if path.is_symlink():
             yield name, str(path.readlink())
@@ -85,7 +85,7 @@ def unpack(content: Secret, place: str) -> Archive:
             for entry in tar:
                 if entry.isdir():
                     continue
-                cluster, name = _parted(entry.name)
+                cluster, name = _split(entry.name)
                 clusters.add(cluster)
                 found[name] = _content(tar, entry, name)
                 if len(found) > MOST:
@@ -97,7 +97,7 @@ def unpack(content: Secret, place: str) -> Archive:
     return Archive(clusters.pop(), found)
 
 
-def _parted(text: str) -> tuple[str, str]:
+def _split(text: str) -> tuple[str, str]:
     parts = PurePosixPath(text).parts
     below_link = len(parts) > 2 and parts[1] == _LINK
     if len(parts) < 2 or text.startswith("/") or ".." in parts or "\0" in text or below_link:

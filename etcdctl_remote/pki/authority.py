@@ -195,7 +195,7 @@ class Authority:
         return self.key is None and not self.outside
 
     @property
-    def waits(self) -> bool:
+    def signs_after_consent(self) -> bool:
         """Whether signing takes somebody else, or a key that is sealed: it is done after consent."""
         return self.outside or isinstance(self.key, Sealed)
 

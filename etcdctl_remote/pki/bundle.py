@@ -15,11 +15,11 @@ from pathlib import Path
 from cryptography import x509
 
 from ..errors import Refused, UsageError
-from . import chain, placing
+from . import chain, safe_write
 from .applications import Application, stem
 from .disk import writing
 from .issued import Issued, issued
-from .placing import Present
+from .safe_write import ExistingFile
 
 CA = "ca.crt"
 
@@ -48,30 +48,30 @@ class Bundle:
         with suppress(FileNotFoundError), self._opened() as folder:
             self._present(folder)
 
-    def write(self, files: Mapping[str, bytes]) -> Mapping[str, Present]:
+    def write(self, files: Mapping[str, bytes]) -> Mapping[str, ExistingFile]:
         """Put all files in their places, with the readers of those that were there; return these."""
         hint = "the certificate is in the store; `certs.export` writes it again once there is room"
         with writing("the files", self.folder, hint), self._opened(make=True) as folder:
             before = self._present(folder)
-            placing.put(folder, files, before)
+            safe_write.put(folder, files, before)
         return before
 
     @contextmanager
     def _opened(self, *, make: bool = False) -> Iterator[int]:
         try:
-            with placing.opened(self.folder, make=make) as folder:
+            with safe_write.opened(self.folder, make=make) as folder:
                 yield folder
         except NotADirectoryError as error:
             raise UsageError(
                 f"--out {self.folder}: {error.filename} is {error.strerror}", "name the folder itself"
             ) from error
 
-    def _present(self, folder: int) -> Mapping[str, Present]:
+    def _present(self, folder: int) -> Mapping[str, ExistingFile]:
         """Read what these files take the places of; Refused if it is something else, or would not be whose it is."""
         strange, others, found = [], [], {}
         for name in self.former:
             try:
-                was = placing.present(folder, name)
+                was = safe_write.existing(folder, name)
             except PermissionError:
                 others.append(name)
                 continue

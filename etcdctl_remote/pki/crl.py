@@ -166,7 +166,7 @@ def _inside(der: bytes) -> bytes | None:
     return der[2 + (der[1] & 0x7F) :]
 
 
-def taken(
+def imported(
     content: bytes,
     source: str,
     signers: Mapping[Port, Authority],

@@ -20,11 +20,11 @@ from cryptography import x509
 from ..desired.inventory.model import ExternalSpec
 from ..errors import Failed, Refused, UsageError
 from ..secret import Secret
-from . import answers
+from . import formats
 from .authority import Credential
-from .csr import Asked, Request, accepted
 from .disk import Disk, exclusive, writing
 from .inspect import is_ca
+from .outgoing_csr import KeyedCsr, Request, accepted
 
 PENDING = "pending"
 """Where in the store the private keys of requests wait."""
@@ -46,12 +46,12 @@ def by_command(
     signed: Answers = {}
 
     def ask(request: Request) -> tuple[Credential | None, list[str]]:
-        asked = Asked.make(request.profile)
+        asked = KeyedCsr.make(request.profile)
         answer, problem = _run(spec, request, asked, home)
         if problem:
             return None, [problem]
         try:
-            return accepted(asked, request, answers.certificates(answer, f"{request.label}.p12"), now)
+            return accepted(asked, request, formats.certificates(answer, f"{request.label}.p12"), now)
         except ValueError as error:
             return None, [str(error)]
 
@@ -70,7 +70,7 @@ def by_command(
     return signed
 
 
-def _run(spec: ExternalSpec, request: Request, asked: Asked, home: Path) -> tuple[bytes, str]:
+def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> tuple[bytes, str]:
     """Run the command with the request on its standard input; what it wrote, or what went wrong."""
     argv = spec.peer_command if request.kind == "peer" and spec.peer_command else spec.command
     told = {
@@ -125,10 +125,10 @@ class Folder:
         signed: Answers = {}
         wrong: dict[str, str] = {}
         missing: dict[str, str] = {}
-        unanswered: dict[str, Asked] = {}
+        unanswered: dict[str, KeyedCsr] = {}
         for request in requests:
             pending = _read(self.store / PENDING / request.label)
-            asked = pending if pending and pending.fits(request.profile) else Asked.make(request.profile)
+            asked = pending if pending and pending.fits(request.profile) else KeyedCsr.make(request.profile)
             found = self._answer(request, asked, now)
             if found.credential:
                 signed[request.label] = found.credential
@@ -159,7 +159,7 @@ class Folder:
             missing,
         )
 
-    def _answer(self, request: Request, asked: Asked, now: datetime) -> Answer:
+    def _answer(self, request: Request, asked: KeyedCsr, now: datetime) -> Answer:
         """Find what was signed, by whatever suffix; what is wrong with it, or why there is none yet."""
         found = Answer()
         for path in self._beside(request.label):
@@ -174,15 +174,15 @@ class Folder:
         return found
 
     def _beside(self, label: str) -> list[Path]:
-        return [path for suffix in answers.SUFFIXES if (path := self.path / f"{label}{suffix}").exists()]
+        return [path for suffix in formats.SUFFIXES if (path := self.path / f"{label}{suffix}").exists()]
 
     @cached_property
     def _authorities(self) -> tuple[x509.Certificate, ...]:
         """What lies in the folder of CAs: an intermediate is put there once for all."""
-        found = (path for path in sorted(self.path.iterdir()) if path.suffix in answers.SUFFIXES)
+        found = (path for path in sorted(self.path.iterdir()) if path.suffix in formats.SUFFIXES)
         return tuple(one for path in found for one in _certificates(path)[0] if is_ca(one))
 
-    def _write(self, unanswered: Mapping[str, Asked]) -> None:
+    def _write(self, unanswered: Mapping[str, KeyedCsr]) -> None:
         """Keep the keys first: a request whose key is lost is worth nothing."""
         with writing("the requests", self.path, _MEND):
             for folder in (self.store / PENDING, self.path):
@@ -206,15 +206,15 @@ class Folder:
 def _certificates(path: Path) -> tuple[tuple[x509.Certificate, ...], str]:
     """Read a file that the CA wrote; or say what is wrong with it."""
     try:
-        return answers.read(path), ""
+        return formats.read(path), ""
     except ValueError as error:
         return (), str(error)
 
 
-def _read(place: Path) -> Asked | None:
+def _read(place: Path) -> KeyedCsr | None:
     """Read a pending request and its key; None unless both are there."""
     try:
         key = Secret(place.with_name(f"{place.name}.key").read_bytes())
-        return Asked(place.with_name(f"{place.name}.csr").read_bytes(), key)
+        return KeyedCsr(place.with_name(f"{place.name}.csr").read_bytes(), key)
     except FileNotFoundError:
         return None

@@ -14,11 +14,11 @@ from datetime import datetime, timedelta
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused
 from ..secret import Secret
-from . import trust
+from . import external_roots
 from .authority import Authority, Credential
 from .crl import Port, Revocations
-from .csr import Request
 from .inspect import Leaf, read_leaf, why_renew
+from .outgoing_csr import Request
 from .profiles import Kind, Profile, node_profiles, split_names
 from .reasons import Cause, Change, Reason, Renewal
 
@@ -131,7 +131,7 @@ class Generation:
     """Leaves that are stand-ins here: they are signed, by `Store.signed`, before anything is saved."""
     present: Mapping[Slot, Credential] = field(default_factory=dict)
     """What the stand-ins will replace: running members take no other until then."""
-    stand_in_trust: bytes = b""
+    placeholder_trust: bytes = b""
     """PEM of what those are signed by: for handshakes of a preflight."""
 
     @property
@@ -201,7 +201,7 @@ def new_authorities(cluster: ClusterSpec, now: datetime) -> Authorities:
     """Make the CAs that the inventory asks for, with new keys; or read whom else it says to trust."""
     pki = cluster.pki
     if pki.external:
-        return Authorities(*trust.read(pki.external))
+        return Authorities(*external_roots.read(pki.external))
     client = Authority.create(f"{cluster.name} etcd CA", pki.key, pki.ca_days, now)
     if pki.peer_ca == "same":
         return Authorities(client, None)
@@ -234,7 +234,7 @@ def renewed(
         leaf = held.leaves.get(slot)
         reasons = why_renew(leaf, profile, signer, now, due.within) if leaf else [_NEW]
         if reasons or due.force:
-            if signer.waits:
+            if signer.signs_after_consent:
                 pending[slot] = Request(slot[0], slot[1].value, profile, signer)
                 placeholders[signer] = placeholders.get(signer) or signer.placeholder(now)
             credentials[slot] = placeholders.get(signer, signer).issue(profile, now)
@@ -253,7 +253,7 @@ def renewed(
         pending=pending,
         present={slot: held.credentials[slot] for slot in pending if slot in held.credentials}
         | dict(held.present),
-        stand_in_trust=held.stand_in_trust + b"".join(ca.certificate for ca in placeholders.values()),
+        placeholder_trust=held.placeholder_trust + b"".join(ca.certificate for ca in placeholders.values()),
     )
 
 
@@ -266,7 +266,7 @@ def completed(held: Generation, signed: Mapping[Slot, Credential]) -> Generation
         leaves={**held.leaves, **leaves},
         pending={slot: request for slot, request in held.pending.items() if slot not in signed},
         present={},
-        stand_in_trust=b"",
+        placeholder_trust=b"",
     )
 
 
@@ -306,7 +306,7 @@ def refuse_other_signer(held: Generation, cluster: ClusterSpec) -> None:
             f"the inventory says that the CAs {says} elsewhere (`pki.external`), but those of {cluster.name} {has}",
             "put `pki.external` back as it was, or replace the CAs with `rotate-certs --ca`",
         )
-    if spec and Authorities(*trust.read(spec)) not in known:
+    if spec and Authorities(*external_roots.read(spec)) not in known:
         raise Refused(
             f"{spec.trust} does not hold the CA that {cluster.name} trusts, "
             f"{held.authorities.client.common_name!r}",

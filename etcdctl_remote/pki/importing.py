@@ -20,14 +20,14 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 from ..desired.inventory.encoding import as_ascii, whole
 from ..errors import UsageError
 from ..secret import Secret
-from . import answers, chain
+from . import chain, formats
 from .authority import Authority, PrivateKey, key_pem, plain_name
 from .constraints import forbidden
 from .inspect import is_ca, key_type
 from .keyring import Ask
 from .profiles import Profile
 
-TAKEN = "taken are RSA from 2048 bits, ECDSA P-256 and P-384"
+ACCEPTED = "taken are RSA from 2048 bits, ECDSA P-256 and P-384"
 
 
 @dataclass
@@ -72,8 +72,8 @@ def candidate(certificate: Path, key_file: Path, use: Use) -> Candidate:
             names = ", ".join(repr(plain_name(one.subject)) for one in certificates)
             found.wrong.append(f"{key_file} is not the key of {certificate}: that is of {names}")
     path = chain.upwards(signer, certificates)
-    found.wrong += [f"{certificate}: {what}" for what in _unfit(path, certificates, use)]
-    found.warnings += [f"{certificate}: {what}" for what in _short(path, use)]
+    found.wrong += [f"{certificate}: {what}" for what in _chain_errors(path, certificates, use)]
+    found.warnings += [f"{certificate}: {what}" for what in _expiry_warnings(path, use)]
     if key and not found.wrong:
         found.authority = Authority(chain.pem(path), key_pem(key))
     return found
@@ -81,7 +81,7 @@ def candidate(certificate: Path, key_file: Path, use: Use) -> Candidate:
 
 def _certificates(path: Path, found: Candidate) -> tuple[x509.Certificate, ...]:
     try:
-        return answers.read(path)
+        return formats.read(path)
     except ValueError as error:
         found.wrong.append(f"{path} {error}")
         return ()
@@ -100,7 +100,7 @@ def _key(path: Path, passphrase: Ask, found: Candidate) -> PrivateKey | None:
     if isinstance(key, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
         return key
     found.wrong.append(
-        f"{path} is a key of the type {type(key).__name__.removesuffix('PrivateKey')}; {TAKEN}"
+        f"{path} is a key of the type {type(key).__name__.removesuffix('PrivateKey')}; {ACCEPTED}"
     )
     return None
 
@@ -114,8 +114,8 @@ def _opened(content: Secret, path: Path, passphrase: Ask) -> object:
     except TypeError:
         given = passphrase(f"of {path}")
     except ValueError:
-        if answers.is_pkcs12(content.reveal):
-            line = answers.pkcs12(shlex.quote(str(path)), "-nocerts", ".key")
+        if formats.is_pkcs12(content.reveal):
+            line = formats.pkcs12_command(shlex.quote(str(path)), "-nocerts", ".key")
             raise ValueError(f"is PKCS#12: `{line}` takes the key out") from None
         raise ValueError("holds no private key (PKCS#1, PKCS#8 or SEC1, as PEM or DER)") from None
     try:
@@ -124,10 +124,12 @@ def _opened(content: Secret, path: Path, passphrase: Ask) -> object:
         raise ValueError("does not open: the passphrase is wrong, or the file is damaged") from None
 
 
-def _unfit(path: Sequence[x509.Certificate], given: Sequence[x509.Certificate], use: Use) -> Iterator[str]:
+def _chain_errors(
+    path: Sequence[x509.Certificate], given: Sequence[x509.Certificate], use: Use
+) -> Iterator[str]:
     """Say everything for which members would refuse what this CA signs."""
     for depth, one in enumerate(path):
-        yield from (f"{plain_name(one.subject)!r} {what}" for what in _one(one, depth, use.now))
+        yield from (f"{plain_name(one.subject)!r} {what}" for what in _ca_errors(one, depth, use.now))
     if not chain.is_root(path[-1]):
         yield (
             f"the chain ends at {plain_name(path[-1].subject)!r}: the certificate of its issuer "
@@ -140,17 +142,17 @@ def _unfit(path: Sequence[x509.Certificate], given: Sequence[x509.Certificate], 
         yield from (f"{plain_name(one.subject)!r} {what}" for what in forbidden(one, use.profiles))
 
 
-def _one(one: x509.Certificate, depth: int, now: datetime) -> Iterator[str]:
+def _ca_errors(one: x509.Certificate, depth: int, now: datetime) -> Iterator[str]:
     if not is_ca(one):
         yield "is no CA (basicConstraints)"
-    yield from _uses(one, depth)
+    yield from _extension_errors(one, depth)
     if one.not_valid_after_utc <= now:
         yield f"expired on {one.not_valid_after_utc:%Y-%m-%d %H:%M} UTC"
     if one.not_valid_before_utc > now:
         yield f"is not valid before {one.not_valid_before_utc:%Y-%m-%d %H:%M} UTC"
     kind = key_type(one)
     if kind not in ("ecdsa-p256", "ecdsa-p384") and not _long_rsa(one):
-        yield f"has a key of the type {kind}; {TAKEN}"
+        yield f"has a key of the type {kind}; {ACCEPTED}"
     if not chain.is_root(one) and chain.weak(one):
         yield f"is signed with {chain.weak(one)}, which nobody accepts"
 
@@ -160,7 +162,7 @@ def _long_rsa(one: x509.Certificate) -> bool:
     return isinstance(key, rsa.RSAPublicKey) and key.key_size >= 2048
 
 
-def _uses(one: x509.Certificate, depth: int) -> Iterator[str]:
+def _extension_errors(one: x509.Certificate, depth: int) -> Iterator[str]:
     """Say what its extensions keep it from: signing, so many CAs below it, leaves of both usages."""
     both = {ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH}
     for extension in one.extensions:
@@ -174,7 +176,7 @@ def _uses(one: x509.Certificate, depth: int) -> Iterator[str]:
                     yield "allows its leaves not to be both server and client (extendedKeyUsage)"
 
 
-def _short(path: Sequence[x509.Certificate], use: Use) -> Iterator[str]:
+def _expiry_warnings(path: Sequence[x509.Certificate], use: Use) -> Iterator[str]:
     """Warn of a CA that ends before the leaves would."""
     end = min(one.not_valid_after_utc for one in path)
     days = max((profile.days for profile in use.profiles), default=0)

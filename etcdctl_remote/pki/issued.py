@@ -100,7 +100,7 @@ def entry_files(one: Issued) -> Mapping[str, bytes]:
     return files if one.key_pem is None else files | {f"{one.name}.key": one.key_pem.reveal}
 
 
-def accounted(root: Path, revoked: Collection[str], now: datetime) -> tuple[Issued, ...]:
+def for_listing(root: Path, revoked: Collection[str], now: datetime) -> tuple[Issued, ...]:
     """By name, what applications use as far as we know: the newest of each that was not revoked.
 
     And what was, until it ends.

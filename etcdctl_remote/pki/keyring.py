@@ -182,23 +182,23 @@ def encrypt(content: Secret, to: Secret | Sequence[str]) -> bytes:
     import pyrage
 
     if isinstance(to, Secret):
-        return _locked(content, _text(to))
+        return _passphrase_encrypt(content, _text(to))
     return bytes(pyrage.encrypt(content.reveal, [recipient(one) for one in to]))
 
 
-def _locked(content: Secret, passphrase: str) -> bytes:
+def _passphrase_encrypt(content: Secret, passphrase: str) -> bytes:
     """Encrypt for a passphrase; of several files the one that is the most work is kept."""
     import pyrage
 
     best = b""
     for _ in range(SEALINGS):
-        best = max(best, bytes(pyrage.passphrase.encrypt(content.reveal, passphrase)), key=work)
-        if work(best) >= ENOUGH:
+        best = max(best, bytes(pyrage.passphrase.encrypt(content.reveal, passphrase)), key=work_factor)
+        if work_factor(best) >= ENOUGH:
             break
     return best
 
 
-def work(content: bytes) -> int:
+def work_factor(content: bytes) -> int:
     """Return how much work it is to try a passphrase on an age file, in doublings: its stanza says so."""
     return int(content.split(b"\n", 2)[1].split()[-1]) if by_passphrase(content) else 0
 
@@ -210,7 +210,7 @@ def decrypt(content: bytes, place: str, by: Secret | Path) -> Secret:
     refuse_other_file(content, place)
     try:
         if isinstance(by, Secret):
-            return _unlocked(content, place, _text(by))
+            return _passphrase_decrypt(content, place, _text(by))
         return Secret(pyrage.decrypt(content, identities(by)))
     except pyrage.DecryptError as error:
         how = "the passphrase" if isinstance(by, Secret) else f"the identity {by}"
@@ -220,7 +220,7 @@ def decrypt(content: bytes, place: str, by: Secret | Path) -> Secret:
         ) from error
 
 
-def _unlocked(content: bytes, place: str, passphrase: str) -> Secret:
+def _passphrase_decrypt(content: bytes, place: str, passphrase: str) -> Secret:
     """Decrypt with a passphrase. The library measures first how long that would take, and gives up on a busy computer."""
     import pyrage
 

@@ -22,16 +22,16 @@ PROTECTION = {
 }
 
 
-def kept_otherwise(store: Store) -> tuple[str, ...]:
+def protection_warnings(store: Store) -> tuple[str, ...]:
     """Say which keys of CAs lie otherwise than the inventory says, and what brings them to it."""
     wanted = store.keys.spec.protect
     named: dict[str, list[str]] = {}
     try:
-        found = otherwise(store)
+        found = wrongly_protected(store)
     except OSError as error:
         return (f"{error.filename or store.root} cannot be read: {error.strerror}",)
     for path in found:
-        how = " and ".join(PROTECTION[kind] for kind in sorted(_kept(path)))
+        how = " and ".join(PROTECTION[kind] for kind in sorted(_protections(path)))
         named.setdefault(how, []).append(str(path.relative_to(store.root)))
     does = "opens it for good" if wanted == "none" else "seals it so"
     return tuple(
@@ -41,14 +41,14 @@ def kept_otherwise(store: Store) -> tuple[str, ...]:
     )
 
 
-def otherwise(store: Store) -> tuple[Path, ...]:
+def wrongly_protected(store: Store) -> tuple[Path, ...]:
     """Name the CA certificates whose keys lie otherwise than the inventory says."""
     folders = [store.root / "ca" / name for name in reading.numbered(store.root / "ca")]
     found = [path for folder in folders for path in sorted(folder.glob("*ca.crt"))]
-    return tuple(path for path in found if _kept(path) not in ({store.keys.spec.protect}, set()))
+    return tuple(path for path in found if _protections(path) not in ({store.keys.spec.protect}, set()))
 
 
-def _kept(path: Path) -> set[str]:
+def _protections(path: Path) -> set[str]:
     """Say how a key lies there: in one way, in none (elsewhere, lost), or in two (a killed run)."""
     plain, sealed = path.with_suffix(".key"), path.with_suffix(f".{reading.SEALED}")
     found = {"none"} if plain.exists() else set()
@@ -62,10 +62,10 @@ def reseal(store: Store, paths: tuple[Path, ...]) -> None:
     hint = "every key that was there is still there; mend the disk and run again"
     with writing("the CA key", store.root, hint), exclusive(store.root / ".lock"):
         for path in paths:
-            _one(store, path)
+            _reseal_key(store, path)
 
 
-def _one(store: Store, path: Path) -> None:
+def _reseal_key(store: Store, path: Path) -> None:
     plain, sealed = path.with_suffix(".key"), path.with_suffix(f".{reading.SEALED}")
     opened = reading.authority(path, store.keys.open).opened
     if store.keys.spec.protect == "none":

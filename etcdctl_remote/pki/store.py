@@ -30,9 +30,8 @@ from pathlib import Path
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused, UsageError
 from ..secret import Secret
-from . import external, issued, reading, signing
+from . import backup_key, external, issued, reading
 from .authority import Authority, Credential
-from .csr import Request
 from .disk import PARTIAL, Disk, exclusive, writing
 from .generation import (
     EXPIRED,
@@ -46,6 +45,7 @@ from .generation import (
     renewed,
 )
 from .keyring import Keyring, Sealed, by_passphrase
+from .outgoing_csr import Request
 from .reasons import Reversal
 
 _ELSEWHERE = b"The key of this CA is not on this computer: see pki.external in the inventory.\n"
@@ -179,18 +179,18 @@ class Store:
                 self.disk.directory(place.parent)
                 self.disk.tree(place, {reading.FORMED: json.dumps(content, indent=1).encode() + b"\n"})
 
-    def enrol(self, files: Mapping[str, bytes], folder: str = issued.FOLDER) -> str:
-        """Add a certificate to the register, durably; return its number. See `issued.entry_files`, `given.note`."""
+    def append(self, files: Mapping[str, bytes], folder: str = issued.FOLDER) -> str:
+        """Add a numbered record to the register, durably; return its number. See `issued.entry_files`, `delivery.record`."""
         with self._writing(), exclusive(self.root / ".lock"):
             self._sweep()
             return self._add(folder, dict(files))
 
-    def signer(self) -> signing.Signer:
+    def signer(self) -> backup_key.Signer:
         """Return what signs backups, and make the key of it where there is none yet.
 
         Refused where there are no certificates: those come back with the key that was there before.
         """
-        found = signing.read(self.root)
+        found = backup_key.read(self.root)
         if found.keys:
             return found
         if self.load() is None:
@@ -199,9 +199,9 @@ class Store:
                 "put the folder there that the cluster was deployed with; without a copy of it `certs.restore --from-hosts`",
             )
         with self._writing(), exclusive(self.root / ".lock"):
-            if not (self.root / signing.FILE).exists():
-                self.disk.put(self.root / signing.FILE, signing.new())
-        return signing.read(self.root)
+            if not (self.root / backup_key.FILE).exists():
+                self.disk.put(self.root / backup_key.FILE, backup_key.new())
+        return backup_key.read(self.root)
 
     def _writing(self) -> AbstractContextManager[None]:
         hint = "the former certificates are still in force; mend the disk and run again"

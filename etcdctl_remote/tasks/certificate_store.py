@@ -155,7 +155,7 @@ def certs_restore(
 def _regain(inventory: str, out: Output, ways: Ways) -> None:
     from datetime import UTC, datetime
 
-    from ..operations.certificates.from_hosts import regain
+    from ..operations.certificates.from_hosts import restore_from_hosts
     from ..session import session
 
     noted = {"from_hosts": True}
@@ -168,7 +168,7 @@ def _regain(inventory: str, out: Output, ways: Ways) -> None:
         ways=ways,
         arguments=noted,
     ) as opened:
-        found = regain(opened, datetime.now(UTC))
+        found = restore_from_hosts(opened, datetime.now(UTC))
     for note in found.notes:
         out.warn(note)
     done = found.done or "nothing to do: the certificates of this cluster are here"

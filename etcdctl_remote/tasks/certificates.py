@@ -111,10 +111,10 @@ def certs_issue(
 
     from ..console import applications
     from ..operations.certificates.issue import issue as operation
-    from ..pki.applications import Asked as Wanted
+    from ..pki.applications import IssueOptions
     from ..session import offline
 
-    screened, wanted = screen(output), Wanted(name, kind, usage, names, days)
+    screened, wanted = screen(output), IssueOptions(name, kind, usage, names, days)
     noted = {"name": name, "kind": kind, "usage": usage, "out": bool(out), "csr": bool(csr)}
     with offline(inventory_path(inventory), "certs.issue", noted, ways_on(screened)) as (cluster, keys):
         handed = operation(cluster, wanted, datetime.now(UTC), out=out, csr=csr, keys=keys)
@@ -163,10 +163,10 @@ def certs_revoke(context: Context, asked: Asked, name: str = "", serial: str = "
     The first list for a port restarts every member, one at a time; later ones restart none.
     A serial that nobody here knows needs --confirm CLUSTER, given or typed; --yes alone is not enough.
     """
-    from ..operations.certificates.revocation import Wanted, refuse_bad_input
+    from ..operations.certificates.revocation import RevokeOptions, refuse_bad_input
     from ..operations.certificates.revoke import revoke as operation
 
-    wanted = Wanted(name, serial, crl)
+    wanted = RevokeOptions(name, serial, crl)
     refuse_bad_input(inventory_path(asked.inventory), wanted)
     run = functools.partial(operation, wanted=wanted)
     noted = {"name": name, "serial": serial, "crl": bool(crl)}

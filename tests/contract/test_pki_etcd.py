@@ -21,7 +21,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Versio
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind
@@ -221,7 +221,7 @@ def test_patroni_logs_in_where_auth_is_enabled(member: Member) -> None:
     login = json.dumps({"name": "patroni", "password": PASSWORD})
 
     def asked(kind: str, path: str, body: str, token: str = "") -> tuple[int, str]:
-        own = issue(member.cluster, Asked("app", kind), datetime.now(UTC)).certificate.credential
+        own = issue(member.cluster, IssueOptions("app", kind), datetime.now(UTC)).certificate.credential
         return member.ask(port, path, own, trust, body, token=token)
 
     status, answer = asked("", "/v3/auth/authenticate", login)

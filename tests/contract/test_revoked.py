@@ -16,12 +16,12 @@ import pytest
 from cryptography import x509
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
-from etcdctl_remote.observed.certificates import refusal
-from etcdctl_remote.observed.certificates.refusal import Taken, taken
+from etcdctl_remote.observed.certificates import acceptance
+from etcdctl_remote.observed.certificates.acceptance import Acceptance, probe
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.revocation_check import SPOKEN
 from etcdctl_remote.pki import crl
-from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.crl import Port, Revoked
 from etcdctl_remote.pki.generation import Generation
@@ -75,10 +75,10 @@ class Member:
     ports: dict[Port, int]
     held: Generation
 
-    def shown(self, port: Port, own: Credential) -> list[Taken]:
+    def shown(self, port: Port, own: Credential) -> list[Acceptance]:
         """Show a certificate to a port, in each protocol it speaks."""
         here: Any = Loopback()
-        return [taken(here, "127.0.0.1", self.ports[port], own, protocol) for protocol in SPOKEN[port]]
+        return [probe(here, "127.0.0.1", self.ports[port], own, protocol) for protocol in SPOKEN[port]]
 
     def accepts(self, port: Port, own: Credential) -> set[bool | None]:
         return {answer.accepted for answer in self.shown(port, own)}
@@ -101,7 +101,7 @@ class Member:
 def forbearing() -> Iterator[None]:
     """A member that is only slow takes a certificate, too."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(refusal, "DIAL_SECONDS", PATIENCE)
+        patch.setattr(acceptance, "DIAL_SECONDS", PATIENCE)
         yield
 
 
@@ -165,7 +165,7 @@ def flags(member: Member) -> list[str]:
 
 def test_an_application_is_refused_from_the_next_connection_on(member: Member) -> None:
     """In gRPC and in HTTP, without a restart; others are not."""
-    one = issue(member.cluster, Asked("app"), datetime.now(UTC)).certificate
+    one = issue(member.cluster, IssueOptions("app"), datetime.now(UTC)).certificate
     assert one.credential
     assert member.accepts("client", one.credential) == {True}
     member.revoke(one.leaf.serial)

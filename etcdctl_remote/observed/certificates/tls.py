@@ -21,7 +21,7 @@ from ...remote.host import Tunnel
 
 T = TypeVar("T")
 
-DRIPPING = 5
+DEADLINE_FACTOR = 5
 """All of a handshake, or of an answer, has so many times as long as a piece of it: one that drips has an end, too."""
 
 REQUEST = b"GET /version HTTP/1.1\r\nHost: probe\r\n\r\n"
@@ -67,7 +67,7 @@ def _contexts(generation: Generation, node: str) -> Contexts:
     so a node dials with the certificate that it has now, if it has one.
     """
     clients, peers = (
-        each + generation.stand_in_trust for each in (generation.ca_bundle, generation.peer_ca_bundle)
+        each + generation.placeholder_trust for each in (generation.ca_bundle, generation.peer_ca_bundle)
     )
 
     def serving(bundle: bytes, kind: Kind) -> ssl.SSLContext:
@@ -147,7 +147,7 @@ class Stream:
 
     def begin(self) -> None:
         """Give what comes from now on its time."""
-        self._end = time.monotonic() + DRIPPING * self._timeout
+        self._end = time.monotonic() + DEADLINE_FACTOR * self._timeout
 
     def handshake(self) -> None:
         """Make the handshake, our own checks of the other side's certificate included."""
@@ -206,7 +206,7 @@ class Stream:
 
     def _fill(self) -> None:
         if time.monotonic() > self._end:
-            raise TimeoutError(errno.ETIMEDOUT, f"not done after {DRIPPING * self._timeout:g} s")
+            raise TimeoutError(errno.ETIMEDOUT, f"not done after {DEADLINE_FACTOR * self._timeout:g} s")
         data = self.tunnel.recv(1 << 16)
         if data:
             self._in.write(data)

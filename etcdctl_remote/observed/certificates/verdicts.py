@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 LAPTOP, DISK, WIRE = "laptop", "disk", "wire"
 """The places; on the wire the port follows: `wire:2379`."""
 CLIENT_CA, PEER_CA, APPLICATION = "client CA", "peer CA", "application"
-CLIENT_BETWEEN, PEER_BETWEEN = "client intermediate CA", "peer intermediate CA"
+CLIENT_INTERMEDIATE, PEER_INTERMEDIATE = "client intermediate CA", "peer intermediate CA"
 """Roles besides `server`, `peer` and `client`."""
 OWNERS = "have its owner make another, then `rotate-certs --force`"
 """What to do about an intermediate whose key is elsewhere."""
@@ -89,7 +89,7 @@ class Row:
     @property
     def authority(self) -> bool:
         """Whether this is a CA's."""
-        return self.role in (CLIENT_CA, PEER_CA, CLIENT_BETWEEN, PEER_BETWEEN)
+        return self.role in (CLIENT_CA, PEER_CA, CLIENT_INTERMEDIATE, PEER_INTERMEDIATE)
 
     @property
     def verdict(self) -> Verdict:
@@ -121,7 +121,7 @@ class Row:
 
 
 @dataclass(frozen=True)
-class Sight:
+class Survey:
     """All that was seen of a cluster's certificates."""
 
     cluster: ClusterSpec

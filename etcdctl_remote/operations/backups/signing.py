@@ -7,7 +7,7 @@ from dataclasses import replace
 from ...backups.manifest import Manifest
 from ...backups.provenance import signed
 from ...errors import Problem
-from ...pki.signing import FILE
+from ...pki.backup_key import FILE
 from ...plan.events import BackedUp
 from ..session import Session
 

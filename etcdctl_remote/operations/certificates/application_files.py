@@ -9,21 +9,21 @@ from pathlib import Path
 
 from ...pki.applications import KINDS, stem
 from ...pki.bundle import CA, Bundle
-from ...pki.given import note
+from ...pki.delivery import record
 from ...pki.issued import Issued
-from ...pki.placing import Present
+from ...pki.safe_write import ExistingFile
 from ...pki.store import Store
 
 OPERATOR = "operator"
 """Who is given out where nobody is named: whoever runs this."""
 
 
-def handed_over(store: Store, given: Bundle, one: Issued, ca_bundle: bytes) -> tuple[str, ...]:
+def deliver(store: Store, given: Bundle, one: Issued, ca_bundle: bytes) -> tuple[str, ...]:
     """Write the files and record that in the store; return what the operator should know of them."""
     name = stem(one.name, one.kind)
     key = {f"{name}.key": one.key_pem.reveal} if one.key_pem else {}
     before = given.write({**key, f"{name}.crt": one.certificate_pem, CA: ca_bundle})
-    note(store, one, given.folder, ca_bundle)
+    record(store, one, given.folder, ca_bundle)
     notes = []
     if CA in before and before[CA].content != ca_bundle:
         notes.append(
@@ -33,7 +33,7 @@ def handed_over(store: Store, given: Bundle, one: Issued, ca_bundle: bytes) -> t
     return (*notes, *_unreadable(given, before, one))
 
 
-def _unreadable(given: Bundle, before: Mapping[str, Present], one: Issued) -> Iterator[str]:
+def _unreadable(given: Bundle, before: Mapping[str, ExistingFile], one: Issued) -> Iterator[str]:
     """Tell of a key that nobody but its writer can read: the application runs as somebody else."""
     key, user = f"{stem(one.name, one.kind)}.key", KINDS[one.kind].user
     if (

@@ -14,10 +14,10 @@ from ...desired.inventory.encoding import whole
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...pki.archive import LARGEST, Archive, Tree, pack, tree, unpack, write
+from ...pki.backup_key import FILE
 from ...pki.disk import PARTIAL, exclusive, writing
 from ...pki.generation import refuse_other_nodes
 from ...pki.keyring import Keyring, Passphrase, encrypt
-from ...pki.signing import FILE
 from ...pki.store import Store
 
 ASIDE = ".moved-aside."
@@ -65,13 +65,13 @@ def restore(
             "nothing was changed",
             "use its own inventory, or another backup",
         )
-    found = replace(found, tree={**own_key(store.root), **found.tree})
+    found = replace(found, tree={**signing_key_file(store.root), **found.tree})
     if store.root.exists() and tree(store.root) == found.tree:
         return ""
     with staged(store) as restored:
         write(found, restored.root, store.disk)
         _refuse_unfit(cluster, restored, source, moving=moving)
-        return in_place(store, restored.root, now)
+        return swap_in(store, restored.root, now)
 
 
 @contextmanager
@@ -86,7 +86,7 @@ def staged(store: Store) -> Iterator[Store]:
         shutil.rmtree(partial, ignore_errors=True)
 
 
-def own_key(root: Path) -> Tree:
+def signing_key_file(root: Path) -> Tree:
     """Return the file with the key that signs backups here, if there is one: a run that was killed has it moved aside."""
     places = (root, *sorted(root.parent.glob(f"{root.name}{ASIDE}*"), reverse=True))
     key = next((place / FILE for place in places if (place / FILE).is_file()), None)
@@ -117,7 +117,7 @@ def _refuse_unfit(cluster: ClusterSpec, restored: Store, source: Path, *, moving
         refuse_other_nodes(held, cluster)
 
 
-def in_place(store: Store, partial: Path, now: datetime) -> str:
+def swap_in(store: Store, partial: Path, now: datetime) -> str:
     """Swap by two renames; killed between them, the next run has nothing to move aside and goes on."""
     root = store.root
     if not root.exists():

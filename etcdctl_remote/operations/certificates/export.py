@@ -7,21 +7,21 @@ from datetime import datetime
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...pki import issued
-from ...pki.applications import KINDS, Asked
+from ...pki.applications import KINDS, IssueOptions
 from ...pki.bundle import bundle
 from ...pki.keyring import Keyring
 from ...pki.store import Store
-from .application_files import OPERATOR, handed_over
-from .issue import Handed, held_by, issue
+from .application_files import OPERATOR, deliver
+from .issue import Issuance, issue, load_existing
 
 
 def export(
     cluster: ClusterSpec, now: datetime, *, out: str, name: str = "", keys: Keyring | None = None
-) -> Handed:
+) -> Issuance:
     """Write the newest certificate of `name` that members accept."""
     if not out:
         raise UsageError("--out is missing: the folder for the files", "for example --out ./client")
-    held, root = held_by(cluster, keys), Store.beside(cluster).root
+    held, root = load_existing(cluster, keys), Store.beside(cluster).root
     register = issued.issued(root)
     known = list(dict.fromkeys(one.name for one in register))
     if name and name != OPERATOR and name not in known:
@@ -34,14 +34,14 @@ def export(
     found = next((one for one in reversed(clients) if one.accepted(held, now)), None)
     old = found and not held.authorities.client.signed(found.leaf.certificate, found.leaf.carried)
     if name == OPERATOR and (found is None or old):
-        return issue(cluster, Asked(OPERATOR), now, out=out, keys=keys)
+        return issue(cluster, IssueOptions(OPERATOR), now, out=out, keys=keys)
     if found is None:
         raise Refused(
             f"no member accepts what was issued to {name}: expired, revoked, of a former CA, or for no client",
             f"`{issued.named(register, name)[-1].reissue_command()}` makes a new one",
         )
     given = bundle(out, root, found, with_key=found.key_pem is not None)
-    notes = [*handed_over(Store.beside(cluster), given, found, held.ca_bundle)]
+    notes = [*deliver(Store.beside(cluster), given, found, held.ca_bundle)]
     anew = found.reissue_command(str(given.folder))
     notes += [] if found.key_pem else ["its key is with its owner, and was not written"]
     if old:
@@ -51,4 +51,4 @@ def export(
             f"it has the common name {found.leaf.subject!r}: once `auth enable` was given, etcd's JSON gateway refuses "
             f"that; `{anew}` makes one without"
         )
-    return Handed(found, root / issued.FOLDER / found.number, given, tuple(notes))
+    return Issuance(found, root / issued.FOLDER / found.number, given, tuple(notes))

@@ -21,20 +21,20 @@ from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, Refused, UsageError, bare, gather, none_reached
 from ...observed.state import HostState
-from ...pki import regained
+from ...pki import from_nodes
 from ...pki.archive import Archive, write
+from ...pki.from_nodes import NAMES, Files
 from ...pki.generation import Generation
-from ...pki.regained import NAMES, Files
 from ...remote.host import Command, Host
 from ...remote.recording import LOOK, recording
 from ..ownership import identity_path, named, token_of
 from ..rollout import lost_certificates
 from ..session import Session
-from .backup import in_place, own_key, staged
+from .backup import signing_key_file, staged, swap_in
 
 
 @dataclass(frozen=True)
-class Regained:
+class Result:
     """What was done."""
 
     done: str = ""
@@ -42,7 +42,7 @@ class Regained:
     notes: tuple[str, ...] = ()
 
 
-def regain(session: Session, now: datetime) -> Regained:
+def restore_from_hosts(session: Session, now: datetime) -> Result:
     """Write what the hosts hold as the certificates of this cluster; what was there is moved aside."""
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
@@ -50,15 +50,15 @@ def regain(session: Session, now: datetime) -> Regained:
     seen = session.observe({node.name: (identity_path(cluster),) for node in cluster.nodes})
     hosts = {name: host for name, host in seen.hosts.items() if named(cluster, host) and host.told}
     token = _token(session, hosts)
-    if _whole(session, token):
-        return Regained()
+    if _store_is_complete(session, token):
+        return Result()
     files, without = _read(session, hosts)
     with staged(store) as restored:
-        write(Archive(cluster.name, own_key(store.root)), restored.root, store.disk)
-        generation = regained.save(restored, cluster, token, files)
-        done = in_place(store, restored.root, now)
+        write(Archive(cluster.name, signing_key_file(store.root)), restored.root, store.disk)
+        generation = from_nodes.save(restored, cluster, token, files)
+        done = swap_in(store, restored.root, now)
     session.remember(generation, seen)
-    return Regained(
+    return Result(
         f"{done}, out of what {' '.join(files)} hold",
         tuple(_notes(cluster, generation, files, {**seen.unreachable, **without})),
     )
@@ -81,7 +81,7 @@ def _token(session: Session, hosts: Mapping[str, HostState]) -> str:
     return next(iter(tokens.values()))
 
 
-def _whole(session: Session, token: str) -> bool:
+def _store_is_complete(session: Session, token: str) -> bool:
     """Whether the certificates of this very cluster are here, and with what signs new ones."""
     with suppress(UsageError):
         held = session.held()
@@ -109,7 +109,7 @@ def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str
                 Command(scripts.load("observe/read_files"), (place, *NAMES), about=about, writes=False)
             ).text,
         )
-        regained.refuse_unreadable(host.name, files)
+        from_nodes.refuse_unreadable(host.name, files)
         return files
 
     found = session.fleet.spread({name: session.fleet.hosts[name] for name in hosts}, ask)
@@ -142,7 +142,7 @@ def _notes(
     notes += [
         f"the CA {name!r} was left out: of {', '.join(files)} only {', '.join(holders)} trusts it, and the next `deploy` "
         "ends that"
-        for name, holders in regained.outvoted(files).items()
+        for name, holders in from_nodes.minority_cas(files).items()
     ]
     if not held.authorities.client.outside:
         notes += [

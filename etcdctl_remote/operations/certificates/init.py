@@ -22,7 +22,7 @@ from ...pki.generation import Authorities, Generation, adopt, new_authorities
 from ...pki.keyring import Passphrase
 from ...pki.profiles import Profile, node_profiles
 from ...pki.reading import seen
-from ...pki.resealing import PROTECTION, otherwise, reseal
+from ...pki.resealing import PROTECTION, reseal, wrongly_protected
 from ...pki.store import Store
 from ..ownership import identity_path, named
 from ..rollout import lost_certificates
@@ -75,7 +75,7 @@ def refuse_second(session: Session) -> None:
 
 def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run: bool) -> Result:
     """Make or take in the CAs; of a store that has some, see that their keys lie as they should."""
-    _refuse_senseless(cluster, imports)
+    _refuse_conflicting_flags(cluster, imports)
     now = datetime.now(UTC)
     wanted, warnings = _imported(cluster, imports, now)
     held = store.load()
@@ -91,7 +91,7 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
     return Result(done, warnings, authorities)
 
 
-def _refuse_senseless(cluster: ClusterSpec, imports: Imports) -> None:
+def _refuse_conflicting_flags(cluster: ClusterSpec, imports: Imports) -> None:
     if cluster.pki.external and (imports.client or imports.peer):
         raise UsageError(
             "with `pki.external` no CA key is on this computer: there is nothing to take in",
@@ -156,7 +156,7 @@ def _refuse_other(cluster: ClusterSpec, held: Generation, wanted: Mapping[Port, 
 
 def _resealed(cluster: ClusterSpec, store: Store, *, dry_run: bool) -> list[str]:
     """Bring the CA keys that lie otherwise than the inventory says to where they should be."""
-    found = otherwise(store)
+    found = wrongly_protected(store)
     if found and not dry_run:
         reseal(store, found)
     how = PROTECTION[cluster.pki.ca_key.protect]

@@ -5,7 +5,7 @@ in the register of the store, with its key if that was made here: who holds what
 is replaced or a certificate has to be revoked. Dangers, and what is done about them:
 
 - etcd takes the common name of a client for its user once `auth enable` was given: `root` is told.
-- A request says much about itself; only its key is taken (see `pki.requests`).
+- A request says much about itself; only its key is taken (see `pki.incoming_csr`).
 - A file that is not ours is never written over; that is seen before anything is signed.
 """
 
@@ -18,22 +18,22 @@ from pathlib import Path
 from ...desired.inventory.encoding import whole
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
-from ...pki import issued, requests, rotation
-from ...pki.applications import Application, Asked, application
+from ...pki import incoming_csr, issued, rotation
+from ...pki.applications import Application, IssueOptions, application
 from ...pki.authority import Authority, Credential
 from ...pki.bundle import Bundle, bundle
-from ...pki.csr import Request, told
 from ...pki.generation import Generation, State, refuse_other_nodes, refuse_other_signer
 from ...pki.inspect import read_leaf
 from ...pki.issued import Issued
 from ...pki.keyring import Keyring
+from ...pki.outgoing_csr import Request, describe_subject
 from ...pki.store import Store
 from ..rollout import lost_certificates
-from .application_files import handed_over
+from .application_files import deliver
 
 
 @dataclass(frozen=True)
-class Handed:
+class Issuance:
     """What was issued or given out, and what the operator should know."""
 
     certificate: Issued
@@ -46,17 +46,17 @@ class Handed:
 
 def issue(
     cluster: ClusterSpec,
-    asked: Asked,
+    asked: IssueOptions,
     now: datetime,
     *,
     out: str = "",
     csr: str = "",
     keys: Keyring | None = None,
-) -> Handed:
+) -> Issuance:
     """Check everything, have it signed, enter it in the register, and write the files that were asked for."""
     wanted = application(cluster, asked)
-    key = requests.requested_key(_read(csr), csr, wanted.profile.usages) if csr else None
-    held, store = held_by(cluster, keys), Store.beside(cluster, keys)
+    key = incoming_csr.requested_key(_read(csr), csr, wanted.profile.usages) if csr else None
+    held, store = load_existing(cluster, keys), Store.beside(cluster, keys)
     refuse_other_signer(held, cluster)
     signer = held.authorities.client
     if key and signer.outside:
@@ -64,12 +64,12 @@ def issue(
     given = bundle(out, store.root, wanted, with_key=key is None) if out else None
     signed = signer.certify(wanted.profile, key, now) if key else _signed(store, cluster, wanted, signer, now)
     one = _entry(wanted, held, signed)
-    number = store.enrol(issued.entry_files(one))
+    number = store.append(issued.entry_files(one))
     if one.credential:
         store.tidy(cluster, [one.credential])
-    said = handed_over(store, given, one, held.ca_bundle) if given else ()
+    said = deliver(store, given, one, held.ca_bundle) if given else ()
     kept = store.root / issued.FOLDER / number
-    return Handed(replace(one, number=number), kept, given, (*_notes(wanted, one, held, now), *said))
+    return Issuance(replace(one, number=number), kept, given, (*_notes(wanted, one, held, now), *said))
 
 
 def _signed(
@@ -88,13 +88,13 @@ def _refuse_elsewhere(wanted: Application, signer: Authority, csr: str) -> None:
     raise Refused(
         f"{csr} cannot be signed here: the key of {signer.common_name!r} is elsewhere (`pki.external`); "
         "nothing was changed",
-        f"its owner gives it to that CA, for {told(wanted.profile.common_name)} and the usages "
+        f"its owner gives it to that CA, for {describe_subject(wanted.profile.common_name)} and the usages "
         f"{', '.join(f'{usage}Auth' for usage in wanted.profile.usages)}; members accept what it signs. Or leave "
         "out --csr: then the key is made here, and the request goes to that CA",
     )
 
 
-def held_by(cluster: ClusterSpec, keys: Keyring | None = None) -> Generation:
+def load_existing(cluster: ClusterSpec, keys: Keyring | None = None) -> Generation:
     """Read the certificates beside the inventory: a CA is never made by the way."""
     held = lost_certificates.required(cluster, Store.beside(cluster, keys).load())
     refuse_other_nodes(held, cluster, "if its hosts have other addresses by now, `readdress` first")
@@ -129,7 +129,7 @@ def _notes(wanted: Application, one: Issued, held: Generation, now: datetime) ->
 def _read(path: str) -> bytes:
     """Read a request; UsageError if it cannot be."""
     try:
-        return whole(Path(path).expanduser(), requests.LIMIT)
+        return whole(Path(path).expanduser(), incoming_csr.LIMIT)
     except OSError as error:
         raise UsageError(
             f"--csr {path}: {error.strerror}", "name a file with a request for a certificate"

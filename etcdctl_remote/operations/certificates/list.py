@@ -8,10 +8,10 @@ from datetime import UTC, datetime, timedelta
 from ...errors import Problem, bare, gather
 from ...observed.certificates.judging import judge
 from ...observed.certificates.on_node import NodeCertificates, look
-from ...observed.certificates.verdicts import Report, Sight, Verdict
+from ...observed.certificates.verdicts import Report, Survey, Verdict
 from ...pki.generation import Generation
-from ...pki.issued import Issued, accounted
-from ...pki.resealing import kept_otherwise
+from ...pki.issued import Issued, for_listing
+from ...pki.resealing import protection_warnings
 from ...pki.rotation import waits
 from ..session import Session
 
@@ -35,11 +35,11 @@ def _report(session: Session, within: timedelta | None) -> Report:
     nodes, problems = _seen(session, held)
     unreachable = {name: bare(name, problem) for name, problem in problems.items()}
     hints = {name: problem.hint for name, problem in problems.items() if problem.hint}
-    sight = Sight(cluster, held, nodes, unreachable, datetime.now(UTC), within, applications, hints)
+    survey = Survey(cluster, held, nodes, unreachable, datetime.now(UTC), within, applications, hints)
     return Report(
         cluster.name,
-        sight.now,
-        judge(sight),
+        survey.now,
+        judge(survey),
         tuple(_notes(session, held, damaged, unreadable)),
         unreachable,
         damaged or unreadable,
@@ -51,7 +51,7 @@ def _report(session: Session, within: timedelta | None) -> Report:
 def _applications(session: Session, held: Generation | None) -> tuple[tuple[Issued, ...], str]:
     """Read the certificates of applications; or say why the register cannot be read."""
     try:
-        return accounted(
+        return for_listing(
             session.store().root, held.revocations.serials if held else (), datetime.now(UTC)
         ), ""
     except Problem as problem:
@@ -85,6 +85,6 @@ def _notes(session: Session, held: Generation | None, damaged: str, unreadable: 
     elif held is None:
         yield f"there is no certs/{session.cluster.name} beside the inventory, so nothing is compared with it"
     else:
-        yield from (*waits(held), *kept_otherwise(session.store()))
+        yield from (*waits(held), *protection_warnings(session.store()))
     if unreadable:
         yield f"the register cannot be read: {unreadable}"

@@ -236,7 +236,7 @@ def _folded(changes: Iterable[Change]) -> Iterator[str]:
 
 def _plan_state(want: Wish, now: ClusterState) -> Plan:
     refuse_unsafe(want, now)
-    switch_certificates.refuse_unlisted(want, now)
+    switch_certificates.refuse_lost_revocations(want, now)
     if not now.has_quorum:
         raise Refused(
             f"{want.cluster.name} has no quorum: a CA is replaced under a cluster that serves",

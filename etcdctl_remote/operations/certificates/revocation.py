@@ -16,12 +16,12 @@ from ...pki.issued import Issued
 from ...pki.profiles import Kind
 from ...pki.reading import former_leaf
 from ...pki.store import Store
-from .issue import held_by
-from .revocation_lists import given
+from .issue import load_existing
+from .revocation_lists import import_lists
 
 
 @dataclass(frozen=True)
-class Wanted:
+class RevokeOptions:
     """What was asked for, as it was typed."""
 
     name: str = ""
@@ -30,10 +30,10 @@ class Wanted:
     """Lists that were not made here: by the owner of the CA, or copied from a node."""
 
 
-def refuse_bad_input(source: Path, wanted: Wanted) -> None:
+def refuse_bad_input(source: Path, wanted: RevokeOptions) -> None:
     """Say what the laptop alone can tell to be wrong, before any host is asked."""
     cluster = reader.load(source)
-    held, now = held_by(cluster), datetime.now(UTC)
+    held, now = load_existing(cluster), datetime.now(UTC)
     targets = found(Store.beside(cluster).root, held, wanted, now)
     if wanted.crl:
         listed(held, targets, wanted, now)
@@ -41,7 +41,7 @@ def refuse_bad_input(source: Path, wanted: Wanted) -> None:
         _refuse_unsigned(held, _new(held, targets))
 
 
-def found(root: Path, held: Generation, wanted: Wanted, now: datetime) -> tuple[Target, ...]:
+def found(root: Path, held: Generation, wanted: RevokeOptions, now: datetime) -> tuple[Target, ...]:
     """Find what is to be revoked; UsageError if there is no such certificate, Refused if a node needs it."""
     if bool(wanted.name) == bool(wanted.serial):
         raise UsageError("give one of --name and --serial", "`certs.list` shows both")
@@ -62,7 +62,12 @@ def found(root: Path, held: Generation, wanted: Wanted, now: datetime) -> tuple[
 
 
 def listed(
-    held: Generation, targets: Sequence[Target], wanted: Wanted, now: datetime, *, planned: bool = False
+    held: Generation,
+    targets: Sequence[Target],
+    wanted: RevokeOptions,
+    now: datetime,
+    *,
+    planned: bool = False,
 ) -> Revocations:
     """Add the targets to what is revoked: by a list of our own, or by the one that was given.
 
@@ -70,18 +75,20 @@ def listed(
     """
     signers = held.authorities.by_port
     if wanted.crl:
-        return given(held, targets, wanted.crl, signers, now)
+        return import_lists(held, targets, wanted.crl, signers, now)
     new = _new(held, targets)
     if not new:
         return held.revocations
     _refuse_unsigned(held, new)
     if planned:
-        signers = {port: ca.placeholder(now) if ca.waits else ca for port, ca in signers.items()}
+        signers = {
+            port: ca.placeholder(now) if ca.signs_after_consent else ca for port, ca in signers.items()
+        }
     return crl.revoke(held.revocations, new, signers, now)
 
 
 def where_listed(
-    held: Generation, targets: Sequence[Target], revocations: Revocations, wanted: Wanted
+    held: Generation, targets: Sequence[Target], revocations: Revocations, wanted: RevokeOptions
 ) -> tuple[Target, ...]:
     """Of what only the serial is known, the lists tell where it is refused; and one that was given knows it."""
     entries = {entry.serial: entry for entry in revocations.entries}
@@ -116,7 +123,7 @@ def _refuse_unsigned(held: Generation, new: Sequence[Revoked]) -> None:
 
 
 def _by_serial(
-    root: Path, held: Generation, register: Sequence[Issued], wanted: Wanted, now: datetime
+    root: Path, held: Generation, register: Sequence[Issued], wanted: RevokeOptions, now: datetime
 ) -> Target:
     serial = _hex(wanted.serial)
     in_use = [slot for slot, leaf in held.leaves.items() if leaf.serial == serial]

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 
 from ...errors import Failed
-from ...observed.certificates.refusal import Protocol, Taken, taken
+from ...observed.certificates.acceptance import Acceptance, Protocol, probe
 from ...pki.authority import Authority, Credential, key_pem, new_key
 from ...pki.crl import Port, Target
 from ...pki.generation import Generation
@@ -62,16 +62,16 @@ def _wrong(session: Session, held: Generation, host: Host, port: Port, revoked: 
     return wrong
 
 
-def _dialled(host: Host, address: str, port: int, own: Credential, protocol: Protocol) -> Taken:
+def _dialled(host: Host, address: str, port: int, own: Credential, protocol: Protocol) -> Acceptance:
     """Dial until there is an answer or a refusal: a busy member gets a second chance, and a third."""
-    answers = (taken(host, address, port, own, protocol) for _ in range(ATTEMPTS))
+    answers = (probe(host, address, port, own, protocol) for _ in range(ATTEMPTS))
     answer = next(answers)
     while answer.accepted is None and (later := next(answers, None)):
         answer = later
     return answer
 
 
-def _said(bad: Taken) -> str:
+def _said(bad: Acceptance) -> str:
     return "accepts it" if bad.accepted else f"cannot be told to refuse it: {bad.seen}"
 
 

@@ -17,7 +17,7 @@ from ...pki.crl import Port, Revocations, Revoked, Target
 from ...pki.generation import Generation
 
 
-def given(
+def import_lists(
     held: Generation, targets: Sequence[Target], paths: str, signers: Mapping[Port, Authority], now: datetime
 ) -> Revocations:
     """Take in lists, their files separated by commas: whole, and with all that was revoked before.
@@ -27,7 +27,7 @@ def given(
     carried = {one for leaf in held.leaves.values() for one in leaf.carried}
     for target in targets:
         carried |= set(target.credential.carried if target.credential else ())
-    lists = _taken(paths, signers, tuple(carried))
+    lists = _by_port(paths, signers, tuple(carried))
     holds = {port: crl.serials(der) for port, der in lists.items()}
     if wrong := list(_wrong(held, targets, holds, now)):
         raise UsageError(
@@ -49,13 +49,13 @@ def given(
     return Revocations(_entries(held.revocations, targets, ports, now), {**held.revocations.files, **files})
 
 
-def _taken(
+def _by_port(
     paths: str, signers: Mapping[Port, Authority], carried: Sequence[x509.Certificate]
 ) -> dict[Port, bytes]:
     """Read each list, and tell by its signer which ports it is for."""
     found: dict[Port, bytes] = {}
     for path in paths.split(","):
-        ports, der = crl.taken(_read(path), path, signers, carried)
+        ports, der = crl.imported(_read(path), path, signers, carried)
         for port in ports:
             if port in found and crl.serials(found[port]) != crl.serials(der):
                 raise UsageError(

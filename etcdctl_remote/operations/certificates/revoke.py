@@ -34,7 +34,7 @@ from ..rollout.plan_notes import SEALED, with_unsigned
 from ..rollout.quorum_refusals import lost_quorum
 from ..rollout.verify import seen
 from ..session import Session, resolved
-from .revocation import Wanted, found, listed, where_listed
+from .revocation import RevokeOptions, found, listed, where_listed
 from .revocation_check import prove
 
 OPEN = (
@@ -53,7 +53,7 @@ KNOWN_THERE = "every node has this list already: only the store here takes it in
 LATER = "no member restarts for this: etcd reads the list at each new connection"
 
 
-def revoke(session: Session, consent: Consent, wanted: Wanted) -> Plan:
+def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     """Revoke, distribute, and prove it; the plan that was carried out (or would be)."""
     cluster, held, clock = resolved(session.cluster), session.prepare(), datetime.now(UTC)
     targets = found(session.store().root, held, wanted, clock)
@@ -98,7 +98,7 @@ def plan(want: Wish, now: ClusterState, held: Generation, targets: Sequence[Targ
     drift = planner.plan(replace(want, generation=held), now)
     unaccounted = [target.revoked.serial for target in targets if not target.accounted]
     if drift and any(_refused_anew(want, now, serial) for serial in unaccounted):
-        switch_certificates.refuse_unlisted(replace(want, generation=held), now)
+        switch_certificates.refuse_lost_revocations(replace(want, generation=held), now)
         raise Refused(
             "the nodes are not as the inventory says, and may still use a certificate that is not in the "
             "register; nothing was changed",
@@ -114,7 +114,7 @@ def plan(want: Wish, now: ClusterState, held: Generation, targets: Sequence[Targ
         return replace(
             todo, notes=(*notes, "the hosts are not as the inventory says: what `deploy` would do goes along")
         )
-    return replace(switch_certificates.relisted(todo), notes=notes)
+    return replace(switch_certificates.titled_for_lists(todo), notes=notes)
 
 
 def _unknown(want: Wish, now: ClusterState, targets: Sequence[Target]) -> tuple[str, ...]:

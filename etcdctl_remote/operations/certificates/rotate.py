@@ -87,12 +87,14 @@ def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
 def plan(want: Wish, now: ClusterState, clock: datetime) -> Plan:
     """Compute who gets which certificates in which order, or refuse and say what was seen."""
     refuse_strange(want, now)
-    switch_certificates.refuse_unlisted(want, now)
+    switch_certificates.refuse_lost_revocations(want, now)
     if behind := switch_certificates.running_with_other_cas(want, now):
         raise _other_cas(want, behind)
     nodes = [node for node in want.cluster.nodes if node.name in now.hosts]
     specs = {node.name: want.spec(node, now.hosts[node.name], formed=True) for node in nodes}
-    found = {name: switch_certificates.writing(want, spec, now.hosts[name]) for name, spec in specs.items()}
+    found = {
+        name: switch_certificates.write_steps(want, spec, now.hosts[name]) for name, spec in specs.items()
+    }
     todo = {name: steps for name, steps in found.items() if steps}
     crashed = _crashed(now, todo)
     broken = [name for name in todo if not now.hosts[name].well]

@@ -29,7 +29,7 @@ from ..rollout import apply
 from ..rollout.apply import all_archives
 from ..rollout.canary import watched
 from ..rollout.planner import rolling
-from ..rollout.switch_certificates import refuse_unlisted
+from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session import Session, resolved
 from .auth_check import refuse_hidden
 from .inventory_version import record_version, refuse_unfit_inventory
@@ -55,7 +55,7 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
     now = apply.observe(session, want)
 
     refuse_unfit(want, now)
-    refuse_unlisted(want, now)
+    refuse_lost_revocations(want, now)
     if back := stranded(change, now, newest):
         return put_back_stranded(session, consent, change, back)
     running = running_releases(cluster, now)

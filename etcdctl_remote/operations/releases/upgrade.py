@@ -35,7 +35,7 @@ from ..rollout.apply import all_archives
 from ..rollout.canary import watched
 from ..rollout.desired_state import stale
 from ..rollout.planner import imagined, rolling
-from ..rollout.switch_certificates import refuse_unlisted
+from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session import Session, resolved
 from . import checkpoint
 from .auth_check import refuse_hidden
@@ -73,7 +73,7 @@ def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
     now = apply.observe(session, want)
 
     refuse_unfit(want, now)
-    refuse_unlisted(want, now)
+    refuse_lost_revocations(want, now)
     if back := stranded(change, now, target):
         return put_back_stranded(session, consent, change, back)
     running = running_releases(cluster, now)

@@ -24,7 +24,7 @@ from .desired_state import Wish
 from .membership_checks import moving
 from .plan_notes import with_unsigned
 from .safety_checks import refuse_unsafe
-from .switch_certificates import refuse_unlisted, restarting, turning
+from .switch_certificates import refuse_lost_revocations, restarting, switching
 from .verify import prove, refuse_silent, seen
 
 
@@ -36,7 +36,7 @@ def observe(session: Session, want: Wish) -> ClusterState:
 def refuse(session: Session, want: Wish, now: ClusterState) -> None:
     """Refuse hosts, data and members that `want` cannot safely be applied to."""
     refuse_unsafe(want, now)
-    refuse_unlisted(want, now)
+    refuse_lost_revocations(want, now)
 
 
 def with_archives(session: Session, want: Wish, now: ClusterState, *, dry_run: bool) -> Wish:
@@ -53,7 +53,7 @@ def check(session: Session, want: Wish, now: ClusterState, todo: Plan) -> None:
 def check_leaves(session: Session, want: Wish, now: ClusterState, todo: Plan) -> None:
     """Refuse leaves that running members would reject. Stand-ins cannot be tried: call again once signed."""
     if not want.generation.pending:
-        refuse_misfit(session, want, now, turning(todo), restarting(todo))
+        refuse_misfit(session, want, now, switching(todo), restarting(todo))
 
 
 def confirm(consent: Consent, todo: Plan) -> bool:

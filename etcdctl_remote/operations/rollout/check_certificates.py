@@ -108,7 +108,7 @@ def _tried(want: Wish, held: Generation | None, now: ClusterState, host: Host) -
     whose ports cannot be dialled from its own host could not be seen to show the new one.
     """
     wrong = []
-    for address, port, kind, who in _ways(want, now, host.name):
+    for address, port, kind, who in _connections(want, now, host.name):
         new = want.generation.credential(host.name, kind)
         served, _ = shown(host, address, port, new, "/version")
         if served.accepted:
@@ -136,7 +136,7 @@ def _shown_already(want: Wish, now: ClusterState, host: Host) -> bool:
     )
 
 
-def _ways(want: Wish, now: ClusterState, name: str) -> Iterator[tuple[str, int, Kind, str]]:
+def _connections(want: Wish, now: ClusterState, name: str) -> Iterator[tuple[str, int, Kind, str]]:
     """List what a node dials with which leaf: its own client port, and every other's peer port."""
     for other in [node.name for node in want.cluster.nodes]:
         host = now.hosts.get(other)

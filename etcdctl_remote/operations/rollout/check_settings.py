@@ -174,7 +174,7 @@ def _lacking(want: Wish, name: str, host: HostState) -> tuple[FileSpec, ...]:
 def _trusting(want: Wish, file: str, content: bytes | Secret) -> bytes | Secret:
     if isinstance(content, Secret) or not file.endswith("ca.crt"):
         return content
-    return content + want.generation.stand_in_trust
+    return content + want.generation.placeholder_trust
 
 
 def _serving(want: Wish, now: ClusterState, but: str) -> Iterator[str]:

@@ -12,7 +12,7 @@ from ...observed.disk import crowded_out
 from ...observed.state import ClusterState, HostState, PathState
 from ...pki import rotation
 from ...pki.generation import Generation
-from ...pki.resealing import kept_otherwise
+from ...pki.resealing import protection_warnings
 from ...pki.store import Store
 from ...plan.step import Plan
 from . import switch_certificates
@@ -73,7 +73,7 @@ def with_unsigned(todo: Plan, want: Wish, *later: Generation) -> Plan:
     spec = want.cluster.pki.external
     pending = {slot: request for each in (want.generation, *later) for slot, request in each.pending.items()}
     outside = [str(request.label) for request in pending.values() if request.authority.outside]
-    lines = [*kept_otherwise(Store.beside(want.cluster))]
+    lines = [*protection_warnings(Store.beside(want.cluster))]
     if outside and spec:
         how = f"by {spec.command[0]}" if spec.command else f"their requests would lie in {spec.folder}"
         lines.append(f"to be signed elsewhere, {how}: {', '.join(outside)}")

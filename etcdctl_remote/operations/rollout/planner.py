@@ -182,11 +182,11 @@ def _side_by_side(
 def _turn(want: Wish, spec: HostSpec, now: ClusterState) -> tuple[WriteFiles, ...]:
     """Return what changes the leaves of a member that serves: that is not done to all at once."""
     host = now.hosts[spec.node]
-    return switch_certificates.writing(want, spec, host) if host.serving else ()
+    return switch_certificates.write_steps(want, spec, host) if host.serving else ()
 
 
 def _unturned(want: Wish, spec: HostSpec, turn: tuple[WriteFiles, ...]) -> HostSpec:
-    return switch_certificates.parted(want, spec)[1] if turn else spec
+    return switch_certificates.split_off_pki(want, spec)[1] if turn else spec
 
 
 def _install(want: Wish, spec: HostSpec, now: ClusterState) -> list[Step]:

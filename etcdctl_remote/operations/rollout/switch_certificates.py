@@ -28,7 +28,7 @@ DEADLINE = 60.0
 BUNDLES = ("ca.crt", "peer-ca.crt")
 
 
-def parted(want: Wish, spec: HostSpec) -> tuple[HostSpec, HostSpec]:
+def split_off_pki(want: Wish, spec: HostSpec) -> tuple[HostSpec, HostSpec]:
     """Part what a host should hold into its certificates and all the rest."""
     root = f"{want.cluster.paths.config}/pki"
 
@@ -46,9 +46,9 @@ def parted(want: Wish, spec: HostSpec) -> tuple[HostSpec, HostSpec]:
     return kept(True), kept(False)
 
 
-def writing(want: Wish, spec: HostSpec, host: HostState) -> tuple[WriteFiles, ...]:
+def write_steps(want: Wish, spec: HostSpec, host: HostState) -> tuple[WriteFiles, ...]:
     """Return the step that brings a host's certificates to what is wanted; none if they are."""
-    steps = files(parted(want, spec)[0], host)
+    steps = files(split_off_pki(want, spec)[0], host)
     return tuple(
         replace(step, title=_title(want, spec, host)) for step in steps if isinstance(step, WriteFiles)
     )
@@ -67,7 +67,7 @@ def switch(want: Wish, node: NodeSpec, steps: tuple[WriteFiles, ...], serve: Col
     )
 
 
-def relisted(todo: Plan) -> Plan:
+def titled_for_lists(todo: Plan) -> Plan:
     """Say what the stages do where all that is new is a list of what is revoked."""
     return replace(
         todo,
@@ -80,7 +80,7 @@ def relisted(todo: Plan) -> Plan:
     )
 
 
-def turning(todo: Plan) -> tuple[str, ...]:
+def switching(todo: Plan) -> tuple[str, ...]:
     """Name the members whose leaves a plan changes while they run."""
     return tuple(
         host for stage in todo.stages if stage.kind is StageKind.SWITCH_CERTIFICATES for host in stage.hosts
@@ -122,7 +122,7 @@ def linked_to(want: Wish, spec: HostSpec, host: HostState) -> bool:
 def damaged(want: Wish, spec: HostSpec, host: HostState) -> Iterator[str]:
     """Name the files of the wanted certificates that are not as they were issued."""
     if linked_to(want, spec, host):
-        for file in parted(want, spec)[0].files:
+        for file in split_off_pki(want, spec)[0].files:
             found = host.paths.get(file.path)
             name = file.path.rpartition("/")[2]
             if found is None:
@@ -157,7 +157,7 @@ def running_with_other_cas(want: Wish, now: ClusterState) -> tuple[str, ...]:
     )
 
 
-def refuse_unlisted(want: Wish, now: ClusterState) -> None:
+def refuse_lost_revocations(want: Wish, now: ClusterState) -> None:
     """Refuse a store without the list of revoked certificates that members were started with.
 
     While it is missing they refuse everybody, and without it they would accept what was revoked.
@@ -174,7 +174,7 @@ def refuse_unlisted(want: Wish, now: ClusterState) -> None:
         raise Refused(
             f"members read a list of revoked certificates that certs/{want.cluster.name} does not have: it is "
             "older than a revocation; with its certificates they would refuse everybody; nothing was changed",
-            f"put the newer one here (`certs.restore`); if it is lost: {_way_out(want, now)}",
+            f"put the newer one here (`certs.restore`); if it is lost: {_import_advice(want, now)}",
             lacking,
         )
     _refuse_older(want, now)
@@ -199,12 +199,12 @@ def _refuse_older(want: Wish, now: ClusterState) -> None:
         raise Refused(
             f"nodes refuse certificates that certs/{want.cluster.name} does not know to be revoked: it is older than "
             "a revocation, and by its list they would be accepted again; nothing was changed",
-            f"put the newer one here (`certs.restore`); if it is lost: {_way_out(want, now)}",
+            f"put the newer one here (`certs.restore`); if it is lost: {_import_advice(want, now)}",
             told,
         )
 
 
-def _way_out(want: Wish, now: ClusterState) -> str:
+def _import_advice(want: Wish, now: ClusterState) -> str:
     """Say how the lists of the nodes come into a store that lacks something of them: all in one run."""
     there = {
         file: frozenset(serial for host in now.hosts.values() for serial in refused(want, host, file))
@@ -247,7 +247,7 @@ def _title(want: Wish, spec: HostSpec, host: HostState) -> str:
     current = f"{want.cluster.paths.config}/pki/current"
     wanted = {link.path: link.target for link in spec.links}[current]
     bad = list(damaged(want, spec, host))
-    if bad and not any(file.path in host.paths for file in parted(want, spec)[0].files):
+    if bad and not any(file.path in host.paths for file in split_off_pki(want, spec)[0].files):
         # All gone, or never looked for: a plan of several states knows the files of the first one only.
         return f"put the certificates pki/{wanted} in place, where they are not there yet"
     return f"put certificates right: {', '.join(bad)}" if bad else f"switch to the certificates pki/{wanted}"

@@ -9,8 +9,8 @@ from pathlib import Path
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import note
 from etcdctl_remote.backups.manifest import Content, Drill, Manifest, name_of
-from etcdctl_remote.pki import signing
-from etcdctl_remote.pki.signing import Signer
+from etcdctl_remote.pki import backup_key
+from etcdctl_remote.pki.backup_key import Signer
 
 NOW = datetime(2026, 12, 20, 10, 15, tzinfo=UTC)
 
@@ -39,9 +39,9 @@ def manifest(taken_at: datetime = NOW, *, drilled: bool | None = True, cluster: 
 def keyed(store: Path) -> Signer:
     """Lay a key that signs into a store of certificates, which may have nothing else."""
     store.mkdir(parents=True, exist_ok=True)
-    (store / signing.FILE).touch(0o600)
-    (store / signing.FILE).write_bytes(signing.new())
-    return signing.read(store)
+    (store / backup_key.FILE).touch(0o600)
+    (store / backup_key.FILE).write_bytes(backup_key.new())
+    return backup_key.read(store)
 
 
 def store(folder: Folder, found: Manifest) -> None:

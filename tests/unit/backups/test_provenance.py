@@ -12,8 +12,8 @@ import pytest
 
 from etcdctl_remote.backups.manifest import Content, Drill, Manifest, pki_of
 from etcdctl_remote.backups.provenance import Provenance, read_provenance, signed
-from etcdctl_remote.pki import signing
-from etcdctl_remote.pki.signing import Signer
+from etcdctl_remote.pki import backup_key
+from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.plan.events import BackedUp
 from etcdctl_remote.plan.journal import Journal, beside
 from tests.unit.backups.stored import NOW, keyed, manifest
@@ -60,7 +60,7 @@ def test_the_journal_speaks_for_the_same(tmp_path: Path, signer: Signer) -> None
     """Where the key is lost, or never was: for all that was said then, and for nothing else."""
     spec = replace(cluster(), source=tmp_path / "inventory.yaml")
     found = signed(SIGNED, signer)
-    (tmp_path / "certs" / "demo" / signing.FILE).unlink()
+    (tmp_path / "certs" / "demo" / backup_key.FILE).unlink()
     assert "there is no backups.key here" in read_provenance(spec).doubt(found)
     Journal(beside(spec.source))(BackedUp(found.name, found.stored_sha256, found.sum))
     with beside(spec.source).open("a") as file:
@@ -93,7 +93,7 @@ def test_why_nothing_speaks_for_it(tmp_path: Path, signer: Signer) -> None:
     assert read_provenance(spec).doubt(manifest()) == "it is not signed"
     other = signed(manifest(), keyed(tmp_path / "other"))
     assert read_provenance(spec).doubt(other) == "it is signed with another key than ours"
-    (tmp_path / "certs" / "demo" / signing.FILE).write_text(
+    (tmp_path / "certs" / "demo" / backup_key.FILE).write_text(
         "-----BEGIN PRIVATE KEY-----\nx\n-----END PRIVATE KEY-----"
     )
     beside(spec.source).mkdir()

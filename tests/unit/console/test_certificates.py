@@ -10,7 +10,7 @@ from syrupy.assertion import SnapshotAssertion
 
 from etcdctl_remote.console.certificates import CertificatesView, document
 from etcdctl_remote.console.style import ansi, plain
-from etcdctl_remote.observed.certificates.verdicts import Fault, Report, Row, Sight, Verdict
+from etcdctl_remote.observed.certificates.verdicts import Fault, Report, Row, Survey, Verdict
 from etcdctl_remote.observed.state import Served, Wire
 from etcdctl_remote.pki.inspect import Leaf, read_leaf
 from etcdctl_remote.pki.profiles import Kind
@@ -155,7 +155,7 @@ def test_no_key_is_shown() -> None:
     """Neither a key nor its digest."""
     from etcdctl_remote.observed.certificates.judging import judge
 
-    sight: Sight = changed(healthy(), "n1", wire=Wire(Served(error="x"), Served(error="y")))
+    sight: Survey = changed(healthy(), "n1", wire=Wire(Served(error="x"), Served(error="y")))
     report = Report("demo", BORN, judge(sight))
     text = json.dumps(document(report)) + CertificatesView(report).text(plain)
     assert "PRIVATE" not in text

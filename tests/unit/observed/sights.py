@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.on_node import File, NodeCertificates
-from etcdctl_remote.observed.certificates.verdicts import Row, Sight
+from etcdctl_remote.observed.certificates.verdicts import Row, Survey
 from etcdctl_remote.observed.state import Served, Wire
 from etcdctl_remote.pki.authority import Authority, Credential, load_key
 from etcdctl_remote.pki.generation import Generation, begin, renewed
@@ -37,10 +37,10 @@ def generation() -> Generation:
     return renewed(begin(CLUSTER, BORN), CLUSTER, BORN)
 
 
-def healthy(held: Generation | None = None, now: datetime = BORN) -> Sight:
+def healthy(held: Generation | None = None, now: datetime = BORN) -> Survey:
     """Everything as deployed, seen at `now`."""
     held = held or generation()
-    return Sight(CLUSTER, held, {node.name: on_node(held, node.name) for node in NODES}, {}, now)
+    return Survey(CLUSTER, held, {node.name: on_node(held, node.name) for node in NODES}, {}, now)
 
 
 def on_node(held: Generation, node: str) -> NodeCertificates:
@@ -62,12 +62,12 @@ def shown(credential: Credential) -> Served:
     return Served(credential.certificate_pem, True)
 
 
-def changed(sight: Sight, node: str, **changes: Any) -> Sight:
+def changed(sight: Survey, node: str, **changes: Any) -> Survey:
     """The same with something else about one node."""
     return replace(sight, nodes={**sight.nodes, node: replace(sight.nodes[node], **changes)})
 
 
-def with_files(sight: Sight, node: str, files: Mapping[str, File | None]) -> Sight:
+def with_files(sight: Survey, node: str, files: Mapping[str, File | None]) -> Survey:
     """The same with other files on one node; None removes one."""
     merged = {**sight.nodes[node].files, **files}
     return changed(sight, node, files={name: each for name, each in merged.items() if each})
@@ -81,7 +81,7 @@ def issued(
     return (ca or generation().authorities.signer(kind)).issue(profile, at)
 
 
-def placed(sight: Sight, kind: Kind, credential: Credential, node: str = "n1") -> Sight:
+def placed(sight: Survey, kind: Kind, credential: Credential, node: str = "n1") -> Survey:
     """The same with this pair on a node's disk, which its member serves."""
     files = {
         f"{kind.stem}.crt": file(credential.certificate_pem),
@@ -121,11 +121,11 @@ def intermediate(root: Authority, days: int = 1000) -> tuple[Authority, bytes]:
     return Authority(pem + root.certificate, own.key), pem
 
 
-def rows(sight: Sight) -> dict[Where, Row]:
+def rows(sight: Survey) -> dict[Where, Row]:
     """Judge, by where each is; of several CAs in a bundle the last."""
     return {(row.node, row.role, row.place): row for row in judge(sight)}
 
 
-def bad(sight: Sight) -> dict[Where, str]:
+def bad(sight: Survey) -> dict[Where, str]:
     """The verdicts that are not ok."""
     return {where: str(row.verdict) for where, row in rows(sight).items() if row.faults}

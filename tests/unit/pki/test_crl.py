@@ -146,7 +146,7 @@ def test_a_list_of_the_owner_of_the_ca_is_taken_as_der(store: Store, encoding: E
     """Both forms in, one out; whose it is says its signature."""
     lists = revoked(store, APP).revocations.files["ca.crl"]
     given = x509.load_der_x509_crl(lists).public_bytes(encoding)
-    assert crl.taken(given, "f", signers(held(store))) == (("client",), lists)
+    assert crl.imported(given, "f", signers(held(store))) == (("client",), lists)
 
 
 def test_the_documented_crl_cnf_makes_a_list_that_is_taken(store: Store, tmp_path: Path) -> None:
@@ -165,7 +165,7 @@ def test_the_documented_crl_cnf_makes_a_list_that_is_taken(store: Store, tmp_pat
     (tmp_path / "crlnumber").write_text("01\n")
     for words in (["-revoke", "billing.crt"], ["-gencrl", "-out", "etcd.crl"]):
         subprocess.run([program, "ca", "-config", "crl.cnf", *words], cwd=tmp_path, check=True)
-    ports, der = crl.taken((tmp_path / "etcd.crl").read_bytes(), "etcd.crl", signers(held(store)))
+    ports, der = crl.imported((tmp_path / "etcd.crl").read_bytes(), "etcd.crl", signers(held(store)))
     assert ports == ("client",)
     assert crl.serials(der) == {held(store).leaf("n1", Kind.SERVER).serial}
 
@@ -176,13 +176,13 @@ def test_lists_of_strangers_and_what_etcd_cannot_read_are_refused(store: Store, 
     stranger = Authority.create("another", "ecdsa-p256", 10, NOW)
     foreign = crl.revoke(Revocations(), (APP,), {"client": stranger}, NOW).files["ca.crl"]
     with pytest.raises(UsageError, match="f was not signed by"):
-        crl.taken(foreign, "f", ours)
+        crl.imported(foreign, "f", ours)
     old = version_1(foreign)
     x509.load_der_x509_crl(old)
     with pytest.raises(UsageError, match="version 2"):
-        crl.taken(old, "f", ours)
+        crl.imported(old, "f", ours)
     with pytest.raises(UsageError, match="f is no list"):
-        crl.taken(b"garbage", "f", ours)
+        crl.imported(b"garbage", "f", ours)
 
 
 def test_the_flag_is_there_if_and_only_if_the_file_is(store: Store, cluster: ClusterSpec) -> None:

@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec, ExternalSpec, PkiSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.certificates.tls import contexts
-from etcdctl_remote.pki import rotation, trust
+from etcdctl_remote.pki import external_roots, rotation
 from etcdctl_remote.pki.generation import Due, renewed
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
@@ -148,12 +148,12 @@ def test_a_trust_file_may_be_of_any_form(folder: ClusterSpec, ca: openssl.Made, 
     """DER; or the whole chain, of which the root is trusted."""
     spec = folder.pki.external
     assert spec
-    plain, _ = trust.read(spec)
+    plain, _ = external_roots.read(spec)
     packed = tmp_path / "chain.p7b"
     packed.write_bytes(openssl.openssl("crl2pkcs7", "-nocrl", "-certfile", ca.chain))
     der = tmp_path / "root.der"
     openssl.openssl("x509", "-in", spec.trust, "-outform", "DER", "-out", der)
-    assert [trust.read(replace(spec, trust=path))[0] for path in (der, packed)] == [plain, plain]
+    assert [external_roots.read(replace(spec, trust=path))[0] for path in (der, packed)] == [plain, plain]
 
 
 def test_to_and_from_outside_is_no_deploys_business(

@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
@@ -137,7 +137,7 @@ def test_an_application_is_signed_elsewhere_too(
     folder: ClusterSpec, commanded: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
 ) -> None:
     """By the command at once; through the folder in two runs, and its request is gone then."""
-    wanted, now = Asked("app", "", "client", "", 30), datetime.now(UTC)
+    wanted, now = IssueOptions("app", "", "client", "", 30), datetime.now(UTC)
     deploy(commanded)
     handed = issue(commanded, wanted, now)
     assert handed.certificate.leaf.issuer == "signer"

@@ -20,7 +20,7 @@ from etcdctl_remote.pki import keyring
 from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.keyring import Keyring, Passphrase, by_passphrase, decrypt, encrypt
-from etcdctl_remote.pki.resealing import kept_otherwise
+from etcdctl_remote.pki.resealing import protection_warnings
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.secret import Secret
 
@@ -217,7 +217,7 @@ def test_a_passphrase_costs_real_work(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(keyring, "SEALINGS", 1)
     sealed = encrypt(Secret(b"a key"), Secret(b"correct horse"))
     assert by_passphrase(sealed)
-    assert keyring.work(sealed) > 10
+    assert keyring.work_factor(sealed) > 10
     assert decrypt(sealed, "x", Secret(b"correct horse")) == Secret(b"a key")
 
 
@@ -230,7 +230,7 @@ def test_a_busy_computer_seals_no_weaker(
     """It takes itself for a slow one, and so little work for enough: it is asked again, and the best is kept."""
     files = [b"age-encryption.org/v1\n-> scrypt salt %d\nkey\n" % work for work in found]
     monkeypatch.setattr(pyrage.passphrase, "encrypt", lambda content, passphrase: files.pop(0))
-    assert keyring.work(encrypt(Secret(b"a key"), Secret(b"horse"))) == kept
+    assert keyring.work_factor(encrypt(Secret(b"a key"), Secret(b"horse"))) == kept
     assert len(files) == left
 
 
@@ -344,16 +344,16 @@ def test_keys_that_lie_otherwise_are_told(cluster: ClusterSpec) -> None:
     """The inventory was edited, and `certs.init` not run since; where all is as it says, nothing is told."""
     plain = kept(cluster, CaKeySpec(), peer_ca="same")
     sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
-    assert kept_otherwise(Store.beside(sealed)) == ()
+    assert protection_warnings(Store.beside(sealed)) == ()
     save(opened(plain, Person()), plain)
-    assert kept_otherwise(Store.beside(plain)) == ()
-    assert kept_otherwise(Store.beside(sealed)) == (
+    assert protection_warnings(Store.beside(plain)) == ()
+    assert protection_warnings(Store.beside(sealed)) == (
         "the key of ca/0001/ca.crt lies in the clear, though the inventory says `pki.ca_key.protect: passphrase`: "
         "`certs.init` seals it so",
     )
     certs_init(sealed, opened(sealed, Person()), Imports(), dry_run=False)
-    assert kept_otherwise(Store.beside(sealed)) == ()
-    (found,) = kept_otherwise(Store.beside(plain))
+    assert protection_warnings(Store.beside(sealed)) == ()
+    (found,) = protection_warnings(Store.beside(plain))
     assert "lies sealed by a passphrase" in found
     assert "`pki.ca_key.protect: none`: `certs.init` opens it for good" in found
 
@@ -365,4 +365,4 @@ def test_a_sealed_key_that_cannot_be_read_is_told(cluster: ClusterSpec) -> None:
     path = Store.beside(sealed).root / "ca/0001/ca.key.age"
     path.unlink()
     path.mkdir()
-    assert kept_otherwise(Store.beside(sealed)) == (f"{path} cannot be read: Is a directory",)
+    assert protection_warnings(Store.beside(sealed)) == (f"{path} cannot be read: Is a directory",)

@@ -15,7 +15,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec, Version
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.pki.issued import entry_files, issued
 from etcdctl_remote.pki.store import Store
@@ -152,14 +152,14 @@ def test_while_one_writes_the_other_is_told(cluster: ClusterSpec) -> None:
 
 def _enrol_dying(store: Store, files: Mapping[str, bytes], change: int) -> int:
     """Enter a certificate in a process of its own that kills itself; its wait status."""
-    return killed_at(change, lambda disk: Store(store.root, disk).enrol(files))
+    return killed_at(change, lambda disk: Store(store.root, disk).append(files))
 
 
 def test_an_entry_in_the_register_is_whole_or_not_there(cluster: ClusterSpec) -> None:
     """Killed anywhere, the register is read, the store is as it was, and the next entry gets its number."""
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
-    held, made = store.load(), issue(cluster, Asked("app"), NOW).certificate
+    held, made = store.load(), issue(cluster, IssueOptions("app"), NOW).certificate
     for change in itertools.count():
         before = len(issued(store.root))
         status = _enrol_dying(store, entry_files(made), change)

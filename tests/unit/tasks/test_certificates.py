@@ -11,13 +11,13 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from etcdctl_remote.observed.certificates.judging import judge
-from etcdctl_remote.observed.certificates.verdicts import Report, Sight
+from etcdctl_remote.observed.certificates.verdicts import Report, Survey
 from etcdctl_remote.tasks import certificates
 from tests.unit.observed.sights import healthy, with_files
 from tests.unit.program import run
 
 
-def seen(sight: Sight) -> Report:
+def seen(sight: Survey) -> Report:
     return Report("demo", sight.now, judge(sight))
 
 

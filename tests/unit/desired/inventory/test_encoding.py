@@ -12,7 +12,7 @@ from etcdctl_remote.desired.inventory.encoding import whole
 from etcdctl_remote.desired.inventory.model import ExternalSpec
 from etcdctl_remote.errors import LoginFailed, Problem, UsageError
 from etcdctl_remote.operations.certificates import revocation_lists
-from etcdctl_remote.pki import importing, keyring, trust
+from etcdctl_remote.pki import external_roots, importing, keyring
 from etcdctl_remote.remote import login
 from etcdctl_remote.tasks import inventory_choice
 
@@ -20,7 +20,7 @@ READERS: dict[str, Callable[[Path], object]] = {
     "-i": inventory.load,
     "--crl": lambda path: revocation_lists._read(str(path)),
     "an identity": keyring.identities,
-    "pki.external.trust": lambda path: trust.read(ExternalSpec(trust=path)),
+    "pki.external.trust": lambda path: external_roots.read(ExternalSpec(trust=path)),
     "ssh.key": lambda path: login.read_key(path, None),
 }
 

@@ -11,11 +11,11 @@ from etcdctl_remote.console.certificates import CertificatesView, document
 from etcdctl_remote.console.style import plain
 from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.verdicts import (
-    CLIENT_BETWEEN,
-    PEER_BETWEEN,
+    CLIENT_INTERMEDIATE,
+    PEER_INTERMEDIATE,
     Report,
     Row,
-    Sight,
+    Survey,
     Verdict,
 )
 from etcdctl_remote.observed.state import Served
@@ -42,7 +42,7 @@ def held(days: int = 1000, *, outside: bool = False) -> Generation:
     return found
 
 
-def seen(kept: Generation, now: timedelta = timedelta()) -> Sight:
+def seen(kept: Generation, now: timedelta = timedelta()) -> Survey:
     """As deployed, with what each port shows behind its leaf."""
     sight = healthy(kept, BORN + now)
     for node in CLUSTER.nodes:
@@ -58,11 +58,11 @@ def split(served: Served) -> Served:
     return replace(served, certificate=chain.pem([first]), carried=chain.pem(rest))
 
 
-def between(sight: Sight) -> list[Row]:
-    return [row for row in judge(sight) if row.role in (CLIENT_BETWEEN, PEER_BETWEEN)]
+def between(sight: Survey) -> list[Row]:
+    return [row for row in judge(sight) if row.role in (CLIENT_INTERMEDIATE, PEER_INTERMEDIATE)]
 
 
-def report(sight: Sight) -> Report:
+def report(sight: Survey) -> Report:
     return Report("demo", sight.now, judge(sight))
 
 
@@ -74,7 +74,7 @@ def test_every_place_has_a_row(outside: bool) -> None:
         ("-", "laptop"),
         *((node.name, place) for node in CLUSTER.nodes for place in ("disk", "wire:2379")),
     ]
-    assert {row.role for row in found} == {CLIENT_BETWEEN}
+    assert {row.role for row in found} == {CLIENT_INTERMEDIATE}
     assert {row.leaf.subject.split()[0] for row in found if row.leaf} == {"inner"}
     assert {(row.verdict, row.days) for row in found} == {(Verdict.OK, 1000)}
     assert {row.signs for row in found} == {not outside}
@@ -100,7 +100,7 @@ def test_its_end_is_told_and_fails(outside: bool, do: str) -> None:
     found = between(sight)
     assert {(row.verdict, row.faults[0].do) for row in found} == {(Verdict.EXPIRING, do)}
     told = report(seen(held(outside=outside), 600 * DAY))
-    assert {row.role for row in told.failing(500 * DAY)} >= {CLIENT_BETWEEN}
+    assert {row.role for row in told.failing(500 * DAY)} >= {CLIENT_INTERMEDIATE}
     late = between(seen(held(outside=outside), 1001 * DAY))
     assert {row.verdict for row in late} == {Verdict.EXPIRED}
     assert all(row.failing(timedelta()) for row in late)
@@ -110,7 +110,7 @@ def test_it_ends_before_what_it_has_signed() -> None:
     """It is named as the first to expire, by its name, with what to do."""
     told = report(seen(held(days=200)))
     assert told.first
-    assert told.first.role == CLIENT_BETWEEN
+    assert told.first.role == CLIENT_INTERMEDIATE
     text = CertificatesView(told).text(plain)
     assert "first to expire: the client intermediate CA inner" in text
     assert "client intermediate  laptop, all nodes" in text
@@ -128,7 +128,7 @@ def test_metrics_and_document_have_it() -> None:
     assert len([line for line in lines if line.startswith("etcdctl_remote_ca_ok{")]) == len(ends)
     authorities = document(told)["authorities"]
     assert isinstance(authorities, list)
-    assert sum(one["role"] == CLIENT_BETWEEN for one in authorities) == len(ends)
+    assert sum(one["role"] == CLIENT_INTERMEDIATE for one in authorities) == len(ends)
 
 
 def test_a_file_without_it() -> None:

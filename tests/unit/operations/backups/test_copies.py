@@ -17,7 +17,7 @@ from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups.copies import SHOWN
 from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher
-from etcdctl_remote.pki.signing import Signer
+from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.plan.events import BackedUp
 from etcdctl_remote.plan.journal import Journal, beside
 from etcdctl_remote.plan.steps.snapshot import Damaged

@@ -28,7 +28,7 @@ from etcdctl_remote.operations.backups import save as operation
 from etcdctl_remote.operations.backups.save import Saved, backup, choose_member, refuse_locked_out, sealed_pki
 from etcdctl_remote.operations.progress import Doing
 from etcdctl_remote.operations.session import Session, Ways
-from etcdctl_remote.pki.signing import Signer
+from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.pki.store import Store as PkiStore
 from etcdctl_remote.plan.journal import Journal, beside
 from etcdctl_remote.plan.steps import snapshot

@@ -15,7 +15,7 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.export import export
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki import rotation
-from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.bundle import Bundle
 from etcdctl_remote.pki.store import Store
 from tests.unit.operations.here import cluster
@@ -53,7 +53,7 @@ def test_a_new_key_has_the_readers_of_the_one_before(
 ) -> None:
     """By `certs.issue` and `certs.export`; at no moment can more read it, nor fewer."""
     out = tmp_path / "out"
-    issue(spec, Asked(kind="patroni"), NOW, out=str(out))
+    issue(spec, IssueOptions(kind="patroni"), NOW, out=str(out))
     given_to(out, owner, POSTGRES, mode)
     before, first = whose(out), (out / "patroni.key").read_bytes()
     seen = []
@@ -64,7 +64,7 @@ def test_a_new_key_has_the_readers_of_the_one_before(
         sync(number)
 
     monkeypatch.setattr(os, "fsync", synced)
-    assert issue(spec, Asked(kind="patroni"), NOW, out=str(out)).notes == ()
+    assert issue(spec, IssueOptions(kind="patroni"), NOW, out=str(out)).notes == ()
     assert export(spec, NOW, out=str(out), name="patroni").notes == ()
     assert whose(out) == before
     assert (out / "patroni.key").read_bytes() != first
@@ -76,7 +76,7 @@ def test_a_new_key_has_the_readers_of_the_one_before(
 @as_root
 def test_who_has_to_read_a_key_is_told_the_first_time(spec: ClusterSpec, tmp_path: Path) -> None:
     """With the line that lets him; typed, it is not told again."""
-    for asked, user in ((Asked(kind="patroni"), "postgres"), (Asked("billing"), "USER")):
+    for asked, user in ((IssueOptions(kind="patroni"), "postgres"), (IssueOptions("billing"), "USER")):
         out = tmp_path / user
         (note,) = issue(spec, asked, NOW, out=str(out)).notes
         (line,) = [part for part in note.split("`") if "chown" in part]
@@ -85,10 +85,10 @@ def test_who_has_to_read_a_key_is_told_the_first_time(spec: ClusterSpec, tmp_pat
         assert words[words.index("chown") + 1 :] == [user, str(out), str(out / f"{name}.key")]
         assert "the files in the same folder" in note
     assert export(spec, NOW, out=str(tmp_path / "own")).notes == ()
-    assert issue(spec, Asked(kind="apiserver"), NOW, out=str(tmp_path / "api")).notes == ()
+    assert issue(spec, IssueOptions(kind="apiserver"), NOW, out=str(tmp_path / "api")).notes == ()
     home = tmp_path / "home"
     home.mkdir(mode=0o700)
-    (note,) = issue(spec, Asked("billing"), NOW, out=str(home / "billing")).notes
+    (note,) = issue(spec, IssueOptions("billing"), NOW, out=str(home / "billing")).notes
     assert f"({home} is not)" in note
 
 
@@ -97,7 +97,7 @@ def test_nobody_gives_away_the_folder_that_newer_files_go_to(
 ) -> None:
     """Only root could write there again: anybody else copies the files."""
     monkeypatch.setattr(os, "geteuid", lambda: POSTGRES)
-    (note,) = issue(spec, Asked(kind="patroni"), NOW, out=str(tmp_path / "out")).notes
+    (note,) = issue(spec, IssueOptions(kind="patroni"), NOW, out=str(tmp_path / "out")).notes
     assert "copy the files to each host where it runs, into a folder of that user's" in note
     assert "chown" not in note
 
@@ -120,11 +120,11 @@ def test_another_users_files_are_left_to_root(
 ) -> None:
     """Who cannot give a new key to its reader does not take the old one away; before anything is signed."""
     out = tmp_path / "out"
-    issue(spec, Asked(kind="patroni"), NOW, out=str(out))
+    issue(spec, IssueOptions(kind="patroni"), NOW, out=str(out))
     before = {path: path.read_bytes() for path in out.iterdir()}
     monkeypatch.setattr(os, "geteuid", lambda: POSTGRES)
     with pytest.raises(Refused, match="another user's") as caught:
-        issue(spec, Asked(kind="patroni"), NOW, out=str(out))
+        issue(spec, IssueOptions(kind="patroni"), NOW, out=str(out))
     assert "`sudo cp" in caught.value.hint
     assert {path: path.read_bytes() for path in out.iterdir()} == before
 
@@ -140,13 +140,13 @@ def test_root_follows_nothing_that_others_have_laid(spec: ClusterSpec, tmp_path:
     os.chown(theirs, POSTGRES, POSTGRES)
     for folder in (theirs / "out", theirs / "out" / "below"):
         with pytest.raises(UsageError, match="a link that root does not follow"):
-            issue(spec, Asked("app"), NOW, out=str(folder))
+            issue(spec, IssueOptions("app"), NOW, out=str(folder))
     assert not list(elsewhere.iterdir())
-    issue(spec, Asked("app"), NOW, out=str(tmp_path / "mine"))
+    issue(spec, IssueOptions("app"), NOW, out=str(tmp_path / "mine"))
     assert len(list(elsewhere.iterdir())) == 3
     os.mkfifo(theirs / "app.key")
     with pytest.raises(Refused, match="another file is there"):
-        issue(spec, Asked("app"), NOW, out=str(theirs))
+        issue(spec, IssueOptions("app"), NOW, out=str(theirs))
 
 
 def test_that_some_read_cas_only_at_their_start_is_told(spec: ClusterSpec, tmp_path: Path) -> None:

@@ -17,17 +17,17 @@ from etcdctl_remote.operations.certificates.applications import WAITS
 from etcdctl_remote.operations.certificates.export import export
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki import chain
-from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.crl import Revoked, revoke
+from etcdctl_remote.pki.delivery import deliveries, holders
 from etcdctl_remote.pki.generation import State
-from etcdctl_remote.pki.given import given, holders
-from etcdctl_remote.pki.placing import Present
+from etcdctl_remote.pki.safe_write import ExistingFile
 from tests.unit.operations.rotating import Found, Town, state
 from tests.unit.pki import openssl
 
 
 def issuing(town: Town, out: Path | str = "", **asked: Any) -> None:
-    issue(town.cluster, Asked(**asked), datetime.now(UTC), out=str(out))
+    issue(town.cluster, IssueOptions(**asked), datetime.now(UTC), out=str(out))
 
 
 def waits(town: Town, **task: Any) -> list[str]:
@@ -47,7 +47,7 @@ def obey(town: Town, *commands: str) -> None:
             export(town.cluster, now, out=out, **flags)
         else:
             days = int(flags.pop("days", "0"))
-            issue(town.cluster, Asked(**flags, days=days), now, out=out)
+            issue(town.cluster, IssueOptions(**flags, days=days), now, out=out)
 
 
 def shown(town: Town, folder: Path, name: str) -> tuple[bool, bool]:
@@ -159,7 +159,7 @@ def test_a_folder_that_was_given_away(found: Found, tmp_path: Path, monkeypatch:
     """Newer files go to another one, which counts from then on: whoever owns the first copies them from there."""
     town, out = found(), tmp_path / "new"
     monkeypatch.setattr(
-        Present, "can_be_kept", property(lambda was: was.owner == os.geteuid())
+        ExistingFile, "can_be_kept", property(lambda was: was.owner == os.geteuid())
     )  # as who is not root
     issuing(town, tmp_path / "sql", kind="patroni")
     for path in (tmp_path / "sql", tmp_path / "sql" / "patroni.key"):
@@ -206,7 +206,7 @@ def test_whoever_made_a_request_is_asked_for_it(found: Found, tmp_path: Path) ->
         tmp_path / "app.key",
     )
     openssl.openssl("req", "-new", *words, "-subj", "/CN=app", "-out", request)
-    issue(town.cluster, Asked("app"), datetime.now(UTC), csr=str(request), out=str(out))
+    issue(town.cluster, IssueOptions("app"), datetime.now(UTC), csr=str(request), out=str(out))
     obey(town, *waits(town))
     assert waits(town) == [f"certs.issue --name app --out {out} --csr FILE"]
 
@@ -235,7 +235,7 @@ def test_what_was_given_is_noted_once(found: Found, tmp_path: Path) -> None:
     issuing(town, tmp_path / "sql", kind="patroni")
     for _ in range(3):
         obey(town, f"certs.export --name patroni --out {tmp_path / 'sql'}")
-    assert len(given(town.store.root)) == 1
+    assert len(deliveries(town.store.root)) == 1
     note = town.store.root / "given" / "0001" / "given.json"
     note.write_text("[]")
     with pytest.raises(UsageError, match=r"given\.json cannot be read") as caught:

@@ -17,12 +17,12 @@ import pytest
 from etcdctl_remote.desired.inventory.model import CaKeySpec, ClusterSpec, NodeSpec, Version
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.operations.certificates.backup import backup, restore
-from etcdctl_remote.pki import signing
+from etcdctl_remote.pki import backup_key
 from etcdctl_remote.pki.archive import Archive, pack, tree
+from etcdctl_remote.pki.backup_key import FILE
 from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.pki.generation import Due, Formed
 from etcdctl_remote.pki.keyring import Keyring, Passphrase, encrypt
-from etcdctl_remote.pki.signing import FILE
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.secret import Secret
 from tests.unit.memory import in_memory
@@ -249,7 +249,7 @@ def test_a_copy_from_before_backups_were_signed(
         restore(cluster, store, old, keys(identity), NOW + timedelta(seconds=2 * change + 1))
         assert store.signer().signed(b"x", signer.sign(b"x"))
     assert restore(cluster, store, old, keys(identity), NOW) == ""
-    (store.root / FILE).write_bytes(signing.new())
+    (store.root / FILE).write_bytes(backup_key.new())
     restore(cluster, store, new, keys(identity), NOW + timedelta(seconds=9))
     assert store.signer().signed(b"x", signer.sign(b"x"))
 

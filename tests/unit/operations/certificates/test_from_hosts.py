@@ -15,13 +15,13 @@ from etcdctl_remote.errors import CommandFailed, Failed, Refused
 from etcdctl_remote.operations.certificates import from_hosts
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.rollout.lost_certificates import deployed
-from etcdctl_remote.pki import regained, rotation
-from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki import from_nodes, rotation
+from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.pki.crl import Revoked, revoke
+from etcdctl_remote.pki.from_nodes import NAMES, Files
 from etcdctl_remote.pki.generation import State
 from etcdctl_remote.pki.profiles import Kind, node_profiles
-from etcdctl_remote.pki.regained import NAMES, Files
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.host import Command, Result
 from etcdctl_remote.remote.recording import LOOK
@@ -37,7 +37,7 @@ def lost(town: Town, *nodes: str) -> None:
     held, all = town.held, holding(town)
     files = {node: all[node] for node in nodes or all}
     shutil.rmtree(town.store.root)
-    regained.save(town.store, town.cluster, held.token, files)
+    from_nodes.save(town.store, town.cluster, held.token, files)
 
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
@@ -92,7 +92,7 @@ def test_lost_while_a_ca_was_replaced(found: Found) -> None:
 def test_applications_that_nobody_knows_of_any_more(found: Found, tmp_path: Path) -> None:
     """No state that cuts one off comes by itself, however often it is typed; each stop names what they need."""
     town, out, now = found(), tmp_path / "sql", datetime.now(UTC)
-    issue(town.cluster, Asked(kind="patroni"), now, out=str(out))
+    issue(town.cluster, IssueOptions(kind="patroni"), now, out=str(out))
     lost(town)
     for reached, confirmed in (
         (State.TRUST_BOTH, "rotate-certs --ca --pause-before-drop --confirm demo"),
@@ -112,7 +112,7 @@ def test_applications_that_nobody_knows_of_any_more(found: Found, tmp_path: Path
             assert any(note.startswith("left behind: every application without") for note in todo.notes)
         else:
             shutil.rmtree(out)
-            issue(town.cluster, Asked(kind="patroni"), now, out=str(out))
+            issue(town.cluster, IssueOptions(kind="patroni"), now, out=str(out))
             town.replace_ca(confirm="demo")
         assert shown(town, out, "patroni") == (True, True)
     assert state(town) is None
@@ -146,10 +146,10 @@ def test_a_ca_that_one_host_alone_trusts(found: Found) -> None:
         "server.key": leaf.key_pem.reveal,
     }
     shutil.rmtree(town.store.root)
-    regained.save(town.store, town.cluster, held.token, files)
+    from_nodes.save(town.store, town.cluster, held.token, files)
     assert town.held.ca_bundle == held.ca_bundle
     assert town.held.authorities.client.certificate == held.authorities.client.certificate
-    assert regained.outvoted(files) == {strange.common_name: ("n1",)}
+    assert from_nodes.minority_cas(files) == {strange.common_name: ("n1",)}
 
 
 class Telling:

@@ -21,7 +21,7 @@ from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.operations.certificates.export import export
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki import crl, rotation
-from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.crl import Revoked
 from etcdctl_remote.pki.issued import issued
 from etcdctl_remote.pki.store import Store
@@ -62,7 +62,7 @@ def modes(folder: Path) -> dict[str, str]:
 def test_a_client_is_signed_by_the_ca_for_clients_and_registered(spec: ClusterSpec) -> None:
     """The register has all of it, private to its owner; nothing else of the store changes."""
     before = contents(root(spec))
-    handed = issue(spec, Asked("app"), NOW)
+    handed = issue(spec, IssueOptions("app"), NOW)
     held = Store.beside(spec).load()
     assert held is not None
     (one,) = issued(root(spec))
@@ -92,7 +92,7 @@ def test_kinds_say_how_they_are_used(
     spec: ClusterSpec, tmp_path: Path, kind: str, subject: str, stem: str
 ) -> None:
     """Names, files, and a snippet that is YAML and names the files; an address is in none of them."""
-    handed = issue(spec, Asked(kind=kind), NOW, out=str(tmp_path / "out"))
+    handed = issue(spec, IssueOptions(kind=kind), NOW, out=str(tmp_path / "out"))
     assert handed.certificate.leaf.subject == subject
     assert [name.split(":")[0] for name in handed.certificate.leaf.names] == ["urn"]
     assert modes(tmp_path / "out") == {"ca.crt": "644", f"{stem}.crt": "644", f"{stem}.key": "600"}
@@ -122,7 +122,7 @@ def test_what_scrapes_is_told_the_port_for_metrics(spec: ClusterSpec) -> None:
     nodes = (replace(one, advertise="fd00::1"), replace(two, address=None, interface="eth1"), three)
     wanted = replace(spec, nodes=nodes, ports=replace(spec.ports, metrics=2381))
     documents = [
-        applications.document(wanted, issue(spec, Asked(kind=kind), NOW))
+        applications.document(wanted, issue(spec, IssueOptions(kind=kind), NOW))
         for kind in ("prometheus", "patroni")
     ]
     (job,) = yaml.safe_load(str(documents[0]["prometheus"]))["scrape_configs"]
@@ -136,7 +136,7 @@ def test_who_speaks_to_the_json_gateway_has_no_common_name(
     spec: ClusterSpec, tmp_path: Path, kind: str
 ) -> None:
     """The register, a copy of the newest and the list know it by the name it was issued under."""
-    handed = issue(spec, Asked("db", kind), NOW, out=str(tmp_path / "out"))
+    handed = issue(spec, IssueOptions("db", kind), NOW, out=str(tmp_path / "out"))
     certificate = handed.certificate.leaf.certificate
     assert len(certificate.subject.rdns) == 0
     assert certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).critical
@@ -148,7 +148,7 @@ def test_who_speaks_to_the_json_gateway_has_no_common_name(
 
 def test_one_from_before_is_told_to_be_issued_anew(spec: ClusterSpec, tmp_path: Path) -> None:
     """Patroni's had a common name once."""
-    issue(spec, Asked("patroni"), NOW)
+    issue(spec, IssueOptions("patroni"), NOW)
     meta = root(spec) / "issued" / "0001" / "issued.json"
     meta.write_text(meta.read_text().replace('"kind": ""', '"kind": "patroni"'))
 
@@ -158,7 +158,7 @@ def test_one_from_before_is_told_to_be_issued_anew(spec: ClusterSpec, tmp_path: 
         return any(line in note for note in notes)
 
     assert told()
-    issue(spec, Asked(kind="patroni"), NOW)
+    issue(spec, IssueOptions(kind="patroni"), NOW)
     assert not told()
 
 
@@ -167,7 +167,7 @@ def test_that_its_ca_is_on_its_way_out_is_told(spec: ClusterSpec) -> None:
     store = Store.beside(spec)
 
     def told() -> list[str]:
-        return [note.rpartition("; ")[2] for note in issue(spec, Asked("app"), NOW).notes]
+        return [note.rpartition("; ")[2] for note in issue(spec, IssueOptions("app"), NOW).notes]
 
     held = store.prepare(spec, NOW)
     store.save(rotation.trust_both(held, spec, NOW, {"peer"}))
@@ -180,7 +180,7 @@ def test_that_its_ca_is_on_its_way_out_is_told(spec: ClusterSpec) -> None:
 
 def test_root_is_told_and_a_long_life_is_cut(spec: ClusterSpec) -> None:
     """Nothing outlives its CA."""
-    handed = issue(spec, Asked("root", days=99_999_999_999), NOW)
+    handed = issue(spec, IssueOptions("root", days=99_999_999_999), NOW)
     held = Store.beside(spec).load()
     assert held is not None
     assert handed.certificate.leaf.not_after == held.authorities.client.not_after
@@ -190,25 +190,25 @@ def test_root_is_told_and_a_long_life_is_cut(spec: ClusterSpec) -> None:
 @pytest.mark.parametrize(
     ("asked", "said"),
     [
-        (Asked(), "--name is missing"),
-        (Asked("../x"), "--name ../x"),
-        (Asked("ca"), "--name ca"),
-        (Asked("n1"), "--name n1: that is the node n1"),
-        (Asked("etcd-server-n2"), "--name etcd-server-n2: that is the node n2"),
-        (Asked("etcdctl-n3"), "--name etcdctl-n3: that is the node n3"),
-        (Asked("x" * 65), "--name xxx"),
-        (Asked("app", kind="redis"), "--kind redis: expected apiserver, "),
-        (Asked("app", kind="kube-apiserver"), "--kind kube-apiserver: did you mean `apiserver`?"),
-        (Asked("app", usage="peer"), "--usage peer"),
-        (Asked("app", usage=""), "--usage "),
-        (Asked("app", usage="server"), "needs --names"),
-        (Asked("app", names="a b,ok"), "--names a b: neither"),
-        (Asked("app", names="::"), "--names ::"),
-        (Asked(kind="prometheus", names="a"), "https metrics port"),
-        (Asked("../x", usage="peer", names=","), r"--name .*--usage .*--names"),
+        (IssueOptions(), "--name is missing"),
+        (IssueOptions("../x"), "--name ../x"),
+        (IssueOptions("ca"), "--name ca"),
+        (IssueOptions("n1"), "--name n1: that is the node n1"),
+        (IssueOptions("etcd-server-n2"), "--name etcd-server-n2: that is the node n2"),
+        (IssueOptions("etcdctl-n3"), "--name etcdctl-n3: that is the node n3"),
+        (IssueOptions("x" * 65), "--name xxx"),
+        (IssueOptions("app", kind="redis"), "--kind redis: expected apiserver, "),
+        (IssueOptions("app", kind="kube-apiserver"), "--kind kube-apiserver: did you mean `apiserver`?"),
+        (IssueOptions("app", usage="peer"), "--usage peer"),
+        (IssueOptions("app", usage=""), "--usage "),
+        (IssueOptions("app", usage="server"), "needs --names"),
+        (IssueOptions("app", names="a b,ok"), "--names a b: neither"),
+        (IssueOptions("app", names="::"), "--names ::"),
+        (IssueOptions(kind="prometheus", names="a"), "https metrics port"),
+        (IssueOptions("../x", usage="peer", names=","), r"--name .*--usage .*--names"),
     ],
 )
-def test_bad_input_changes_nothing(spec: ClusterSpec, asked: Asked, said: str) -> None:
+def test_bad_input_changes_nothing(spec: ClusterSpec, asked: IssueOptions, said: str) -> None:
     """Everything that is wrong is said at once."""
     before = contents(root(spec))
     with pytest.raises(UsageError, match=said):
@@ -221,21 +221,21 @@ def test_a_bad_request_or_folder_changes_nothing(spec: ClusterSpec, tmp_path: Pa
     (tmp_path / "file").write_text("x")
     before = contents(tmp_path)
     with pytest.raises(UsageError, match="--csr"):
-        issue(spec, Asked("app"), NOW, csr=str(tmp_path / "none"))
+        issue(spec, IssueOptions("app"), NOW, csr=str(tmp_path / "none"))
     with pytest.raises(UsageError, match="is no request"):
-        issue(spec, Asked("app"), NOW, csr=str(tmp_path / "file"))
+        issue(spec, IssueOptions("app"), NOW, csr=str(tmp_path / "file"))
     with pytest.raises(UsageError, match="is no folder"):
-        issue(spec, Asked("app"), NOW, out=str(tmp_path / "file" / "out"))
+        issue(spec, IssueOptions("app"), NOW, out=str(tmp_path / "file" / "out"))
     assert contents(tmp_path) == before
 
 
 def test_the_line_that_makes_another_repeats_what_was_asked_for(spec: ClusterSpec, tmp_path: Path) -> None:
     """Kind, usages, names, and that there was a request."""
-    asked = Asked("a", "patroni", "server,client", "b.example.net,10.0.0.9")
+    asked = IssueOptions("a", "patroni", "server,client", "b.example.net,10.0.0.9")
     assert issue(spec, asked, NOW).certificate.reissue_command() == (
         "certs.issue --name a --kind patroni --usage server,client --names 10.0.0.9,b.example.net"
     )
-    made = issue(spec, Asked("app"), NOW, csr=csr(tmp_path)).certificate
+    made = issue(spec, IssueOptions("app"), NOW, csr=csr(tmp_path)).certificate
     assert made.reissue_command() == "certs.issue --name app --csr FILE"
 
 
@@ -243,7 +243,7 @@ def test_without_a_ca_nothing_is_made(tmp_path: Path) -> None:
     """A CA that nobody trusts would be worse than none."""
     spec = replace(cluster(), source=tmp_path / "inventory.yaml")
     with pytest.raises(Refused, match="there are no certificates of demo here") as caught:
-        issue(spec, Asked("app"), NOW)
+        issue(spec, IssueOptions("app"), NOW)
     first = caught.value.hint.split("`")[1]
     assert first == "certs.restore --from-hosts"
     assert "for a new cluster `certs.init`" in caught.value.hint
@@ -253,21 +253,21 @@ def test_without_a_ca_nothing_is_made(tmp_path: Path) -> None:
 def test_only_our_own_predecessors_are_written_over(spec: ClusterSpec, tmp_path: Path) -> None:
     """Anything else is refused, before the register is touched; a link is never followed."""
     out = tmp_path / "out"
-    issue(spec, Asked("app"), NOW, out=str(out))
+    issue(spec, IssueOptions("app"), NOW, out=str(out))
     first = (out / "app.key").read_bytes()
-    issue(spec, Asked("app"), NOW, out=str(out))
+    issue(spec, IssueOptions("app"), NOW, out=str(out))
     assert (out / "app.key").read_bytes() != first
-    issue(spec, Asked("app"), NOW, out=str(out))
+    issue(spec, IssueOptions("app"), NOW, out=str(out))
     assert [path.name for path in sorted(out.iterdir())] == ["app.crt", "app.key", "ca.crt"]
     for name in ("app.key", "app.crt", "ca.crt"):
         kept, before = (out / name).read_bytes(), len(issued(root(spec)))
         (out / name).write_bytes(b"mine")
         with pytest.raises(Refused, match=name):
-            issue(spec, Asked("app"), NOW, out=str(out))
+            issue(spec, IssueOptions("app"), NOW, out=str(out))
         (out / name).unlink()
         (out / name).symlink_to(tmp_path / "elsewhere")
         with pytest.raises(Refused, match=name):
-            issue(spec, Asked("app"), NOW, out=str(out))
+            issue(spec, IssueOptions("app"), NOW, out=str(out))
         (out / name).unlink()
         (out / name).write_bytes(kept)
         assert len(issued(root(spec))) == before
@@ -275,7 +275,7 @@ def test_only_our_own_predecessors_are_written_over(spec: ClusterSpec, tmp_path:
 
 def test_a_request_gives_all_but_the_key(spec: ClusterSpec, tmp_path: Path) -> None:
     """The register has none, and what is printed says whose it is."""
-    handed = issue(spec, Asked("app"), NOW, out=str(tmp_path / "out"), csr=csr(tmp_path))
+    handed = issue(spec, IssueOptions("app"), NOW, out=str(tmp_path / "out"), csr=csr(tmp_path))
     assert modes(tmp_path / "out") == {"app.crt": "644", "ca.crt": "644"}
     assert issued(root(spec))[0].credential is None
     text, document = applications.exported(spec, export(spec, NOW, out=str(tmp_path / "again"), name="app"))
@@ -283,7 +283,7 @@ def test_a_request_gives_all_but_the_key(spec: ClusterSpec, tmp_path: Path) -> N
     assert "app.key" not in text
     assert f"--key={sections.OWN_KEY}" in str(document["etcdctl"])
     assert "kubeadm" not in document
-    issue(spec, Asked(kind="apiserver"), NOW, csr=csr(tmp_path))
+    issue(spec, IssueOptions(kind="apiserver"), NOW, csr=csr(tmp_path))
     _, theirs = applications.exported(spec, export(spec, NOW, out=str(tmp_path / "api"), name="apiserver"))
     assert f"{sections.OWN_KEY} → /etc/kubernetes" in str(theirs["kubeadm"])
     assert handed.certificate.leaf.subject == "app"
@@ -291,8 +291,8 @@ def test_a_request_gives_all_but_the_key(spec: ClusterSpec, tmp_path: Path) -> N
 
 def test_a_damaged_register_is_named(spec: ClusterSpec) -> None:
     """Each file of an entry belongs to the others, and a key is its owner's alone."""
-    issue(spec, Asked("app"), NOW)
-    issue(spec, Asked("other"), NOW)
+    issue(spec, IssueOptions("app"), NOW)
+    issue(spec, IssueOptions("other"), NOW)
     one, other = root(spec) / "issued" / "0001", root(spec) / "issued" / "0002"
     (one / "app.key").chmod(0o640)
     with pytest.raises(UsageError, match=r"app\.key is open to other users"):
@@ -327,7 +327,7 @@ def test_export_prints_kubeadms_section_where_it_may_be_meant(
     spec: ClusterSpec, tmp_path: Path, kind: str
 ) -> None:
     """With the operator's and kube-apiserver's; another application has no use for it."""
-    issue(spec, Asked("app", kind), NOW)
+    issue(spec, IssueOptions("app", kind), NOW)
     text, document = applications.exported(spec, export(spec, NOW, out=str(tmp_path / "app"), name="app"))
     assert "kubeadm" not in document
     assert "ClusterConfiguration" not in text
@@ -336,8 +336,8 @@ def test_export_prints_kubeadms_section_where_it_may_be_meant(
 
 def test_the_line_that_makes_another_has_the_same_flags(spec: ClusterSpec) -> None:
     """The register knows the days that were asked for; of one that was entered before it did, none are named."""
-    issue(spec, Asked("short", "patroni", days=7), NOW)
-    issue(spec, Asked("usual", usage="client,server", names="a.example"), NOW)
+    issue(spec, IssueOptions("short", "patroni", days=7), NOW)
+    issue(spec, IssueOptions("usual", usage="client,server", names="a.example"), NOW)
     short, usual = issued(root(spec))
     assert short.reissue_command() == "certs.issue --name short --kind patroni --days 7"
     assert usual.reissue_command() == "certs.issue --name usual --usage server,client --names a.example"
@@ -370,7 +370,7 @@ def test_export_issues_an_operator_once(spec: ClusterSpec, tmp_path: Path) -> No
 def test_export_gives_nothing_that_members_refuse(spec: ClusterSpec, tmp_path: Path) -> None:
     """Revoked or ended: an application's is refused, the operator's is issued anew."""
     for name in ("app", "operator"):
-        one = issue(spec, Asked(name), NOW).certificate
+        one = issue(spec, IssueOptions(name), NOW).certificate
         store = Store.beside(spec)
         held = store.load()
         assert held is not None
@@ -392,5 +392,5 @@ def test_a_request_far_too_large_is_not_read(spec: ClusterSpec, tmp_path: Path) 
     """It is another file; nothing is issued."""
     (tmp_path / "big.csr").write_bytes(b"0" * 70_000)
     with pytest.raises(UsageError, match="at most 64 KiB are read"):
-        issue(spec, Asked("app"), NOW, csr=str(tmp_path / "big.csr"))
+        issue(spec, IssueOptions("app"), NOW, csr=str(tmp_path / "big.csr"))
     assert not issued(root(spec))

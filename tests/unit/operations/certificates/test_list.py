@@ -19,7 +19,7 @@ from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.list import certs
 from etcdctl_remote.operations.certificates.metrics import exposition
 from etcdctl_remote.operations.session import Session
-from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.crl import Revoked, revoke
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.rotation import advanced, trust_both
@@ -149,7 +149,7 @@ def test_it_only_reads(folder: Path) -> None:
     """So it works on a connection that refuses everything else."""
     stored(folder)
     found = opened(folder)
-    issue(found.cluster, Asked("billing"), datetime.now(UTC))
+    issue(found.cluster, IssueOptions("billing"), datetime.now(UTC))
     report = certs(found)
     assert report.rows[-1].role == "application"
     for host in found.fleet.hosts.values():
@@ -163,7 +163,7 @@ def test_what_applications_use_is_in_the_list(folder: Path) -> None:
     found = opened(folder)
     store = Store.beside(found.cluster)
     made = {
-        name: [issue(found.cluster, Asked(name), datetime.now(UTC)).certificate.leaf for _ in range(2)]
+        name: [issue(found.cluster, IssueOptions(name), datetime.now(UTC)).certificate.leaf for _ in range(2)]
         for name in ("app", "gone")
     }
     held = store.load()

@@ -11,7 +11,7 @@ import pytest
 
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.certificates.judging import judge
-from etcdctl_remote.observed.certificates.verdicts import Fault, Report, Row, Sight, Verdict
+from etcdctl_remote.observed.certificates.verdicts import Fault, Report, Row, Survey, Verdict
 from etcdctl_remote.operations import prometheus
 from etcdctl_remote.operations.certificates import metrics
 from tests.unit.observed.sights import BORN, healthy, with_files
@@ -19,7 +19,7 @@ from tests.unit.observed.sights import BORN, healthy, with_files
 LINE = re.compile(r'([a-z_]+)\{((?:[a-z_]+="(?:[^"\\\n]|\\[\\"n])*",?)*)\} (-?\d+)')
 
 
-def report(sight: Sight | None = None) -> Report:
+def report(sight: Survey | None = None) -> Report:
     sight = sight or healthy()
     return Report("demo", BORN, judge(sight), unreachable={"n9": "gone"})
 

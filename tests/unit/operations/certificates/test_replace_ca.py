@@ -15,7 +15,7 @@ from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.pki import chain
-from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.generation import State
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.plan.steps.node import RestartEtcd
@@ -103,7 +103,7 @@ def test_clients_are_warned_with_the_day(found: Found) -> None:
 def test_applications_with_certificates_of_the_old_ca_are_named(found: Found) -> None:
     """With their last day, for whoever has to issue them anew; replacing the peer CA concerns none of them."""
     town = found()
-    issue(town.cluster, Asked("billing", "", "client", "", 30), datetime.now(UTC))
+    issue(town.cluster, IssueOptions("billing", "", "client", "", 30), datetime.now(UTC))
     notes = "\n".join(town.replace_ca(dry_run=True).notes)
     assert (
         "to be issued anew before that, once members have certificates of the new CA: billing (serial "

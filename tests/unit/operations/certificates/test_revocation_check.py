@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.observed.certificates.refusal import Taken
+from etcdctl_remote.observed.certificates.acceptance import Acceptance
 from etcdctl_remote.operations.certificates import revocation_check
-from etcdctl_remote.operations.certificates.revocation import Wanted
+from etcdctl_remote.operations.certificates.revocation import RevokeOptions
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.inspect import read_leaf
@@ -21,27 +21,27 @@ from .test_revoke import app, elsewhere, targets, wish
 
 
 def proving(
-    want: Wish, monkeypatch: pytest.MonkeyPatch, answers: dict[tuple[str, bool, str], Sequence[Taken]]
+    want: Wish, monkeypatch: pytest.MonkeyPatch, answers: dict[tuple[str, bool, str], Sequence[Acceptance]]
 ) -> list[Credential]:
     """Answer by (node, whether revoked, protocol): refused if revoked, else accepted, unless said otherwise."""
     good = [c.certificate_pem for c in want.generation.credentials.values()]
     shown: list[Credential] = []
 
-    def taken(host: Any, address: str, port: int, own: Credential, protocol: str) -> Taken:
+    def taken(host: Any, address: str, port: int, own: Credential, protocol: str) -> Acceptance:
         revoked = own.certificate_pem not in good
         if revoked:
             shown.append(own)
         said = list(answers.get((host.name, revoked, protocol), ()))
         if not said:
-            return Taken(not revoked, "as it should")
+            return Acceptance(not revoked, "as it should")
         answers[host.name, revoked, protocol] = said[1:] or said
         return said[0]
 
-    monkeypatch.setattr(revocation_check, "taken", taken)
+    monkeypatch.setattr(revocation_check, "probe", taken)
     return shown
 
 
-def prove(want: Wish, wanted: Wanted) -> None:
+def prove(want: Wish, wanted: RevokeOptions) -> None:
     opened = session(*(Canned(node.name) for node in want.cluster.nodes), spec=want.cluster)
     revocation_check.prove(opened, want.generation, targets(want, wanted))
 
@@ -49,21 +49,21 @@ def prove(want: Wish, wanted: Wanted) -> None:
 @pytest.mark.parametrize(
     ("key", "answer", "said"),
     [
-        (("n2", True, "h2"), Taken(True, "answered"), r"port 2379 \(gRPC\) accepts it"),
-        (("n2", True, "http/1.1"), Taken(True, "answered"), r"port 2379 \(HTTP\) accepts it"),
-        (("n2", True, "h2"), Taken(None, "it did not answer in time"), "cannot be told to refuse it"),
-        (("n2", False, "h2"), Taken(False, "closed"), "does not accept a good certificate: closed"),
+        (("n2", True, "h2"), Acceptance(True, "answered"), r"port 2379 \(gRPC\) accepts it"),
+        (("n2", True, "http/1.1"), Acceptance(True, "answered"), r"port 2379 \(HTTP\) accepts it"),
+        (("n2", True, "h2"), Acceptance(None, "it did not answer in time"), "cannot be told to refuse it"),
+        (("n2", False, "h2"), Acceptance(False, "closed"), "does not accept a good certificate: closed"),
     ],
 )
 def test_one_member_that_errs_fails_it_all(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: tuple[str, bool, str], answer: Taken, said: str
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: tuple[str, bool, str], answer: Acceptance, said: str
 ) -> None:
     """It is named, with what it did; silence is no refusal."""
     want = wish(tmp_path)
     app(want)
     proving(want, monkeypatch, {key: (answer,)})
     with pytest.raises(Failed, match=said) as caught:
-        prove(want, Wanted("app"))
+        prove(want, RevokeOptions("app"))
     assert list(caught.value.by_host) == ["n2"]
     assert caught.value.exit_code == 1
 
@@ -74,9 +74,9 @@ def test_the_certificate_itself_is_shown_where_its_key_is_here(
     """To every member, in both protocols; who is busy is asked again."""
     want = wish(tmp_path)
     one = app(want)
-    busy = (Taken(None, "it did not answer in time"), Taken(False, "closed"))
+    busy = (Acceptance(None, "it did not answer in time"), Acceptance(False, "closed"))
     shown = proving(want, monkeypatch, {("n1", True, "h2"): busy})
-    prove(want, Wanted("app"))
+    prove(want, RevokeOptions("app"))
     assert shown == [one.credential] * 7
 
 
@@ -85,7 +85,7 @@ def test_a_twin_is_shown_where_it_is_not(tmp_path: Path, monkeypatch: pytest.Mon
     want = wish(tmp_path)
     shown = proving(want, monkeypatch, {})
     before = set(tmp_path.rglob("*"))
-    prove(want, Wanted(serial="abc"))
+    prove(want, RevokeOptions(serial="abc"))
     leaves = [read_leaf(own.certificate_pem, own.key_pem) for own in shown]
     assert {(leaf.serial, leaf.key_matches) for leaf in leaves} == {("abc", True)}
     authorities = want.generation.authorities
@@ -101,4 +101,4 @@ def test_without_any_key_it_is_not_said_to_be_proven(tmp_path: Path, monkeypatch
     want, _ = elsewhere(wish(tmp_path))
     proving(want, monkeypatch, {})
     with pytest.raises(Failed, match="is not proven"):
-        prove(want, Wanted(serial="abc"))
+        prove(want, RevokeOptions(serial="abc"))

@@ -17,14 +17,14 @@ from etcdctl_remote.acquire import Archive
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.operations.certificates.revocation import Wanted, found, listed
+from etcdctl_remote.operations.certificates.revocation import RevokeOptions, found, listed
 from etcdctl_remote.operations.certificates.revoke import FIRST, LATER, OPEN
 from etcdctl_remote.operations.certificates.revoke import plan as plan_revocation
 from etcdctl_remote.operations.rollout import planner as converge
 from etcdctl_remote.operations.rollout import switch_certificates
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.pki import crl
-from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Authority, load_key
 from etcdctl_remote.pki.generation import Due, Generation
 from etcdctl_remote.pki.issued import Issued
@@ -69,10 +69,10 @@ def deployed(want: Wish) -> World:
 
 
 def app(want: Wish, name: str = "app") -> Issued:
-    return issue(want.cluster, Asked(name), NOW).certificate
+    return issue(want.cluster, IssueOptions(name), NOW).certificate
 
 
-def targets(want: Wish, wanted: Wanted, now: datetime = NOW) -> Any:
+def targets(want: Wish, wanted: RevokeOptions, now: datetime = NOW) -> Any:
     return found(Store.beside(want.cluster).root, held(want), wanted, now)
 
 
@@ -80,7 +80,7 @@ def planner(before: Generation, chosen: Any) -> Any:
     return partial(plan_revocation, held=before, targets=chosen)
 
 
-def revoking(want: Wish, wanted: Wanted) -> tuple[Wish, Any]:
+def revoking(want: Wish, wanted: RevokeOptions) -> tuple[Wish, Any]:
     """What is wanted then, saved, and what is revoked."""
     before, chosen = held(want), targets(want, wanted)
     later = replace(before, revocations=listed(before, chosen, wanted, NOW), issued=("revoked",))
@@ -97,7 +97,7 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
     want = wish(tmp_path)
     world = deployed(want)
     app(want), app(want, "other")
-    first, plan = revoking(want, Wanted("app"))
+    first, plan = revoking(want, RevokeOptions("app"))
     todo = plan(first, world.observe())
     assert sorted(restarts(todo)) == ["n1", "n2", "n3"]
     assert [note for note in (CLIENTS, LATER, OPEN) if note in todo.notes] == [CLIENTS, OPEN]
@@ -108,7 +108,7 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
     assert not plan(first, world.observe())
     assert not converge.plan(first, world.observe())
 
-    second, plan = revoking(want, Wanted("other"))
+    second, plan = revoking(want, RevokeOptions("other"))
     todo = plan(second, world.observe())
     assert todo
     assert restarts(todo) == []
@@ -116,7 +116,7 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
     assert [stage.title for stage in todo.stages] == [
         f"Switch {name} to its new list of revoked certificates" for name in ("n1", "n2", "n3")
     ]
-    assert switch_certificates.turning(todo) == ("n1", "n2", "n3"), (
+    assert switch_certificates.switching(todo) == ("n1", "n2", "n3"), (
         "known again as what changes under a running member"
     )
     assert all(len(stage.hosts) == 1 for stage in todo.stages)
@@ -128,12 +128,12 @@ def test_killed_after_each_step_the_rest_is_planned(tmp_path: Path) -> None:
     want = wish(tmp_path)
     start = deployed(want)
     app(want)
-    later, plan = revoking(want, Wanted("app"))
+    later, plan = revoking(want, RevokeOptions("app"))
     total = plan(later, start.observe()).changes
     for cut in range(total):
         world = deployed(want)
         run(replace(todo := plan(later, world.observe()), stages=todo.stages[:cut]), world)
-        again = planner(later.generation, targets(want, Wanted("app")))
+        again = planner(later.generation, targets(want, RevokeOptions("app")))
         run(again(later, world.observe()), world)
         assert not again(later, world.observe())
         assert world.has_quorum()
@@ -144,9 +144,9 @@ def test_the_first_list_of_peers_is_said_to_be_that(tmp_path: Path) -> None:
     want = wish(tmp_path)
     world = deployed(want)
     app(want)
-    later, plan = revoking(want, Wanted("app"))
+    later, plan = revoking(want, RevokeOptions("app"))
     run(plan(later, world.observe()), world)
-    later, plan = revoking(want, Wanted(serial="abc"))
+    later, plan = revoking(want, RevokeOptions(serial="abc"))
     todo = plan(later, world.observe())
     assert sorted(restarts(todo)) == ["n1", "n2", "n3"]
     assert FIRST.format("peers") in todo.notes
@@ -164,7 +164,7 @@ def test_every_release_refuses_what_is_revoked(tmp_path: Path, release: str) -> 
         if host.endpoint
     }
     app(want)
-    later, plan = revoking(want, Wanted("app"))
+    later, plan = revoking(want, RevokeOptions("app"))
     assert sorted(restarts(plan(later, replace(now, hosts=hosts)))) == ["n1", "n2", "n3"]
 
 
@@ -173,7 +173,7 @@ def test_without_a_quorum_or_a_cluster_nothing_is_done(tmp_path: Path) -> None:
     want = wish(tmp_path)
     world = deployed(want)
     app(want)
-    later, plan = revoking(want, Wanted("app"))
+    later, plan = revoking(want, RevokeOptions("app"))
     with pytest.raises(Refused, match="does not run yet"):
         plan(later, bare(want).observe())
     world.stop_all()
@@ -187,9 +187,9 @@ def test_what_else_is_to_do_goes_along_and_is_said(tmp_path: Path) -> None:
     world = deployed(want)
     one = app(want)
     changed = replace(want, cluster=wish(tmp_path, extra="settings: {heartbeat-interval: 150}").cluster)
-    later, plan = revoking(changed, Wanted("app"))
+    later, plan = revoking(changed, RevokeOptions("app"))
     assert any("goes along" in note for note in plan(later, world.observe()).notes)
-    unknown = planner(held(want), targets(want, Wanted(serial="abc")))
+    unknown = planner(held(want), targets(want, RevokeOptions(serial="abc")))
     with pytest.raises(Refused, match="may still use a certificate"):
         unknown(later, world.observe())
     assert one.leaf.serial in held(want).revocations.serials
@@ -200,13 +200,13 @@ def test_a_certificate_that_a_node_uses_is_refused(tmp_path: Path) -> None:
     want = wish(tmp_path)
     leaf = held(want).leaf("n2", Kind.PEER)
     with pytest.raises(Refused, match="the peer certificate that n2 uses") as caught:
-        targets(want, Wanted(serial=leaf.serial))
+        targets(want, RevokeOptions(serial=leaf.serial))
     assert "rotate-certs --node n2 --force" in caught.value.hint
     with pytest.raises(Refused, match="is a CA"):
-        targets(want, Wanted(serial=f"{held(want).authorities.peer.parsed.serial_number:x}"))
+        targets(want, RevokeOptions(serial=f"{held(want).authorities.peer.parsed.serial_number:x}"))
     store = Store.beside(want.cluster)
     store.save(store.prepare(want.cluster, NOW, Due(force=True)))
-    (target,) = targets(want, Wanted(serial=leaf.serial))
+    (target,) = targets(want, RevokeOptions(serial=leaf.serial))
     assert (target.revoked.ports, target.accounted) == (("peer",), False)
     assert target.credential is not None
     assert "peer certificate of n2" in str(target)
@@ -216,23 +216,23 @@ def test_one_ca_for_all_means_one_list_for_all(tmp_path: Path) -> None:
     """An application's certificate would be accepted on the peer port, too."""
     want = wish(tmp_path, extra="pki: {peer_ca: same}")
     app(want)
-    later, _ = revoking(want, Wanted("app"))
+    later, _ = revoking(want, RevokeOptions("app"))
     assert set(later.generation.revocations.files) == {"ca.crl", "peer-ca.crl"}
 
 
 @pytest.mark.parametrize(
     ("wanted", "said"),
     [
-        (Wanted(), "one of --name and --serial"),
-        (Wanted("app", "77"), "one of --name and --serial"),
-        (Wanted("nobody"), "there are: app"),
-        (Wanted(serial="xyz"), "--serial xyz"),
-        (Wanted(serial="-1"), "--serial -1"),
-        (Wanted(serial="0"), "--serial 0"),
-        (Wanted(serial="f" * 41), "is no serial"),
+        (RevokeOptions(), "one of --name and --serial"),
+        (RevokeOptions("app", "77"), "one of --name and --serial"),
+        (RevokeOptions("nobody"), "there are: app"),
+        (RevokeOptions(serial="xyz"), "--serial xyz"),
+        (RevokeOptions(serial="-1"), "--serial -1"),
+        (RevokeOptions(serial="0"), "--serial 0"),
+        (RevokeOptions(serial="f" * 41), "is no serial"),
     ],
 )
-def test_bad_input_is_told(tmp_path: Path, wanted: Wanted, said: str) -> None:
+def test_bad_input_is_told(tmp_path: Path, wanted: RevokeOptions, said: str) -> None:
     want = wish(tmp_path)
     app(want)
     with pytest.raises(UsageError, match=said):
@@ -251,20 +251,20 @@ def test_serials_are_read_as_others_write_them(tmp_path: Path) -> None:
         f"serial={padded}",
         ":".join(padded[i : i + 2] for i in range(0, 40, 2)),
     ):
-        (target,) = targets(want, Wanted(serial=text))
+        (target,) = targets(want, RevokeOptions(serial=text))
         assert (target.revoked.name, target.revoked.serial) == ("app", serial)
 
 
 def test_by_name_all_that_has_not_ended_is_revoked(tmp_path: Path) -> None:
     """An expired one needs no list; if nothing else is left, that is said."""
     want = wish(tmp_path)
-    short = issue(want.cluster, Asked("app", days=1), NOW).certificate.leaf.serial
+    short = issue(want.cluster, IssueOptions("app", days=1), NOW).certificate.leaf.serial
     later = NOW + timedelta(days=2)
-    for wanted in (Wanted("app"), Wanted(serial=short)):
+    for wanted in (RevokeOptions("app"), RevokeOptions(serial=short)):
         with pytest.raises(UsageError, match="every member refuses it already"):
             targets(want, wanted, later)
     serials = {app(want).leaf.serial, app(want).leaf.serial}
-    assert {target.revoked.serial for target in targets(want, Wanted("app"), later)} == serials
+    assert {target.revoked.serial for target in targets(want, RevokeOptions("app"), later)} == serials
 
 
 # -- a CA whose key is elsewhere -------------------------------------------------------------------
@@ -294,28 +294,28 @@ def test_without_the_key_the_owners_list_is_taken(tmp_path: Path) -> None:
     want = wish(tmp_path)
     serial = app(want).leaf.serial
     want, ca = elsewhere(want)
-    chosen = targets(want, Wanted("app"))
+    chosen = targets(want, RevokeOptions("app"))
     with pytest.raises(Refused, match="no list can be signed") as caught:
-        listed(want.generation, chosen, Wanted("app"), NOW)
+        listed(want.generation, chosen, RevokeOptions("app"), NOW)
     assert "--crl FILE" in caught.value.hint
     path = tmp_path / "owner.crl"
     path.write_bytes(owners(ca, serial, "77"))
-    lists = listed(want.generation, chosen, Wanted("app", crl=str(path)), NOW)
+    lists = listed(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
     assert lists.serials == {serial, "77"}
     assert crl.serials(lists.files["ca.crl"]) == {serial, "77"}
 
     path.write_bytes(owners(ca, serial))
     kept = replace(want.generation, revocations=lists)
     with pytest.raises(UsageError, match="77 is revoked, and not in it"):
-        listed(kept, chosen, Wanted("app", crl=str(path)), NOW)
+        listed(kept, chosen, RevokeOptions("app", crl=str(path)), NOW)
     path.write_bytes(owners(ca, "77"))
     with pytest.raises(UsageError, match="is not in it"):
-        listed(want.generation, chosen, Wanted("app", crl=str(path)), NOW)
+        listed(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
     path.write_bytes(owners(ca, serial, want.generation.leaf("n1", Kind.SERVER).serial))
     with pytest.raises(Refused, match="server of n1"):
-        listed(want.generation, chosen, Wanted("app", crl=str(path)), NOW)
+        listed(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
     path.write_bytes(owners(held(want).authorities.peer, serial))
     with pytest.raises(UsageError, match="accepted on the client port all the same"):
-        listed(want.generation, chosen, Wanted("app", crl=str(path)), NOW)
+        listed(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
     with pytest.raises(UsageError, match="--crl"):
-        listed(want.generation, chosen, Wanted("app", crl=str(tmp_path / "none")), NOW)
+        listed(want.generation, chosen, RevokeOptions("app", crl=str(tmp_path / "none")), NOW)

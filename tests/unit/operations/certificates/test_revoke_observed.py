@@ -12,15 +12,15 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.observed.certificates.refusal import Taken
+from etcdctl_remote.observed.certificates.acceptance import Acceptance
 from etcdctl_remote.operations.certificates import revocation_check
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.operations.certificates.revocation import Wanted
+from etcdctl_remote.operations.certificates.revocation import RevokeOptions
 from etcdctl_remote.operations.certificates.revoke import FIRST, KNOWN_THERE, OPEN, UNKNOWN, revoke
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.pki import crl
-from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Authority, Credential
 from etcdctl_remote.pki.crl import Revocations, Revoked
 from etcdctl_remote.plan.step import Plan
@@ -31,7 +31,7 @@ UNHEARD = "7F935E19AABBCCDDEEFF0011"
 
 
 def planned(found: Town, serial: str = UNHEARD) -> Plan:
-    return revoke(found.session(), consent(found.shown, dry_run=True), Wanted(serial=serial))
+    return revoke(found.session(), consent(found.shown, dry_run=True), RevokeOptions(serial=serial))
 
 
 def test_a_serial_nobody_knows_is_revoked_where_nothing_else_is_to_do(tmp_path: Path) -> None:
@@ -107,7 +107,7 @@ def test_the_list_of_a_node_leads_out(tmp_path: Path) -> None:
     found = town(tmp_path)
     newer = behind(found)
     agreed = consent(found.shown, dry_run=True)
-    todo = revoke(found.session(), agreed, Wanted(serial="def", crl=str(newer)))
+    todo = revoke(found.session(), agreed, RevokeOptions(serial="def", crl=str(newer)))
     assert "certificate (serial def)" in todo.title
 
 
@@ -122,13 +122,13 @@ def refusing(monkeypatch: pytest.MonkeyPatch, found: Town) -> set[int]:
     good = [one.certificate_pem for one in found.held.credentials.values()]
     dialled_with: set[int] = set()
 
-    def taken(host: Any, address: str, port: int, own: Credential, protocol: str) -> Taken:
+    def taken(host: Any, address: str, port: int, own: Credential, protocol: str) -> Acceptance:
         if own.certificate_pem in good:
-            return Taken(True, "answered")
+            return Acceptance(True, "answered")
         dialled_with.add(port)
-        return Taken(False, "closed")
+        return Acceptance(False, "closed")
 
-    monkeypatch.setattr(revocation_check, "taken", taken)
+    monkeypatch.setattr(revocation_check, "probe", taken)
     return dialled_with
 
 
@@ -140,14 +140,14 @@ def test_a_list_is_taken_in_where_no_node_needs_it(
     found = town(tmp_path)
     newer = behind(found)
     ports = refusing(monkeypatch, found)
-    wanted = Wanted(serial=serial, crl=str(newer))
+    wanted = RevokeOptions(serial=serial, crl=str(newer))
     agreed = consent(found.shown, dry_run=True)
     assert KNOWN_THERE in revoke(found.session(), agreed, wanted).notes
     assert found.held.revocations.serials == {"abc"}, "a dry run takes nothing in"
     assert not revoke(found.session(), consent(found.shown), wanted)
     assert found.held.revocations.serials == {"abc", "def"}
     assert not deployed(found)
-    assert not revoke(found.session(), consent(found.shown), Wanted(serial="def"))
+    assert not revoke(found.session(), consent(found.shown), RevokeOptions(serial="def"))
     assert ports == {2379}, "no list of peers holds it"
 
 
@@ -156,7 +156,7 @@ def test_without_a_list_what_nodes_refuse_already_is_saved_too(
 ) -> None:
     """An application's, that the older store knows: a new list is signed, and nobody is asked for a name."""
     found = town(tmp_path)
-    serial = issue(found.cluster, Asked("app"), datetime.now(UTC)).certificate.leaf.serial
+    serial = issue(found.cluster, IssueOptions("app"), datetime.now(UTC)).certificate.leaf.serial
     ship(found, "abc")
     root, kept = found.store.root, found.store.root.with_name("kept")
     shutil.copytree(root, kept, symlinks=True)
@@ -165,7 +165,11 @@ def test_without_a_list_what_nodes_refuse_already_is_saved_too(
     kept.rename(root)
     unchecked(monkeypatch)
     refusing(monkeypatch, found)
-    assert set(revoke(found.session(), consent(found.shown), Wanted("app")).hosts) == {"n1", "n2", "n3"}
+    assert set(revoke(found.session(), consent(found.shown), RevokeOptions("app")).hosts) == {
+        "n1",
+        "n2",
+        "n3",
+    }
     assert found.held.revocations.serials == {"abc", serial}
     assert not deployed(found)
 
@@ -195,11 +199,11 @@ def test_a_store_without_two_lists_takes_in_both(tmp_path: Path, monkeypatch: py
         deployed(found)
     assert "`certs.revoke --serial 77 --crl ca.crl,peer-ca.crl` takes in" in caught.value.hint
     ports = refusing(monkeypatch, found)
-    one = Wanted(serial="abc", crl=str(lists["ca.crl"]))
+    one = RevokeOptions(serial="abc", crl=str(lists["ca.crl"]))
     with pytest.raises(Refused, match="older than a revocation") as caught:
         revoke(found.session(), consent(found.shown), one)
     assert "`certs.revoke --serial 77 --crl ca.crl,peer-ca.crl` takes in" in caught.value.hint
-    both = Wanted(serial="77", crl=",".join(map(str, lists.values())))
+    both = RevokeOptions(serial="77", crl=",".join(map(str, lists.values())))
     assert not revoke(found.session(), consent(found.shown), both)
     assert {(entry.serial, entry.ports) for entry in found.held.revocations.entries} == {
         ("abc", ("client",)),
@@ -223,13 +227,13 @@ def test_a_serial_nobody_knows_takes_the_name_of_the_cluster(
         ("other", "--confirm other is not the cluster's name"),
     ):
         with pytest.raises(UsageError, match=said):
-            revoke(found.session(), consent(found.shown, confirm=given), Wanted(serial=UNHEARD))
+            revoke(found.session(), consent(found.shown, confirm=given), RevokeOptions(serial=UNHEARD))
     assert found.world.done == []
     assert found.held.revocations.serials == frozenset()
     assert UNKNOWN in found.shown[-1].notes
-    assert revoke(found.session(), consent(found.shown, confirm="demo"), Wanted(serial=UNHEARD))
+    assert revoke(found.session(), consent(found.shown, confirm="demo"), RevokeOptions(serial=UNHEARD))
     assert found.held.revocations.serials == {UNHEARD.lower()}
-    assert not revoke(found.session(), consent(found.shown), Wanted(serial=UNHEARD))
+    assert not revoke(found.session(), consent(found.shown), RevokeOptions(serial=UNHEARD))
 
 
 def test_a_list_that_nobody_can_read_is_put_right(tmp_path: Path) -> None:

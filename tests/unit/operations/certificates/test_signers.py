@@ -15,17 +15,17 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from etcdctl_remote.desired.inventory.model import CaKeySpec, ClusterSpec, ExternalSpec, PkiSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.certificates.judging import judge
-from etcdctl_remote.observed.certificates.verdicts import Sight, Verdict
+from etcdctl_remote.observed.certificates.verdicts import Survey, Verdict
 from etcdctl_remote.operations.certificates.export import export
 from etcdctl_remote.operations.certificates.init import Imports, certs_init
-from etcdctl_remote.operations.certificates.issue import Handed, issue
-from etcdctl_remote.operations.certificates.revocation import Wanted, found, listed, refuse_bad_input
+from etcdctl_remote.operations.certificates.issue import Issuance, issue
+from etcdctl_remote.operations.certificates.revocation import RevokeOptions, found, listed, refuse_bad_input
 from etcdctl_remote.pki import chain, crl
-from etcdctl_remote.pki.applications import Asked
+from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Credential
+from etcdctl_remote.pki.delivery import holders
 from etcdctl_remote.pki.generation import Generation
-from etcdctl_remote.pki.given import holders
-from etcdctl_remote.pki.issued import accounted, issued
+from etcdctl_remote.pki.issued import for_listing, issued
 from etcdctl_remote.pki.keyring import Keyring
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
@@ -110,8 +110,8 @@ def asking(spec: ClusterSpec, types: str = RIGHT) -> tuple[Keyring, Person]:
     return Keyring(spec.pki.ca_key, person), person
 
 
-def issuing(spec: ClusterSpec, name: str = "app", *, out: str = "", csr: str = "") -> Handed:
-    return issue(spec, Asked(name), datetime.now(UTC), out=out, csr=csr)
+def issuing(spec: ClusterSpec, name: str = "app", *, out: str = "", csr: str = "") -> Issuance:
+    return issue(spec, IssueOptions(name), datetime.now(UTC), out=out, csr=csr)
 
 
 def request(folder: Path) -> str:
@@ -137,8 +137,8 @@ def test_a_sealed_key_is_opened_once(sealed: ClusterSpec, tmp_path: Path) -> Non
     """For a key made here, for a request, and for the operator that an export issues at need."""
     now = datetime.now(UTC)
     keys, person = asking(sealed)
-    issue(sealed, Asked("app"), now, out=str(tmp_path / "app"), keys=keys)
-    issue(sealed, Asked("theirs"), now, csr=request(tmp_path), keys=keys)
+    issue(sealed, IssueOptions("app"), now, out=str(tmp_path / "app"), keys=keys)
+    issue(sealed, IssueOptions("theirs"), now, csr=request(tmp_path), keys=keys)
     export(sealed, now, out=str(tmp_path / "out"), keys=keys)
     assert [what.split(" of ")[0] for what in person.asked] == ["Passphrase"]
     assert accepted(sealed, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
@@ -150,11 +150,11 @@ def test_a_sealed_key_is_opened_once(sealed: ClusterSpec, tmp_path: Path) -> Non
 
 def test_a_wrong_passphrase_changes_nothing(sealed: ClusterSpec, tmp_path: Path) -> None:
     """Told as what it is; so is that there is nobody to ask."""
-    issue(sealed, Asked("app"), datetime.now(UTC), keys=asking(sealed)[0])
+    issue(sealed, IssueOptions("app"), datetime.now(UTC), keys=asking(sealed)[0])
     before = contents(tmp_path)
     for keys, said in ((asking(sealed, "wrong")[0], "the passphrase is wrong"), (None, "nobody to ask")):
         with pytest.raises(UsageError, match=said):
-            issue(sealed, Asked("other"), datetime.now(UTC), out=str(tmp_path / "out"), keys=keys)
+            issue(sealed, IssueOptions("other"), datetime.now(UTC), out=str(tmp_path / "out"), keys=keys)
         with pytest.raises(UsageError, match=said):
             revoking(sealed, keys)
     assert contents(tmp_path) == before
@@ -165,20 +165,20 @@ def test_files_in_the_way_cost_no_passphrase(sealed: ClusterSpec, tmp_path: Path
     (tmp_path / "app.key").write_text("mine")
     keys, person = asking(sealed)
     with pytest.raises(Refused, match=r"app\.key: another file is there"):
-        issue(sealed, Asked("app"), datetime.now(UTC), out=str(tmp_path), keys=keys)
+        issue(sealed, IssueOptions("app"), datetime.now(UTC), out=str(tmp_path), keys=keys)
     assert person.asked == []
 
 
 def revoking(spec: ClusterSpec, keys: Keyring | None, *, planned: bool = False) -> crl.Revocations:
     kept, now = Store.beside(spec, keys).load(), datetime.now(UTC)
     assert kept is not None
-    targets = found(root(spec), kept, Wanted("app"), now)
-    return listed(kept, targets, Wanted("app"), now, planned=planned)
+    targets = found(root(spec), kept, RevokeOptions("app"), now)
+    return listed(kept, targets, RevokeOptions("app"), now, planned=planned)
 
 
 def test_revoking_opens_the_key_once_and_a_plan_never(sealed: ClusterSpec) -> None:
     """Two ports, two lists, one question."""
-    one = issue(sealed, Asked("app"), datetime.now(UTC), keys=asking(sealed)[0]).certificate
+    one = issue(sealed, IssueOptions("app"), datetime.now(UTC), keys=asking(sealed)[0]).certificate
     planned = revoking(sealed, None, planned=True)
     keys, person = asking(sealed)
     done = revoking(sealed, keys)
@@ -223,8 +223,8 @@ def test_what_an_intermediate_signed_is_fit(
         stored(spec)
     issuing(spec)
     now = datetime.now(UTC)
-    used = accounted(root(spec), (), now)
-    *_, row = judge(Sight(spec, held(spec), {}, {}, now, timedelta(0), used))
+    used = for_listing(root(spec), (), now)
+    *_, row = judge(Survey(spec, held(spec), {}, {}, now, timedelta(0), used))
     assert (row.node, row.verdict) == ("app", Verdict.OK)
 
 
@@ -234,7 +234,7 @@ def test_what_an_intermediate_signed_is_fit(
 def test_a_command_signs(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
     """It is told what for; the chain stands behind the leaf, and an export takes it again."""
     spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
-    handed = issue(spec, Asked("app", days=20), datetime.now(UTC), out=str(tmp_path / "app"))
+    handed = issue(spec, IssueOptions("app", days=20), datetime.now(UTC), out=str(tmp_path / "app"))
     told = (tmp_path / "log").read_text().splitlines()[-1]
     assert told == "app application clientAuth urn:etcdctl-remote:demo:application:app"
     assert accepted(spec, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
@@ -336,7 +336,7 @@ pki: {{peer_ca: same, external: {{trust: {ca.certificate.with_name("root.crt")},
     plain.source.write_text(text)
     issuing(stored(elsewhere(plain, ca, command=[script])))
     with pytest.raises(Refused, match=r"`pki.external`\): no list can be signed; nothing was changed"):
-        refuse_bad_input(plain.source, Wanted("app"))
+        refuse_bad_input(plain.source, RevokeOptions("app"))
 
 
 def test_the_issuing_cas_list_is_taken(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
@@ -344,13 +344,13 @@ def test_the_issuing_cas_list_is_taken(plain: ClusterSpec, ca: openssl.Made, tmp
     spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
     one = issuing(spec, out=str(tmp_path / "app")).certificate
     now, kept = datetime.now(UTC), held(spec)
-    wanted = Wanted("app", crl=str(openssl.revoke(ca, tmp_path / "app/app.crt", tmp_path)))
+    wanted = RevokeOptions("app", crl=str(openssl.revoke(ca, tmp_path / "app/app.crt", tmp_path)))
     done = listed(kept, found(root(spec), kept, wanted, now), wanted, now)
     assert done.serials == {one.leaf.serial}
     assert done.files.keys() == {"ca.crl", "peer-ca.crl"}
     (other := tmp_path / "other").mkdir()
     false = openssl.below(openssl.root(other, "root"), other, "signer")
-    wanted = Wanted("app", crl=str(openssl.revoke(false, tmp_path / "app/app.crt", other)))
+    wanted = RevokeOptions("app", crl=str(openssl.revoke(false, tmp_path / "app/app.crt", other)))
     with pytest.raises(UsageError, match="was not signed by 'root'"):
         listed(kept, found(root(spec), kept, wanted, now), wanted, now)
 
@@ -362,10 +362,10 @@ def test_applications_of_old_cas_are_named(plain: ClusterSpec) -> None:
     """The newest of each name that is neither expired nor revoked."""
     now, spec = datetime.now(UTC), stored(plain)
     assert holders(root(spec), held(spec), now) == ()
-    issue(spec, Asked("old", days=50), now)
-    issue(spec, Asked("old", days=1), now)
-    one = issue(spec, Asked("old", days=50), now).certificate
-    issue(spec, Asked("short", days=1), now)
+    issue(spec, IssueOptions("old", days=50), now)
+    issue(spec, IssueOptions("old", days=1), now)
+    one = issue(spec, IssueOptions("old", days=50), now).certificate
+    issue(spec, IssueOptions("short", days=1), now)
     gone = issuing(spec).certificate
     lists = revoking(spec, None)
     Store.beside(spec).save(replace(held(spec), revocations=lists, issued=("revoked",)))

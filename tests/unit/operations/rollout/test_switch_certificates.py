@@ -33,7 +33,7 @@ def renewed(town: Town) -> Generation:
 def test_certificates_and_all_the_rest_are_the_whole(found: Found) -> None:
     """Nothing is lost and nothing is in both; the binaries' links are not certificates."""
     want, spec, _ = looked(found())
-    certificates, rest = switch_certificates.parted(want, spec)
+    certificates, rest = switch_certificates.split_off_pki(want, spec)
     for each in ("dirs", "files", "links"):
         every = getattr(spec, each)
         assert sorted((*getattr(certificates, each), *getattr(rest, each)), key=str) == sorted(every, key=str)
@@ -47,7 +47,7 @@ def test_certificates_and_all_the_rest_are_the_whole(found: Found) -> None:
 def test_as_wanted_there_is_nothing_to_write(found: Found) -> None:
     """No step, and nothing damaged."""
     want, spec, host = looked(found())
-    assert switch_certificates.writing(want, spec, host) == ()
+    assert switch_certificates.write_steps(want, spec, host) == ()
     assert switch_certificates.linked_to(want, spec, host)
     assert list(switch_certificates.damaged(want, spec, host)) == []
 
@@ -56,7 +56,7 @@ def test_a_switch_is_one_step_that_shows_no_key(found: Found) -> None:
     """Files, directory and link together; of keys only that they change."""
     town = found()
     want, spec, host = looked(town, generation=renewed(town))
-    (step,) = switch_certificates.writing(want, spec, host)
+    (step,) = switch_certificates.write_steps(want, spec, host)
     assert str(step).startswith("switch to the certificates pki/")
     assert [link.path for link in step.links] == ["/etc/etcd/pki/current"]
     assert len(step.files) == 8
@@ -75,7 +75,7 @@ def test_only_what_is_damaged_is_written_again(found: Found) -> None:
     scribble(town.world, "n1", "ca.crt", sha256="0" * 64)
     scribble(town.world, "n1", "server.key", mode=0o644)
     want, spec, host = looked(town)
-    (step,) = switch_certificates.writing(want, spec, host)
+    (step,) = switch_certificates.write_steps(want, spec, host)
     assert str(step) == (
         "put certificates right: ca.crt is not the one that was issued, peer.key is missing, "
         "server.key has the rights 0644 root:etcd"
@@ -89,7 +89,7 @@ def test_files_of_which_nothing_is_known_are_not_called_missing(found: Found) ->
     town = found()
     want, spec, host = looked(town)
     unseen = {path: state for path, state in host.paths.items() if path == "/etc/etcd/pki/current"}
-    (step,) = switch_certificates.writing(want, spec, replace(host, paths=unseen))
+    (step,) = switch_certificates.write_steps(want, spec, replace(host, paths=unseen))
     wanted = host.paths["/etc/etcd/pki/current"].target
     assert str(step) == f"put the certificates pki/{wanted} in place, where they are not there yet"
     assert len(step.files) == 8
@@ -114,7 +114,7 @@ def test_the_stages_that_switch_are_known_again(found: Found) -> None:
     """By them it is decided whose leaves are tried first."""
     town = found()
     todo = town.rotate(FORCED, dry_run=True)
-    assert set(switch_certificates.turning(todo)) == {"n1", "n2", "n3"}
+    assert set(switch_certificates.switching(todo)) == {"n1", "n2", "n3"}
     town.world.stop("n2")
     todo = town.rotate(FORCED, dry_run=True)
-    assert set(switch_certificates.turning(todo)) == {"n1", "n3"}, "whoever does not serve meets nobody"
+    assert set(switch_certificates.switching(todo)) == {"n1", "n3"}, "whoever does not serve meets nobody"

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.pki import answers, chain
+from etcdctl_remote.pki import chain, formats
 from etcdctl_remote.pki.authority import Authority
-from etcdctl_remote.pki.csr import Asked, Request, accepted
+from etcdctl_remote.pki.outgoing_csr import KeyedCsr, Request, accepted
 from etcdctl_remote.pki.profiles import Profile
 
 from . import openssl
@@ -47,8 +47,8 @@ FORMS: dict[str, Callable[[bytes, bytes, bytes], bytes]] = {
 
 
 @pytest.fixture
-def asked() -> Asked:
-    return Asked.make(PROFILE)
+def asked() -> KeyedCsr:
+    return KeyedCsr.make(PROFILE)
 
 
 def trusting(*roots: openssl.Made) -> Request:
@@ -59,20 +59,20 @@ def trusting(*roots: openssl.Made) -> Request:
 
 @pytest.mark.filterwarnings("ignore:PKCS#7 certificates could not be parsed as DER")
 @pytest.mark.parametrize("form", FORMS)
-def test_every_form_is_understood(form: str, asked: Asked, tmp_path: Path) -> None:
+def test_every_form_is_understood(form: str, asked: KeyedCsr, tmp_path: Path) -> None:
     """What comes of it is the same: the leaf, then its intermediate, PEM."""
     root = openssl.root(tmp_path, "root")
     signer = openssl.below(root, tmp_path, "signer")
     leaf = openssl.sign(signer, asked.csr, tmp_path)
     sent = FORMS[form](leaf, signer.certificate.read_bytes(), root.certificate.read_bytes())
-    certificates = answers.certificates(sent, "app.crt")
+    certificates = formats.certificates(sent, "app.crt")
     made, wrong = accepted(asked, trusting(root), certificates, datetime.now(UTC))
     assert wrong == []
     assert made is not None
     assert made.certificate_pem == leaf + signer.certificate.read_bytes()
 
 
-def test_a_missing_intermediate_is_named(asked: Asked, tmp_path: Path) -> None:
+def test_a_missing_intermediate_is_named(asked: KeyedCsr, tmp_path: Path) -> None:
     """Of two, the one that lacks; and it may be known from elsewhere."""
     root = openssl.root(tmp_path, "root")
     middle = openssl.below(root, tmp_path, "middle")
@@ -87,7 +87,7 @@ def test_a_missing_intermediate_is_named(asked: Asked, tmp_path: Path) -> None:
     assert (made is None, wrong) == (False, [])
 
 
-def test_the_way_to_who_is_trusted_is_found(asked: Asked, tmp_path: Path) -> None:
+def test_the_way_to_who_is_trusted_is_found(asked: KeyedCsr, tmp_path: Path) -> None:
     """Where two roots have signed one intermediate, and both certificates of it came."""
     old, new = openssl.root(tmp_path, "old"), openssl.root(tmp_path, "new")
     signer = openssl.below(old, tmp_path, "signer")
@@ -116,9 +116,9 @@ def test_what_is_something_else_is_told(tmp_path: Path) -> None:
     }
     for content, part in said.items():
         with pytest.raises(ValueError, match=re.escape(part)):
-            answers.certificates(content, str(packed))
+            formats.certificates(content, str(packed))
     line = said[packed.read_bytes()].strip("`").split()[1:]
     openssl.openssl(*line, "-passin", "pass:x")
-    assert answers.certificates((tmp_path / "app.pem").read_bytes(), "") == chain.load(
+    assert formats.certificates((tmp_path / "app.pem").read_bytes(), "") == chain.load(
         ca.certificate.read_bytes()
     )

@@ -14,7 +14,7 @@ from cryptography import x509
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed
 from ..secret import Secret
-from . import chain, crl, trust
+from . import chain, crl, external_roots
 from .authority import Authority, Credential, plain_name
 from .crl import Port, Revocations, Revoked
 from .generation import Authorities, Generation, Slot
@@ -60,12 +60,12 @@ def refuse_unreadable(node: str, files: Files) -> None:
         raise Failed(f"{node}: the certificates in `pki/current` cannot be read: {error}") from error
 
 
-def outvoted(nodes: Mapping[str, Files]) -> Mapping[str, tuple[str, ...]]:
+def minority_cas(nodes: Mapping[str, Files]) -> Mapping[str, tuple[str, ...]]:
     """Name the CAs that too few nodes trust to be taken, each with these nodes."""
     found: dict[str, tuple[str, ...]] = {}
     for name in BUNDLES:
         for one, holders in _holders(nodes, name).items():
-            if not _most(holders, nodes):
+            if not _majority(holders, nodes):
                 found[plain_name(one.subject)] = holders
     return found
 
@@ -99,7 +99,7 @@ def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) ->
 
 def _bundle(nodes: Mapping[str, Files], name: str) -> bytes:
     """Take the CAs that most nodes trust: while one is replaced they differ, and none signs before all trust it."""
-    kept = [one for one, holders in _holders(nodes, name).items() if _most(holders, nodes)]
+    kept = [one for one, holders in _holders(nodes, name).items() if _majority(holders, nodes)]
     if not kept:
         raise ValueError(f"there is no CA in {name} that most of them trust")
     same = (files[name] for files in nodes.values() if set(chain.load(files[name])) == set(kept))
@@ -115,7 +115,7 @@ def _holders(nodes: Mapping[str, Files], name: str) -> dict[x509.Certificate, tu
     return found
 
 
-def _most(some: Sized, nodes: Sized) -> bool:
+def _majority(some: Sized, nodes: Sized) -> bool:
     return 2 * len(some) > len(nodes)
 
 
@@ -123,7 +123,7 @@ def _authorities(
     cluster: ClusterSpec, leaves: Mapping[Slot, Leaf], clients: bytes, peers: bytes
 ) -> Authorities:
     if cluster.pki.external:
-        return Authorities(*trust.read(cluster.pki.external))
+        return Authorities(*external_roots.read(cluster.pki.external))
     client = _authority([leaf for (_, kind), leaf in leaves.items() if kind is not Kind.PEER], clients)
     if set(chain.load(clients)) == set(chain.load(peers)):
         return Authorities(client, None)

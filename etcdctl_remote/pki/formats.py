@@ -45,15 +45,15 @@ def certificates(content: bytes, source: str) -> tuple[x509.Certificate, ...]:
     """
     content = as_ascii(content)
     try:
-        found = tuple(one for piece in _pieces(content) for one in _parsed(piece))
+        found = tuple(one for piece in _der_blocks(content) for one in _parsed(piece))
     except (ValueError, UnsupportedAlgorithm) as error:
-        raise ValueError(_instead(content, source)) from error
+        raise ValueError(_diagnosis(content, source)) from error
     if not found:
-        raise ValueError(_instead(content, source))
+        raise ValueError(_diagnosis(content, source))
     return tuple(dict.fromkeys(found))
 
 
-def _pieces(content: bytes) -> Iterator[bytes]:
+def _der_blocks(content: bytes) -> Iterator[bytes]:
     """Part what stands one behind the other, each as DER; text between is passed over."""
     while content := content.lstrip():
         size = _size(content)
@@ -82,12 +82,12 @@ def _parsed(piece: bytes) -> list[x509.Certificate]:
         return pkcs7.load_der_pkcs7_certificates(piece)
 
 
-def _instead(content: bytes, source: str) -> str:
+def _diagnosis(content: bytes, source: str) -> str:
     """Say what it is, as far as that can be seen, and what makes certificates of it."""
     if not content.strip():
         return "is empty"
     if _PKCS12.match(content):
-        return f"is PKCS#12: `{pkcs12(source, '-nokeys', '.pem')}` takes the certificates out"
+        return f"is PKCS#12: `{pkcs12_command(source, '-nokeys', '.pem')}` takes the certificates out"
     if (
         b"-----BEGIN CERTIFICATE REQUEST-----" in content
         or b"-----BEGIN NEW CERTIFICATE REQUEST-----" in content
@@ -98,7 +98,7 @@ def _instead(content: bytes, source: str) -> str:
     return "is no certificate: neither PEM, DER nor PKCS#7"
 
 
-def pkcs12(source: str, part: str, suffix: str) -> str:
+def pkcs12_command(source: str, part: str, suffix: str) -> str:
     """The line that takes a part out of a PKCS#12 file (`.p12`, `.pfx`); it asks for the passphrase."""
     return f"openssl pkcs12 -in {source} {part} -out {source.rpartition('.')[0] or source}{suffix}"
 

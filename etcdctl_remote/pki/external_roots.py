@@ -6,7 +6,7 @@ from pathlib import Path
 
 from ..desired.inventory.model import ExternalSpec
 from ..errors import UsageError
-from . import answers, chain
+from . import chain, formats
 from .authority import Authority, plain_name
 from .inspect import is_ca
 
@@ -30,7 +30,7 @@ def read(spec: ExternalSpec) -> tuple[Authority, Authority | None]:
 
 
 def _roots(path: Path) -> Authority:
-    found = answers.read(path)
+    found = formats.read(path)
     roots = [one for one in found if chain.is_root(one) and is_ca(one)]
     below = [one for one in found if one not in roots]
     others = [

@@ -26,7 +26,7 @@ _GET = b"GET /version HTTP/1.1\r\nHost: etcd\r\nConnection: close\r\n\r\n"
 
 
 @dataclass(frozen=True)
-class Taken:
+class Acceptance:
     """How a port received a certificate."""
 
     accepted: bool | None
@@ -34,12 +34,12 @@ class Taken:
     seen: str
 
 
-def taken(host: Host, address: str, port: int, own: Credential, protocol: Protocol) -> Taken:
+def probe(host: Host, address: str, port: int, own: Credential, protocol: Protocol) -> Acceptance:
     """Dial a port from `host` and show `own`."""
     try:
         tunnel = reached(host, address, port)
     except OSError as failure:
-        return Taken(None, f"cannot be dialled: {failure.strerror or failure}")
+        return Acceptance(None, f"cannot be dialled: {failure.strerror or failure}")
     try:
         stream = Stream(tunnel, offering(own, protocol), address, DIAL_SECONDS)
         return _received(stream, protocol)
@@ -48,7 +48,7 @@ def taken(host: Host, address: str, port: int, own: Credential, protocol: Protoc
             tunnel.close()
 
 
-def _received(stream: Stream, protocol: Protocol) -> Taken:
+def _received(stream: Stream, protocol: Protocol) -> Acceptance:
     shown = False
     try:
         stream.handshake()
@@ -56,16 +56,16 @@ def _received(stream: Stream, protocol: Protocol) -> Taken:
         stream.send(_PREFACE + _SETTINGS if protocol == "h2" else _GET)
         text = stream.receive()
     except TimeoutError:
-        return Taken(None, "it did not answer in time")
+        return Acceptance(None, "it did not answer in time")
     except ssl.SSLError as failure:
         alert = "ALERT" in (failure.reason or "")
-        return Taken(
+        return Acceptance(
             False if alert or shown else None, (failure.reason or str(failure)).lower().replace("_", " ")
         )
     except (OSError, EOFError) as failure:
-        return Taken(False if shown else None, str(failure) or "the connection was closed")
+        return Acceptance(False if shown else None, str(failure) or "the connection was closed")
     if not text:
-        return Taken(False, "closed without an answer")
+        return Acceptance(False, "closed without an answer")
     if text.startswith(b"HTTP/1.") or (protocol == "h2" and text[3:4] == b"\x04"):
-        return Taken(True, "answered")
-    return Taken(None, "it answered something unknown")
+        return Acceptance(True, "answered")
+    return Acceptance(None, "it answered something unknown")

@@ -2,7 +2,7 @@
 
 Of a request we take the public key and the proof that its owner has the private one. Names,
 usages and whatever else it asks for are never copied: what is signed is decided here. What we
-request of a CA elsewhere is in `csr`.
+request of a CA elsewhere is in `outgoing_csr`.
 """
 
 from __future__ import annotations
@@ -47,13 +47,13 @@ def _parsed(content: bytes, source: str) -> x509.CertificateSigningRequest:
         return read(content)
     except ValueError as error:
         raise UsageError(
-            f"{source} is no request for a certificate (PKCS#10, PEM or DER): {_instead(content)}",
+            f"{source} is no request for a certificate (PKCS#10, PEM or DER): {_diagnosis(content)}",
             "make one: openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
             "-keyout app.key -subj /CN=app -out app.csr",
         ) from error
 
 
-def _instead(content: bytes) -> str:
+def _diagnosis(content: bytes) -> str:
     """Say what it is instead, as far as that can be seen."""
     if not content.strip():
         return "it is empty"

@@ -18,12 +18,12 @@ from pathlib import Path
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY
 LIMIT = 1 << 20
 """Bytes; certificates and keys have some thousands."""
-_ACCESS = "system.posix_acl_access"
+_ACL = "system.posix_acl_access"
 """Where Linux keeps who else may use a file (`setfacl`)."""
 
 
 @dataclass(frozen=True)
-class Present:
+class ExistingFile:
     """A file that is there."""
 
     content: bytes
@@ -85,7 +85,7 @@ def _as_root(folder: Path, mode: int) -> int:
         os.close(above)
 
 
-def present(folder: int, name: str) -> Present | None:
+def existing(folder: int, name: str) -> ExistingFile | None:
     """Read a file of an opened folder; None if there is none. OSError if it is a link, or no plain file."""
     try:
         number = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder)
@@ -96,20 +96,20 @@ def present(folder: int, name: str) -> Present | None:
         if not stat.S_ISREG(about.st_mode):
             raise OSError(errno.EINVAL, "no plain file", name)
         content = file.read(LIMIT)
-        return Present(content, about.st_uid, about.st_gid, about.st_mode & 0o777, _access(number))
+        return ExistingFile(content, about.st_uid, about.st_gid, about.st_mode & 0o777, _acl(number))
 
 
 def replaceable(folder: Path, names: Iterable[str]) -> bool:
     """Whether who runs this may put newer files in the places of these, and leave them to their readers."""
     try:
         with opened(folder) as found:
-            kept = all(was is None or was.can_be_kept for was in (present(found, name) for name in names))
+            kept = all(was is None or was.can_be_kept for was in (existing(found, name) for name in names))
     except OSError:
         return False
     return kept and os.access(folder, os.W_OK | os.X_OK)
 
 
-def put(folder: int, files: Mapping[str, bytes], before: Mapping[str, Present]) -> None:
+def put(folder: int, files: Mapping[str, bytes], before: Mapping[str, ExistingFile]) -> None:
     """Write files beside their places, then rename all; keys are 0600 and the rest 0644, unless one was there `before`."""
     made: dict[str, str] = {}
     try:
@@ -127,11 +127,11 @@ def put(folder: int, files: Mapping[str, bytes], before: Mapping[str, Present]) 
         raise
 
 
-def _write(folder: int, name: str, content: bytes, like: Present | None) -> None:
+def _write(folder: int, name: str, content: bytes, like: ExistingFile | None) -> None:
     number = os.open(name, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600, dir_fd=folder)
     with os.fdopen(number, "wb") as file:
         if like:
-            _liken(number, like)
+            _copy_permissions(number, like)
         else:
             os.fchmod(number, 0o600 if name.rpartition(".")[0].endswith(".key") else 0o644)
         file.write(content)
@@ -139,21 +139,21 @@ def _write(folder: int, name: str, content: bytes, like: Present | None) -> None
         os.fsync(number)
 
 
-def _liken(number: int, like: Present) -> None:
+def _copy_permissions(number: int, like: ExistingFile) -> None:
     """Give an empty file the same readers: at no moment more than them."""
     os.fchown(number, like.owner, like.group)
     if like.access is not None:
-        os.setxattr(number, _ACCESS, like.access)  # and with it the mode
+        os.setxattr(number, _ACL, like.access)  # and with it the mode
         return
-    if _access(number) is not None:  # inherited from the folder
-        os.removexattr(number, _ACCESS)
+    if _acl(number) is not None:  # inherited from the folder
+        os.removexattr(number, _ACL)
     os.fchmod(number, like.mode)
 
 
-def _access(number: int) -> bytes | None:
+def _acl(number: int) -> bytes | None:
     if not hasattr(os, "getxattr"):  # macOS
         return None
     try:
-        return os.getxattr(number, _ACCESS)
+        return os.getxattr(number, _ACL)
     except OSError:
         return None

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from cryptography.hazmat.primitives import hashes
 
 from ..errors import UsageError
-from . import chain, placing, reading
+from . import chain, reading, safe_write
 from .applications import stem
 from .issued import Issued, issued
 
@@ -33,7 +33,7 @@ META = "given.json"
 
 
 @dataclass(frozen=True)
-class Given:
+class Delivery:
     """One certificate in one folder."""
 
     serial: str
@@ -56,29 +56,31 @@ class Holder:
         return _fingerprints(bundle) <= self.trusts
 
     @property
-    def placed(self) -> bool:
+    def folder_exists(self) -> bool:
         """Whether its folder is still there: else the files went elsewhere, and only its name tells who it is."""
         return isdir(self.folder)  # noqa: PTH112 (Path raises where it may not look)
 
     @property
-    def given_away(self) -> bool:
+    def unwritable(self) -> bool:
         """Whether its folder is there, and newer files cannot be written to it: it was given to another user, say."""
         name = stem(self.one.name, self.one.kind)
-        return self.placed and not placing.replaceable(
+        return self.folder_exists and not safe_write.replaceable(
             Path(self.folder), (f"{name}.crt", f"{name}.key", "ca.crt")
         )
 
 
-def note(store: Store, one: Issued, folder: Path, bundle: bytes) -> None:
+def record(store: Store, one: Issued, folder: Path, bundle: bytes) -> None:
     """Note that the files of a certificate were written, unless that is what was last noted there."""
-    new = Given(one.leaf.serial, str(folder), _fingerprints(bundle))
-    before = [each for each in given(store.root) if (each.serial, each.folder) == (new.serial, new.folder)]
+    new = Delivery(one.leaf.serial, str(folder), _fingerprints(bundle))
+    before = [
+        each for each in deliveries(store.root) if (each.serial, each.folder) == (new.serial, new.folder)
+    ]
     if before[-1:] != [new]:
         about = {"format": FORMAT, "serial": new.serial, "folder": new.folder, "trusts": sorted(new.trusts)}
-        store.enrol({META: json.dumps(about, indent=1).encode() + b"\n"}, FOLDER)
+        store.append({META: json.dumps(about, indent=1).encode() + b"\n"}, FOLDER)
 
 
-def given(root: Path) -> tuple[Given, ...]:
+def deliveries(root: Path) -> tuple[Delivery, ...]:
     """Read what was noted, oldest first; UsageError names what is damaged."""
     return tuple(_read(root / FOLDER / number / META) for number in reading.numbered(root / FOLDER))
 
@@ -92,7 +94,7 @@ def holders(root: Path, here: Generation, now: datetime) -> tuple[Holder, ...]:
     """
     register = [one for one in issued(root) if one.accepted(here, now)]
     order = {one.leaf.serial: number for number, one in enumerate(register)}
-    noted = [each for each in given(root) if each.serial in order]
+    noted = [each for each in deliveries(root) if each.serial in order]
     placed: dict[tuple[str, str], Holder] = {}
     for each in noted:
         one = register[order[each.serial]]
@@ -104,14 +106,14 @@ def holders(root: Path, here: Generation, now: datetime) -> tuple[Holder, ...]:
     return tuple(
         each
         for number, each in enumerate(found, 1)
-        if newest[each.one.name] is each or (each.placed and not _followed(each, found[number:]))
+        if newest[each.one.name] is each or (each.folder_exists and not _superseded(each, found[number:]))
     )
 
 
-def _followed(one: Holder, later: Iterable[Holder]) -> bool:
+def _superseded(one: Holder, later: Iterable[Holder]) -> bool:
     """Whether a folder was given away, and newer files of that name were written to another."""
-    return one.given_away and any(
-        each.one.name == one.one.name and each.placed and not each.given_away for each in later
+    return one.unwritable and any(
+        each.one.name == one.one.name and each.folder_exists and not each.unwritable for each in later
     )
 
 
@@ -119,12 +121,12 @@ def _fingerprints(bundle: bytes) -> frozenset[str]:
     return frozenset(ca.fingerprint(hashes.SHA256()).hex() for ca in chain.load(bundle))
 
 
-def _read(path: Path) -> Given:
+def _read(path: Path) -> Delivery:
     try:
         about = json.loads(path.read_bytes())
         if about["format"] != FORMAT:
             raise ValueError(f"format {about['format']!r}")
-        return Given(str(about["serial"]), str(about["folder"]), frozenset(map(str, about["trusts"])))
+        return Delivery(str(about["serial"]), str(about["folder"]), frozenset(map(str, about["trusts"])))
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise UsageError(
             f"{path} cannot be read: {error!r}",

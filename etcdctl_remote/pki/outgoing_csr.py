@@ -1,6 +1,6 @@
 """Requests (CSR) that we make for a CA elsewhere, and what came back, checked.
 
-What others request of us is in `requests`.
+What others request of us is in `incoming_csr`.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from .inspect import Leaf, is_ca, key_type, read_leaf
 from .profiles import Profile
 
 
-def told(common_name: str) -> str:
+def describe_subject(common_name: str) -> str:
     """Say what a certificate calls its holder: to etcd a user, or nobody."""
     return f"CN {common_name}" if common_name else "no common name"
 
@@ -54,18 +54,18 @@ class Request:
         """Say what is to be signed."""
         names = ", ".join((*self.profile.dns, *map(str, self.profile.addresses), *self.profile.uris))
         usages = ", ".join(f"{usage}Auth" for usage in self.profile.usages)
-        return f"{told(self.profile.common_name)}; names {names}; usages {usages}; {self.profile.days} days"
+        return f"{describe_subject(self.profile.common_name)}; names {names}; usages {usages}; {self.profile.days} days"
 
 
 @dataclass(frozen=True)
-class Asked:
+class KeyedCsr:
     """A request as it went out, and the key that belongs to it."""
 
     csr: bytes
     key: Secret
 
     @classmethod
-    def make(cls, profile: Profile) -> Asked:
+    def make(cls, profile: Profile) -> KeyedCsr:
         """Make a new key, and the request for it."""
         key = new_key(profile.key)
         builder = x509.CertificateSigningRequestBuilder(named(profile.common_name))
@@ -95,7 +95,7 @@ class Asked:
 
 
 def accepted(
-    asked: Asked,
+    asked: KeyedCsr,
     request: Request,
     answer: Sequence[x509.Certificate],
     now: datetime,
@@ -111,11 +111,11 @@ def accepted(
     path = chain.towards(certificate, (*answer, *known), request.authority.chain)
     pem = chain.pem([certificate, *(one for one in path[1:] if not chain.is_root(one))])
     leaf = read_leaf(pem)
-    wrong = [*_mistaken(asked, request, leaf, now), *_unproven(path, request.authority, now)]
+    wrong = [*_leaf_errors(asked, request, leaf, now), *_chain_errors(path, request.authority, now)]
     return (None, wrong) if wrong else (Credential(pem, asked.key), [])
 
 
-def _mistaken(asked: Asked, request: Request, leaf: Leaf, now: datetime) -> Iterator[str]:
+def _leaf_errors(asked: KeyedCsr, request: Request, leaf: Leaf, now: datetime) -> Iterator[str]:
     profile = request.profile
     if not asked.is_for(leaf.certificate):
         yield "has another key than the request"
@@ -137,7 +137,7 @@ def _mistaken(asked: Asked, request: Request, leaf: Leaf, now: datetime) -> Iter
         yield f"begins on {leaf.not_before:%Y-%m-%d %H:%M} UTC, and it is {now:%Y-%m-%d %H:%M} here"
 
 
-def _unproven(path: Sequence[x509.Certificate], trusted: Authority, now: datetime) -> Iterator[str]:
+def _chain_errors(path: Sequence[x509.Certificate], trusted: Authority, now: datetime) -> Iterator[str]:
     if path[-1] not in trusted.chain:
         signer = plain_name(path[-1].issuer)
         yield f"does not lead to {trusted.common_name!r}: it was signed by {signer!r}" + (

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.observed.certificates import refusal
-from etcdctl_remote.observed.certificates.refusal import Protocol, Taken, taken
+from etcdctl_remote.observed.certificates import acceptance
+from etcdctl_remote.observed.certificates.acceptance import Acceptance, Protocol, probe
 from etcdctl_remote.observed.certificates.tls import Stream, contexts
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.remote.tunnels import SshTunnel
@@ -28,7 +28,7 @@ Behave = Callable[[Stream], None]
 @pytest.fixture(autouse=True)
 def forbearing(monkeypatch: pytest.MonkeyPatch) -> None:
     """On a busy machine a good answer may take long."""
-    monkeypatch.setattr(refusal, "DIAL_SECONDS", PATIENCE)
+    monkeypatch.setattr(acceptance, "DIAL_SECONDS", PATIENCE)
 
 
 class Port:
@@ -56,9 +56,9 @@ class Port:
         tunnel.close()
 
 
-def asked(behave: Behave | None, protocol: Protocol = "http/1.1", kind: str = "client") -> Taken:
+def asked(behave: Behave | None, protocol: Protocol = "http/1.1", kind: str = "client") -> Acceptance:
     host: Any = Port(behave, kind)
-    return taken(host, "10.0.0.1", 2379, HELD.credential("n1", Kind.CLIENT), protocol)
+    return probe(host, "10.0.0.1", 2379, HELD.credential("n1", Kind.CLIENT), protocol)
 
 
 def says(data: bytes) -> Behave:
@@ -98,11 +98,11 @@ def test_silence_and_what_is_not_understood_are_neither(monkeypatch: pytest.Monk
         over.wait(PATIENCE)
 
     with monkeypatch.context() as patch:
-        patch.setattr(refusal, "DIAL_SECONDS", 0.2)
-        assert asked(silent) == Taken(None, "it did not answer in time")
+        patch.setattr(acceptance, "DIAL_SECONDS", 0.2)
+        assert asked(silent) == Acceptance(None, "it did not answer in time")
     over.set()
     assert asked(says(b"SSH-2.0-x\r\n")).accepted is None
-    assert asked(None) == Taken(None, "cannot be dialled: Connection refused")
+    assert asked(None) == Acceptance(None, "cannot be dialled: Connection refused")
 
 
 def test_what_ends_before_the_handshake_tells_nothing() -> None:
@@ -114,4 +114,4 @@ def test_what_ends_before_the_handshake_tells_nothing() -> None:
 
     host: Any = Rude(closes)
     own = HELD.credential("n1", Kind.CLIENT)
-    assert taken(host, "10.0.0.1", 2379, own, "h2").accepted is None
+    assert probe(host, "10.0.0.1", 2379, own, "h2").accepted is None

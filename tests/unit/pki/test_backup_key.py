@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.pki import signing
+from etcdctl_remote.pki import backup_key
 from etcdctl_remote.pki.archive import tree
 from etcdctl_remote.pki.disk import exclusive
 from etcdctl_remote.pki.store import Store
@@ -24,16 +24,16 @@ TEXT = b"what is known of a backup"
 
 def test_made_with_the_first_signature(cluster: ClusterSpec, store: Store) -> None:
     """For its owner only; then it is that one for all who have the folder. The certificates are as before."""
-    assert signing.read(store.root).keys == ()
+    assert backup_key.read(store.root).keys == ()
     before = store.load()
     made = store.signer().sign(TEXT)
-    assert (store.root / signing.FILE).stat().st_mode & 0o777 == 0o600
+    assert (store.root / backup_key.FILE).stat().st_mode & 0o777 == 0o600
     with exclusive(store.root / ".lock"):  # another run is at work there: whoever only signs need not wait
         assert Store.beside(cluster).signer().signed(TEXT, made)
     assert not store.signer().signed(TEXT + b"!", made)
     assert store.load() == before
     assert store.prepare(cluster, NOW).issued == ()
-    assert signing.FILE in tree(store.root), "it goes into a copy of the store"
+    assert backup_key.FILE in tree(store.root), "it goes into a copy of the store"
 
 
 def test_only_beside_certificates(cluster: ClusterSpec) -> None:
@@ -48,10 +48,10 @@ def test_killed_anywhere(store: Store) -> None:
     """There is a whole key or none, and the next run has one."""
     for change in itertools.count():
         status = killed_at(change, lambda disk: replace(store, disk=disk).signer())
-        there = signing.read(store.root).keys
+        there = backup_key.read(store.root).keys
         assert store.signer().signed(TEXT, store.signer().sign(TEXT))
         assert not there or there[0].sign(TEXT).hex() == store.signer().sign(TEXT)
-        (store.root / signing.FILE).unlink()
+        (store.root / backup_key.FILE).unlink()
         if not os.WIFSIGNALED(status):
             break
     assert change > 3
@@ -59,12 +59,12 @@ def test_killed_anywhere(store: Store) -> None:
 
 def test_two_computers_that_have_each_made_one(store: Store) -> None:
     """Both keys in one file: the first signs, and what either has signed is ours."""
-    place, theirs = store.root / signing.FILE, signing.new()
+    place, theirs = store.root / backup_key.FILE, backup_key.new()
     ours = store.signer()
     place.write_bytes(theirs)
     other = store.signer()
     assert not ours.signed(TEXT, other.sign(TEXT))
-    place.write_bytes(place.read_bytes() + b"\n" + signing.new() + theirs)
+    place.write_bytes(place.read_bytes() + b"\n" + backup_key.new() + theirs)
     assert len(store.signer().keys) == 3
     assert store.signer().sign(TEXT) == other.sign(TEXT)
 
@@ -74,20 +74,20 @@ def test_two_computers_that_have_each_made_one(store: Store) -> None:
 )
 def test_a_damaged_file(store: Store, content: bytes) -> None:
     """Is told, and never replaced: it may be all that knows the backups that there are."""
-    (store.root / signing.FILE).touch(0o600)
-    (store.root / signing.FILE).write_bytes(content)
+    (store.root / backup_key.FILE).touch(0o600)
+    (store.root / backup_key.FILE).write_bytes(content)
     with pytest.raises(UsageError, match=r"backups\.key (cannot be read|holds no key)"):
         store.signer()
-    assert (store.root / signing.FILE).read_bytes() == content
+    assert (store.root / backup_key.FILE).read_bytes() == content
 
 
 def test_a_key_of_another_kind(store: Store) -> None:
     """A CA's, copied there by mistake."""
     key = ec.generate_private_key(ec.SECP256R1())
     pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-    (store.root / signing.FILE).write_bytes(pem)
+    (store.root / backup_key.FILE).write_bytes(pem)
     with pytest.raises(UsageError, match="is open to other users"):
         store.signer()
-    (store.root / signing.FILE).chmod(0o600)
+    (store.root / backup_key.FILE).chmod(0o600)
     with pytest.raises(UsageError, match="holds no key that signs backups"):
         store.signer()
