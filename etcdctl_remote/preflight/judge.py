@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from statistics import median
 
+from ..desired.etcd.release import ARCHES
 from ..desired.host.hostspec import UNIT_PATH
 from ..desired.inventory.model import ClusterSpec
 from ..observed.findings import Finding, Result
@@ -20,12 +21,6 @@ from .storage import config, data, disk, mounts, walls
 
 OLDEST_SYSTEMD = 239
 """RHEL 8's. What it does not know of our unit it ignores: see `unit`."""
-ARCHITECTURES: Mapping[str, str] = {
-    "x86_64": "amd64",
-    "aarch64": "arm64",
-    "ppc64le": "ppc64le",
-    "s390x": "s390x",
-}
 RECORDED = "sudo log"
 """Forbids what sends keys, not every change: see `plan.keys`."""
 LISTENER = "systemd-socket-"
@@ -86,11 +81,11 @@ def certificates(case: Case) -> Iterator[Finding]:
 
 def system(case: Case) -> Iterator[Finding]:
     yield case.says("os", Result.PASS, f"{case.facts.os}, kernel {case.facts.kernel}")
-    arch = ARCHITECTURES.get(case.facts.machine)
+    arch = ARCHES.get(case.facts.machine)
     if arch:
         yield case.says("architecture", Result.PASS, arch)
     else:
-        known = ", ".join(ARCHITECTURES.values())
+        known = ", ".join(ARCHES.values())
         text = f"{case.facts.machine or 'unknown'}: there are etcd releases for {known} only"
         yield case.says("architecture", Result.FAIL, text)
 

@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping
 
 from .. import untrusted
+from ..desired.etcd.release import arch_of
 from ..desired.host import hostspec, service
 from ..desired.host.hostspec import UNIT_PATH, Membership, host_spec
+from ..desired.host.spec import Platform
 from ..desired.inventory.model import ClusterSpec
 from ..errors import CommandFailed, Problem, TimedOut
 from ..observed.findings import Finding, Result
@@ -15,7 +17,6 @@ from ..remote import units
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
 from .facts import Facts
-from .judge import ARCHITECTURES
 
 
 def customised(cluster: ClusterSpec, nodes: Collection[str]) -> tuple[str, ...]:
@@ -84,11 +85,6 @@ def _judged(node: str, problem: CommandFailed | TimedOut) -> Finding:
 def _unit(cluster: ClusterSpec, generation: Generation, seen: Facts) -> bytes:
     """Render the unit of a first deploy: what differs later is no line of its own."""
     node = cluster.node(seen.node)
-    spec = host_spec(
-        cluster,
-        node,
-        Membership(generation.token, "new"),
-        generation.node_files(node.name),
-        arch=ARCHITECTURES.get(seen.machine, "amd64"),
-    )
+    membership = Membership(generation.token, "new", generation.node_files(node.name))
+    spec = host_spec(cluster, node, membership, Platform(arch_of(seen.machine) or "amd64"))
     return next(file.data for file in spec.files if file.path == UNIT_PATH)

@@ -13,7 +13,7 @@ from ..etcd import logs, settings
 from ..inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version, url
 from ..inventory.words import is_loopback
 from . import render, service
-from .spec import DirSpec, FileSpec, HostSpec, LinkSpec
+from .spec import DirSpec, FileSpec, HostSpec, LinkSpec, Platform
 
 INSTALL_ROOT = "/opt/etcd"
 OWN = "/var/lib/etcdctl-remote"
@@ -36,6 +36,8 @@ class Membership:
 
     token: str
     state: Literal["new", "existing"]
+    pki: Pki
+    """Its certificates and keys."""
     identity: bytes | None = None
     """Content of the identity file (`identity.Marker`). The link to it is the marker that a member
     lived here: systemd makes it the first time etcd is ready, so it is wanted only from then on."""
@@ -43,24 +45,11 @@ class Membership:
     """Of a member that joins: those listed as it does, and itself. Empty: the inventory's nodes."""
 
 
-def host_spec(
-    cluster: ClusterSpec,
-    node: NodeSpec,
-    membership: Membership,
-    pki: Pki,
-    *,
-    dropins: str = "",
-    arch: str = "amd64",
-    systemd: int = 0,
-) -> HostSpec:
-    """Say what `node` should look like; the same input gives the same bytes.
-
-    `dropins` is a hash over the operator's own drop-ins, as observed: a change restarts.
-    `arch` and `systemd` are the host's: hosts of several kinds may be mixed.
-    """
-    everything = flags(cluster, node, membership, pki)
-    stamp = digest(cluster, everything, pki, dropins)
-    text = render.unit(cluster, node, everything, stamp, environment(cluster.version, arch), systemd)
+def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, platform: Platform) -> HostSpec:
+    """Say what `node` should look like; the same input gives the same bytes."""
+    everything, pki = flags(cluster, node, membership), membership.pki
+    stamp = digest(cluster, everything, pki, platform.dropins)
+    text = render.unit(cluster, everything, stamp, platform)
     config, group, current = cluster.paths.config, cluster.user, generation(pki)
     files = [
         FileSpec(UNIT_PATH, text.encode()),
@@ -77,7 +66,7 @@ def host_spec(
         f"--{name}={value}" for name, value in everything.items() if name not in BOOTSTRAP_ONLY
     )
     dirs = (*_dirs(cluster, current), *log_dirs(cluster, everything))
-    stock = not dropins and not customised(cluster, node)
+    stock = not platform.dropins and not customised(cluster, node)
     return HostSpec(node.name, dirs, tuple(files), links, stamp, lasting, stock)
 
 
@@ -87,7 +76,7 @@ def customised(cluster: ClusterSpec, node: NodeSpec) -> bool:
     return ours != (dict(cluster.service), cluster.paths, cluster.user, dict(node.settings))
 
 
-def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership, files: Pki) -> dict[str, str]:
+def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership) -> dict[str, str]:
     """Return every flag of etcd's command line: the node's settings and the ones we own."""
     pki, ports = f"{cluster.paths.config}/pki/current", cluster.ports
     owned = {
@@ -119,7 +108,7 @@ def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership, files: P
         owned["listen-metrics-urls"] = url(node.bind, ports.metrics)
     # etcd refuses everybody while a list it was told of is missing; the flags alone are in the digest:
     # what the list says is read at each connection.
-    owned |= {flag: f"{pki}/{name}" for flag, name in LISTS.items() if name in files}
+    owned |= {flag: f"{pki}/{name}" for flag, name in LISTS.items() if name in membership.pki}
     return dict(node.settings) | owned
 
 
@@ -131,14 +120,6 @@ def client_addresses(node: NodeSpec) -> tuple[str, ...]:
     if is_loopback(node.bind):
         return (node.bind,)
     return (node.bind, "::1" if ":" in node.bind else "127.0.0.1")
-
-
-def environment(version: Version, arch: str) -> tuple[str, ...]:
-    """List the variables this release needs on this architecture.
-
-    3.4 refuses arm64 without this one; elsewhere it would warn of a variable it does not know.
-    """
-    return ("ETCD_UNSUPPORTED_ARCH=arm64",) if (version.line, arch) == ("3.4", "arm64") else ()
 
 
 def digest(cluster: ClusterSpec, everything: Mapping[str, str], pki: Pki, dropins: str) -> str:

@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING
 
 from ...untrusted import CONTROL
 from ..etcd import logs
-from ..inventory.model import ClusterSpec, NodeSpec, url
+from ..inventory.model import ClusterSpec, NodeSpec, Version, url
 from . import service
+from .spec import Platform
 
 if TYPE_CHECKING:
     import jinja2
@@ -30,34 +31,35 @@ def templates() -> Path:
     return inside if inside.is_dir() else package.parent / "templates"
 
 
-def unit(
-    cluster: ClusterSpec,
-    node: NodeSpec,
-    flags: Mapping[str, str],
-    digest: str,
-    environment: tuple[str, ...],
-    systemd: int = 0,
-) -> str:
-    """Render `etcd.service` for a release of systemd; 0 if that is not known."""
+def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: Platform) -> str:
+    """Render `etcd.service` for the member that these flags name."""
     paths = cluster.paths
     extra = cluster.service
     own = ("ReadWritePaths", "UnsetEnvironment", "Environment")
     return _render(
         "etcd.service.j2",
-        name=node.name,
+        name=flags["name"],
         cluster=cluster.name,
         mounts=_distinct(paths.data, paths.wal, *logs.directories(flags), *extra.get("ReadWritePaths", ())),
         marker=f"{paths.config}/member",
         log=flags.get("wal-dir", f"{paths.data}/member/wal"),
         user=cluster.user,
         digest=digest,
-        environment=(*environment, *extra.get("Environment", ())),
+        environment=(*environment(cluster.version, platform.arch), *extra.get("Environment", ())),
         unset=(*service.UNSET, *extra.get("UnsetEnvironment", ())),
         bin=paths.bin,
         flags=tuple(sorted(flags.items())),
-        forgets=systemd > ASSERTS,
+        forgets=platform.systemd > ASSERTS,
         service=tuple(sorted((key, lines) for key, lines in extra.items() if key not in own)),
     )
+
+
+def environment(version: Version, arch: str) -> tuple[str, ...]:
+    """List the variables this release needs on this architecture.
+
+    3.4 refuses arm64 without this one; elsewhere it would warn of a variable it does not know.
+    """
+    return ("ETCD_UNSUPPORTED_ARCH=arm64",) if (version.line, arch) == ("3.4", "arm64") else ()
 
 
 def etcdctl_env(cluster: ClusterSpec, node: NodeSpec) -> str:

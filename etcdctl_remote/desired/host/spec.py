@@ -10,6 +10,17 @@ from ...secret import Secret
 
 
 @dataclass(frozen=True)
+class Platform:
+    """What was observed of a host and shapes its unit: hosts of several kinds may be mixed."""
+
+    arch: str = "amd64"
+    systemd: int = 0
+    """Its release; 0 if that is not known."""
+    dropins: str = ""
+    """A hash over the operator's own drop-ins: a change restarts."""
+
+
+@dataclass(frozen=True)
 class FileSpec:
     """A file with its whole content. `content` is a `Secret` for key material."""
 

@@ -10,7 +10,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 
-from ...desired.host.hostspec import Membership, host_spec
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec, Version, url
 from ...observed.state import ClusterState, Data, HostState, Member, quorum
@@ -79,17 +78,9 @@ class Joiner:
 
     def spec(self) -> HostSpec:
         """Say what its host should look like before its first start: no marker yet, and no identity."""
-        cluster, generation = self.want.cluster, self.want.generation
-        whole = membership.initial_cluster(cluster, self.members_after)
-        return host_spec(
-            cluster,
-            self.node,
-            Membership(generation.token, "existing", initial_cluster=whole),
-            generation.node_files(self.node.name),
-            dropins=self.host.dropins_hash,
-            arch=self.host.arch,
-            systemd=self.host.systemd,
-        )
+        whole = membership.initial_cluster(self.want.cluster, self.members_after)
+        joining = replace(self.want.membership(self.node), initial_cluster=whole)
+        return self.want.spec_as(self.node, self.host, joining)
 
 
 def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:

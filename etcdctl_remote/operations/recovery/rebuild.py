@@ -13,7 +13,6 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from pathlib import Path
 
-from ...desired.host.hostspec import Membership, host_spec
 from ...desired.host.identity import Marker, cluster_id, member_id
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Problem, Unreachable
@@ -141,13 +140,9 @@ def way_back(job: Rebuild) -> str:
 
 def _install(job: Rebuild, node: NodeSpec) -> list[Step]:
     """Plan what a host lacks to run its new member."""
-    host, generation = job.now.hosts[node.name], job.want.generation
-    membership = Membership(generation.token, "existing", identity=job.marker(node))
-    files = generation.node_files(node.name)
-    spec = host_spec(
-        job.cluster, node, membership, files, dropins=host.dropins_hash, arch=host.arch, systemd=host.systemd
-    )
-    return list(installing(job.want, spec, host))
+    host = job.now.hosts[node.name]
+    membership = replace(job.want.membership(node), identity=job.marker(node))
+    return list(installing(job.want, job.want.spec_as(node, host, membership), host))
 
 
 def _harmless(step: Step) -> bool:

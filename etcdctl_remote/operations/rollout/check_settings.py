@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from ...desired.etcd import logs, settings
 from ...desired.host import hostspec
-from ...desired.host.hostspec import UNIT_PATH, Membership
+from ...desired.host.hostspec import UNIT_PATH
 from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.inventory.model import NodeSpec, Version, url
 from ...observed.ports import ports_of
@@ -83,7 +83,11 @@ def refuse_unstartable(session: Session, want: Wish, now: ClusterState, names: C
 
 def _start(want: Wish, now: ClusterState, spec: HostSpec, place: Place) -> RehearseStart:
     cluster, there = want.cluster, place.node
-    flags, current = _flags(want, cluster.node(spec.node)), f"{cluster.paths.config}/pki/current"
+    node = cluster.node(spec.node)
+    flags, current = (
+        hostspec.flags(cluster, node, want.membership(node)),
+        f"{cluster.paths.config}/pki/current",
+    )
     pki, own = PKI if place.certificates else current, spec.node == there.name
     dirs = (cluster.paths.data, *filter(None, [cluster.paths.wal]))
     made = (cluster.paths.config, *dirs, *logs.directories(flags))
@@ -125,11 +129,6 @@ def _unit(spec: HostSpec, missing: Collection[str] | None) -> str:
 
     text = next(file.data.decode() for file in spec.files if file.path == UNIT_PATH)
     return re.sub(r"(?m)^(Read(?:Write|Only)Paths)=(.*)$", line, text)
-
-
-def _flags(want: Wish, node: NodeSpec) -> dict[str, str]:
-    membership = Membership(want.generation.token, "existing")
-    return hostspec.flags(want.cluster, node, membership, want.generation.node_files(node.name))
 
 
 def _apart(flags: Mapping[str, str], place: NodeSpec) -> Iterator[str]:

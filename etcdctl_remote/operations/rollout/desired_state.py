@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from typing import Literal
 
 from ...acquire import Archive
 from ...desired.host.hostspec import BOOTSTRAP_ONLY, UNIT_PATH, Membership, host_spec
 from ...desired.host.identity import Marker, cluster_id, member_id
-from ...desired.host.spec import HostSpec
+from ...desired.host.spec import HostSpec, Platform
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...observed.state import HostState, PathState, UnitState
 from ...pki.generation import Generation
@@ -32,15 +33,16 @@ class Wish:
     def spec(self, node: NodeSpec, now: HostState, *, formed: bool) -> HostSpec:
         """Say what the host should look like: before its member's first start, or from then on."""
         new = not formed or self._founded(now)
-        return host_spec(
-            self.cluster,
-            node,
-            Membership(self.generation.token, "new" if new else "existing", identity=self._marker(node, now)),
-            self.generation.node_files(node.name),
-            dropins=now.dropins_hash,
-            arch=now.arch,
-            systemd=now.systemd,
-        )
+        membership = self.membership(node, "new" if new else "existing")
+        return self.spec_as(node, now, replace(membership, identity=self._marker(node, now)))
+
+    def membership(self, node: NodeSpec, state: Literal["new", "existing"] = "existing") -> Membership:
+        """Return the token and the certificates by which a node belongs to the cluster."""
+        return Membership(self.generation.token, state, self.generation.node_files(node.name))
+
+    def spec_as(self, node: NodeSpec, now: HostState, membership: Membership) -> HostSpec:
+        """Say what the host should look like with this membership."""
+        return host_spec(self.cluster, node, membership, Platform(now.arch, now.systemd, now.dropins_hash))
 
     def _founded(self, now: HostState) -> bool:
         """Whether the host keeps the `--initial-cluster-state=new` of its first start.

@@ -7,6 +7,7 @@ import subprocess
 from collections.abc import Mapping
 from dataclasses import replace
 from datetime import datetime, timedelta
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from etcdctl_remote.desired.host.hostspec import Membership, flags, host_spec
+from etcdctl_remote.desired.host.spec import Platform
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.pki import crl
@@ -187,16 +189,21 @@ def test_lists_of_strangers_and_what_etcd_cannot_read_are_refused(store: Store, 
 
 def test_the_flag_is_there_if_and_only_if_the_file_is(store: Store, cluster: ClusterSpec) -> None:
     """The first list restarts, for the flag is in the digest; a longer one does not."""
-    node, member = cluster.nodes[0], Membership("token", "existing")
+    node, member = cluster.nodes[0], partial(Membership, "token", "existing")
     before = held(store).node_files("n1")
-    assert not [name for name in flags(cluster, node, member, before) if "crl" in name]
+    assert not [name for name in flags(cluster, node, member(before)) if "crl" in name]
     first = revoked(store, APP).node_files("n1")
-    assert flags(cluster, node, member, first)["client-crl-file"] == "/etc/etcd/pki/current/ca.crl"
-    assert "peer-crl-file" not in flags(cluster, node, member, first)
+    assert flags(cluster, node, member(first))["client-crl-file"] == "/etc/etcd/pki/current/ca.crl"
+    assert "peer-crl-file" not in flags(cluster, node, member(first))
     second = revoked(store, Revoked("77", "", NOW, None, ("client",))).node_files("n1")
     third = revoked(store, Revoked("78", "", NOW, None, ("peer",))).node_files("n1")
-    assert flags(cluster, node, member, third)["peer-crl-file"] == "/etc/etcd/pki/current/peer-ca.crl"
-    digests = [host_spec(cluster, node, member, files).digest for files in (before, first, second, third)]
+    assert flags(cluster, node, member(third))["peer-crl-file"] == "/etc/etcd/pki/current/peer-ca.crl"
+    digests = [
+        host_spec(cluster, node, member(files), Platform()).digest for files in (before, first, second, third)
+    ]
     assert digests[0] != digests[1] == digests[2] != digests[3]
-    listed = {file.path.rpartition("/")[2]: file for file in host_spec(cluster, node, member, third).files}
+    listed = {
+        file.path.rpartition("/")[2]: file
+        for file in host_spec(cluster, node, member(third), Platform()).files
+    }
     assert (listed["ca.crl"].mode, listed["peer-ca.crl"].mode) == (0o644, 0o644)

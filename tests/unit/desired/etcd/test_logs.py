@@ -6,7 +6,7 @@ import pytest
 
 from etcdctl_remote.desired.etcd import logs
 from etcdctl_remote.desired.host.hostspec import Membership, host_spec
-from etcdctl_remote.desired.host.spec import DirSpec
+from etcdctl_remote.desired.host.spec import DirSpec, Platform
 from etcdctl_remote.errors import UsageError
 from tests.unit.desired.wishes import pki, wish
 
@@ -45,7 +45,8 @@ def test_only_the_nodes_that_log_there_get_the_directory() -> None:
         f'cluster: c\nversion: "3.6.14"\nuser: kv\nnodes: {{n1: {own}, n2: 10.0.0.2, n3: 10.0.0.3}}\n'
     )
     one, two, _ = (
-        host_spec(cluster, node, Membership("token-1", "new"), pki()).dirs for node in cluster.nodes
+        host_spec(cluster, node, Membership("token-1", "new", pki()), Platform()).dirs
+        for node in cluster.nodes
     )
     assert set(one) - set(two) == {DirSpec("/var/log/kv", 0o750, "kv", "kv", kept=True)}
 

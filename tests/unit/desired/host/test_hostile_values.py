@@ -16,6 +16,7 @@ from etcdctl_remote.desired.etcd import settings
 from etcdctl_remote.desired.host import render, schedule, service
 from etcdctl_remote.desired.host.hostspec import UNIT_PATH, Membership, host_spec
 from etcdctl_remote.desired.host.identity import Marker
+from etcdctl_remote.desired.host.spec import Platform
 from etcdctl_remote.desired.inventory import words
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from tests.unit import hostile
@@ -27,12 +28,12 @@ SHOWN = hostile.TEXT.filter(lambda text: "\ud800" not in text and "\udc80" not i
 """What can be written into a file."""
 
 
-FOUNDING = Membership("token-1", "new")
+FOUNDING = Membership("token-1", "new", pki())
 
 
 def unit(cluster: ClusterSpec, membership: Membership = FOUNDING) -> str:
     """Render the unit of the first node."""
-    spec = host_spec(cluster, cluster.nodes[0], membership, pki())
+    spec = host_spec(cluster, cluster.nodes[0], membership, Platform())
     return next(file.data.decode() for file in spec.files if file.path == UNIT_PATH)
 
 
@@ -63,7 +64,7 @@ def test_a_setting_stays_one_argument(text: str) -> None:
 @given(SHOWN)
 def test_a_list_of_members_stays_one_argument(text: str) -> None:
     """It holds what others call themselves."""
-    joining = Membership("token-1", "existing", initial_cluster=f"{text}=https://10.0.0.1:2380")
+    joining = Membership("token-1", "existing", pki(), initial_cluster=f"{text}=https://10.0.0.1:2380")
     found, why = hostile.refused(lambda: unit(CLUSTER, joining), ValueError)
     if found is None:
         assert "control character" in why

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.host.hostspec import Membership, Pki, generation, host_spec
-from etcdctl_remote.desired.host.spec import FileSpec, HostSpec
+from etcdctl_remote.desired.host.spec import FileSpec, HostSpec, Platform
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.secret import Secret
 from tests.unit.desired.wishes import pki, wish
@@ -24,10 +24,10 @@ def spec(cluster: ClusterSpec | None = None, files: Pki | None = None, **changed
         Membership(
             changed.get("token", "t"),
             "existing" if changed.get("state") == "existing" else "new",
+            files or pki(),
             changed["member"].encode() if "member" in changed else None,
         ),
-        files or pki(),
-        dropins=changed.get("dropins", ""),
+        Platform(dropins=changed.get("dropins", "")),
     )
 
 
@@ -187,7 +187,7 @@ def test_how_hosts_are_reached_restarts_nobody() -> None:
     assert spec(wish(extra=extra)).digest == spec().digest
     cluster = wish()
     turned = replace(cluster, nodes=tuple(reversed(cluster.nodes)))
-    same = host_spec(turned, turned.node("n1"), Membership("t", "new"), pki())
+    same = host_spec(turned, turned.node("n1"), Membership("t", "new", pki()), Platform())
     assert same == spec()
 
 

@@ -13,7 +13,9 @@ from hypothesis import strategies as st
 from syrupy.assertion import SnapshotAssertion
 
 from etcdctl_remote.desired.host import render
-from etcdctl_remote.desired.host.hostspec import Membership, client_addresses, environment, host_spec
+from etcdctl_remote.desired.host.hostspec import Membership, client_addresses, host_spec
+from etcdctl_remote.desired.host.render import environment
+from etcdctl_remote.desired.host.spec import Platform
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from tests.unit.desired.wishes import pki, wish
 from tests.waiting import PATIENCE
@@ -40,14 +42,14 @@ CASES = {
 
 
 def unit(cluster: ClusterSpec) -> str:
-    spec = host_spec(cluster, cluster.nodes[0], Membership("token-1", "new"), pki())
+    spec = host_spec(cluster, cluster.nodes[0], Membership("token-1", "new", pki()), Platform())
     return {file.path: file.data.decode() for file in spec.files}["/etc/systemd/system/etcd.service"]
 
 
 @pytest.mark.parametrize("case", CASES)
 def test_golden(case: str, snapshot: SnapshotAssertion) -> None:
     """Unit, environment and wrapper of each kind of cluster, whole."""
-    spec = host_spec(CASES[case], CASES[case].nodes[0], Membership("token-1", "new"), pki())
+    spec = host_spec(CASES[case], CASES[case].nodes[0], Membership("token-1", "new", pki()), Platform())
     for file in spec.files[:3]:
         assert file.data.decode() == snapshot(name=file.path.rpartition("/")[2])
 
