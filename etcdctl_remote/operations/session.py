@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..desired.etcd.logs import unheard
+from ..desired.etcd.logs import only_files
 from ..desired.inventory.model import ClusterSpec, url
 from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, UsageError, bare, gather
 from ..observed.clusters import inventorys
@@ -270,7 +270,7 @@ class Session:
 
         def said(host: Host) -> list[str]:
             lines = journal_lines(host.run(journal_command(), check=False).text)
-            for path in unheard(self.cluster.node(host.name).settings):
+            for path in only_files(self.cluster.node(host.name).settings):
                 lines += log_lines(host.run(log_command(path), check=False).text)
             return lines
 

@@ -141,7 +141,7 @@ def walls(case: Case) -> Iterator[Finding]:
     bad = False
     for path in walled(case.cluster):
         real, writes = case.facts.links.get(path, path), path in written(case.cluster)
-        found = [one for at in (path, real) if (one := sandbox.wall(at, options, writes=writes))]
+        found = [one for at in (path, real) if (one := sandbox.restriction(at, options, writes=writes))]
         if found:
             bad = True
             where = f"{path} leads to {real}, and " if real != path else f"{path}: "

@@ -26,7 +26,7 @@ def directories(flags: Mapping[str, str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(posixpath.dirname(path) for path in files(flags)))
 
 
-def unheard(flags: Mapping[str, str]) -> tuple[str, ...]:
+def only_files(flags: Mapping[str, str]) -> tuple[str, ...]:
     """List the files if the log goes there alone: then the journal has only what systemd says."""
     found = files(flags)
     return found if len(found) == len(_targets(flags)) else ()

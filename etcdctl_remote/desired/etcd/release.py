@@ -24,12 +24,7 @@ def arch_of(machine: str) -> str | None:
 
 def archive_name(version: Version, arch: str) -> str:
     """Name the archive of one release and architecture."""
-    return f"{top_directory(version, arch)}.tar.gz"
-
-
-def top_directory(version: Version, arch: str) -> str:
-    """Name the directory that holds everything inside the archive."""
-    return f"etcd-v{version}-linux-{arch}"
+    return f"etcd-v{version}-linux-{arch}.tar.gz"
 
 
 def archive_url(release: ReleaseSpec, version: Version, arch: str) -> str:

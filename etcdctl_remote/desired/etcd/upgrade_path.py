@@ -50,18 +50,20 @@ def upward(running: Mapping[str, Version], target: Version, *, back: bool = Fals
     where there is no way. `back` allows an older patch of the same line, and nothing newer.
     """
     low, high = min(running.values()), max(running.values())
-    _refuse_strange(running)
+    _refuse_unknown_lines(running)
     if target < high and (target.line != high.line or not back):
         raise Refused(
-            f"{_who(running, high)} already: {target} is older; nothing was changed",
+            f"{_members_on(running, high)} already: {target} is older; nothing was changed",
             f"`downgrade --to {target.line if target.line != high.line else target}`",
         )
     if back and target > high:
-        raise Refused(f"{_who(running, high)}: going to {target} is `upgrade`", f"`upgrade --to {target}`")
+        raise Refused(
+            f"{_members_on(running, high)}: going to {target} is `upgrade`", f"`upgrade --to {target}`"
+        )
     if low == high == target:
         return ()
     lines = versions.lines()[versions.lines().index(low.line) : versions.lines().index(target.line) + 1]
-    _refuse_torn(running, low, high)
+    _refuse_too_far_apart(running, low, high)
     stops = [*_before_leaving(low, high, target)]
     stops += [
         max(versions.newest(line), high) if line == high.line else versions.newest(line)
@@ -90,24 +92,18 @@ def _before_leaving(low: Version, high: Version, target: Version) -> tuple[Versi
     return (max(versions.newest(low.line), high),) if high.line == low.line else ()
 
 
-def _refuse_strange(running: Mapping[str, Version]) -> None:
+def _refuse_unknown_lines(running: Mapping[str, Version]) -> None:
     strange = {
         node: f"runs etcd {version}, of a line that is not known here"
         for node, version in running.items()
         if version.line not in versions.lines()
     }
     if strange:
-        raise Refused(
-            "not every member runs a release that is known; nothing was changed", versions_known(), strange
-        )
+        known = f"known lines: {', '.join(versions.lines())}"
+        raise Refused("not every member runs a release that is known; nothing was changed", known, strange)
 
 
-def versions_known() -> str:
-    """Name the lines we know."""
-    return f"known lines: {', '.join(versions.lines())}"
-
-
-def _refuse_torn(running: Mapping[str, Version], low: Version, high: Version) -> None:
+def _refuse_too_far_apart(running: Mapping[str, Version], low: Version, high: Version) -> None:
     """Refuse members that no release fits any more."""
     lines = versions.lines()
     apart = lines.index(high.line) - lines.index(low.line)
@@ -130,21 +126,21 @@ def _refuse_torn(running: Mapping[str, Version], low: Version, high: Version) ->
 
 def downward(running: Mapping[str, Version], target: Version) -> bool:
     """Whether there is anything to do to get to a line; Refused where there is no way."""
-    _refuse_strange(running)
+    _refuse_unknown_lines(running)
     lines = versions.lines()
     low, high = min(running.values()), max(running.values())
     apart = lines.index(high.line) - lines.index(target.line)
     if lines.index(low.line) < lines.index(target.line):
         raise Refused(
-            f"{_who(running, low)}: going to {target.line} is `upgrade`", f"`upgrade --to {target}`"
+            f"{_members_on(running, low)}: going to {target.line} is `upgrade`", f"`upgrade --to {target}`"
         )
     if apart > 1:
         raise Refused(
-            f"{_who(running, high)}, and etcd goes back one line at a time; nothing was changed",
+            f"{_members_on(running, high)}, and etcd goes back one line at a time; nothing was changed",
             f"`downgrade --to {lines[lines.index(high.line) - 1]}` first",
         )
     if apart == 1 and low.line != target.line:
-        refuse_no_way(target)
+        _refuse_3_4(target)
     return apart == 1
 
 
@@ -153,7 +149,7 @@ def back_to(running: Mapping[str, Version], newest: Version) -> Version:
     return max((version for version in running.values() if version.line == newest.line), default=newest)
 
 
-def refuse_no_way(target: Version) -> None:
+def _refuse_3_4(target: Version) -> None:
     """Refuse a line to which we take no cluster back."""
     if target.line == "3.4":
         raise Refused(
@@ -163,5 +159,5 @@ def refuse_no_way(target: Version) -> None:
         )
 
 
-def _who(running: Mapping[str, Version], version: Version) -> str:
+def _members_on(running: Mapping[str, Version], version: Version) -> str:
     return f"{', '.join(sorted(n for n, runs in running.items() if runs == version))} runs etcd {version}"

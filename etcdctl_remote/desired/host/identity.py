@@ -54,10 +54,5 @@ def cluster_id(member_ids: Iterable[int]) -> int:
     return _first_eight(b"".join(member.to_bytes(8, "big") for member in sorted(member_ids)))
 
 
-def hexadecimal(number: int) -> str:
-    """Spell an id as etcdctl does: lower-case hex without leading zeros."""
-    return f"{number:x}"
-
-
 def _first_eight(data: bytes) -> int:
     return int.from_bytes(hashlib.sha1(data, usedforsecurity=False).digest()[:8], "big")

@@ -26,7 +26,7 @@ _TRUE = ("1", "yes", "y", "true", "t", "on")
 
 
 @dataclass(frozen=True)
-class Wall:
+class Restriction:
     """What one option does to a path and all below it."""
 
     path: str
@@ -43,13 +43,13 @@ class Wall:
         return f"the unit {does} {self.path.rstrip('/')}/ ({self.option})"
 
 
-def wall(path: str, options: Mapping[str, Sequence[str]], *, writes: bool) -> Wall | None:
+def restriction(path: str, options: Mapping[str, Sequence[str]], *, writes: bool) -> Restriction | None:
     """Find what stands between etcd and a path: its `options` are those of the unit, each as its lines.
 
     `writes`: it has to be written to as well; the unit then has a `ReadWritePaths` for it.
     """
     around = sorted(
-        (one for one in _walls(options) if _within(path, one.path)), key=lambda one: len(one.path)
+        (one for one in _restrictions(options) if _within(path, one.path)), key=lambda one: len(one.path)
     )
     shut = next((one for one in around if one.kind == "inaccessible"), None)
     if shut:
@@ -65,13 +65,13 @@ def _within(path: str, outer: str) -> bool:
     return f"{path}/".startswith(f"{outer.rstrip('/')}/")
 
 
-def _walls(options: Mapping[str, Sequence[str]]) -> Iterator[Wall]:
+def _restrictions(options: Mapping[str, Sequence[str]]) -> Iterator[Restriction]:
     if _last(options, "PrivateTmp") in (*_TRUE, "disconnected"):
-        yield from (Wall(path, "empty", "PrivateTmp") for path in ("/tmp", "/var/tmp"))  # noqa: S108
+        yield from (Restriction(path, "empty", "PrivateTmp") for path in ("/tmp", "/var/tmp"))  # noqa: S108
     home = _last(options, "ProtectHome")
     if home in (*_TRUE, "tmpfs"):
         yield from (
-            Wall(path, "empty" if home == "tmpfs" else "inaccessible", "ProtectHome") for path in HOMES
+            Restriction(path, "empty" if home == "tmpfs" else "inaccessible", "ProtectHome") for path in HOMES
         )
     for option, kind in LISTS.items():
         for word in _words(options.get(option, ())):
@@ -79,7 +79,7 @@ def _walls(options: Mapping[str, Sequence[str]]) -> Iterator[Wall]:
             # Bound from elsewhere it is another directory, and the one that we look after is hidden.
             other = kind == "bound" and place.partition(":")[0] not in ("", source)
             path = place.partition(":")[0] if other else source
-            yield Wall(posixpath.normpath(path), "empty" if other else kind, option)
+            yield Restriction(posixpath.normpath(path), "empty" if other else kind, option)
 
 
 def _last(options: Mapping[str, Sequence[str]], key: str) -> str:

@@ -103,7 +103,7 @@ def resolve(wish: Mapping[str, Value]) -> dict[str, tuple[str, ...]]:
 
 def hidden(path: str, wish: Mapping[str, object], *, writes: bool = False) -> str:
     """Say why etcd would not see a directory, or could not write to it; empty if nothing is in its way."""
-    found = sandbox.wall(path, resolve(wish), writes=writes)
+    found = sandbox.restriction(path, resolve(wish), writes=writes)
     if found is None:
         return ""
     cleaned = ": systemd-tmpfiles deletes what lies there unused"

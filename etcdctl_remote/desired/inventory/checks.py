@@ -15,10 +15,7 @@ from ..host import service
 from . import places, signers, words
 from .model import Version
 from .relations import relations
-from .yamltree import Mistake, Path, Tree
-
-Found = tuple[Path, bool, str]
-"""Where, whether the key is meant, what."""
+from .yamltree import Finding, Mistake, Path, Tree
 
 
 def mistakes(tree: Tree) -> tuple[list[Mistake], list[Mistake]]:
@@ -34,7 +31,7 @@ def mistakes(tree: Tree) -> tuple[list[Mistake], list[Mistake]]:
     return errors, warnings
 
 
-def _errors(data: object) -> Iterator[Found]:
+def _errors(data: object) -> Iterator[Finding]:
     nodes = _map(data, "nodes")
     for name, node in nodes.items():
         yield from _one_node(("nodes", name), node)
@@ -51,7 +48,7 @@ def _errors(data: object) -> Iterator[Found]:
     yield from places.errors(_map(data, "backup"))
 
 
-def _one_node(path: Path, node: object) -> Iterator[Found]:
+def _one_node(path: Path, node: object) -> Iterator[Finding]:
     if isinstance(node, Mapping):
         address, interface = node.get("address"), node.get("interface")
         if address is not None and interface is not None:
@@ -65,7 +62,7 @@ def _one_node(path: Path, node: object) -> Iterator[Found]:
         yield path, True, f"node `{path[-1]}` has no address; expected an IPv4 or IPv6 address"
 
 
-def _twice(nodes: Mapping[str, object]) -> Iterator[Found]:
+def _twice(nodes: Mapping[str, object]) -> Iterator[Finding]:
     """Members must differ in name, in what others dial, and in what SSH dials."""
     seen: dict[tuple[str, str], str] = {}
     for name, node in nodes.items():
@@ -89,7 +86,7 @@ def _identities(name: str, node: object) -> Iterator[tuple[str, str, Path]]:
         yield "host", host + (f" port {port}" if port else ""), (*path, "host")
 
 
-def _loopback(nodes: Mapping[str, object]) -> Iterator[Found]:
+def _loopback(nodes: Mapping[str, object]) -> Iterator[Finding]:
     for name, node in nodes.items():
         parts = node if isinstance(node, Mapping) else {"address": node}
         address = parts.get("address")
@@ -101,7 +98,7 @@ def _loopback(nodes: Mapping[str, object]) -> Iterator[Found]:
             yield ("nodes", name, "address"), False, text
 
 
-def _ports(ports: Mapping[str, object]) -> Iterator[Found]:
+def _ports(ports: Mapping[str, object]) -> Iterator[Finding]:
     taken = {"client": 2379, "peer": 2380} | {key: port for key, port in ports.items() if port is not None}
     for key, port in taken.items():
         other = next(other for other, same in taken.items() if same == port)
@@ -110,7 +107,7 @@ def _ports(ports: Mapping[str, object]) -> Iterator[Found]:
             yield path, False, f"port {port} is both `{other}` and `{key}`; expected different ports"
 
 
-def _paths(data: object) -> Iterator[Found]:
+def _paths(data: object) -> Iterator[Finding]:
     paths, given = _map(data, "paths"), _places(data)
     for key, path in given.items():
         for other, outer in given.items():
@@ -126,7 +123,7 @@ def _places(data: object) -> dict[str, str]:
     return {"config": "/etc/etcd", "data": "/var/lib/etcd"} | named
 
 
-def _release(data: object) -> Iterator[Found]:
+def _release(data: object) -> Iterator[Finding]:
     release, version = _map(data, "release"), _version(data)
     url, sums = release.get("url"), _map(release, "sha256")
     plain = isinstance(url, str) and url.startswith("http://") and not release.get("archive")
@@ -152,7 +149,7 @@ def _settings(data: object) -> Iterator[tuple[Path, Complaint]]:
             yield (*path, item.flag), item
 
 
-def _warnings(data: object) -> Iterator[Found]:
+def _warnings(data: object) -> Iterator[Finding]:
     nodes, version = _map(data, "nodes"), _version(data)
     if len(nodes) > 1 and len(nodes) % 2 == 0:
         text = f"{len(nodes)} members tolerate no more losses than {len(nodes) - 1}; expected an odd count"
@@ -170,7 +167,7 @@ def _warnings(data: object) -> Iterator[Found]:
         yield ("user",), False, "etcd needs no root; expected a system user such as etcd"
 
 
-def _walled(data: object, *, refused: bool) -> Iterator[Found]:
+def _walled(data: object, *, refused: bool) -> Iterator[Finding]:
     """Find directories that the unit keeps from etcd: those that were always refused, or the others.
 
     With one of those a cluster may live, and has to be backed up: a drop-in on its hosts may open it, and `check` and
@@ -183,7 +180,7 @@ def _walled(data: object, *, refused: bool) -> Iterator[Found]:
             yield (("paths", key), False, text) if named else (("service",), False, f"{path}: {text}")
 
 
-def _readable(data: object) -> Iterator[Found]:
+def _readable(data: object) -> Iterator[Finding]:
     """Find logins that others would learn: on their way to the mirror, or in the unit."""
     url = _map(data, "release").get("url")
     if isinstance(url, str) and url.startswith("http://") and parted(url)[1]:

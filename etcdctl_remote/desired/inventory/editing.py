@@ -42,7 +42,7 @@ class Edit:
 
 
 @dataclass(frozen=True)
-class Page:
+class Document:
     """An inventory file as text, as data, and as YAML's nodes with their marks."""
 
     path: Path
@@ -83,16 +83,16 @@ def set_version(path: Path, version: Version, *, trial: bool = False) -> bool:
 
     A `trial` writes nothing, and fails where the edit would.
     """
-    page = read_page(path)
-    if Version.parse(page.data["version"]) == version:
+    document = read_document(path)
+    if Version.parse(document.data["version"]) == version:
         return False
 
     def meant(data: Data) -> None:
         data["version"] = str(version)
 
-    place = page.top("version")
+    place = document.top("version")
     edit = Edit(meant, _reworded(place, str(version)), place, f'version: "{version}"')
-    return _write_page(page, edit, trial=trial)
+    return _write(document, edit, trial=trial)
 
 
 def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
@@ -101,16 +101,16 @@ def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
     Comments on its lines go with it, and one directly above that names it and no other node.
     A `trial` writes nothing, and fails where the edit would.
     """
-    page = read_page(path)
-    if name not in page.data["nodes"]:
+    document = read_document(path)
+    if name not in document.data["nodes"]:
         return False
 
     def meant(data: Data) -> None:
         del data["nodes"][name]
 
-    place, nodes = page.node(name), page.nodes
-    cuts = yamltext.dropped(page.text, nodes, name) if nodes and _find_entry(nodes, name) else []
-    return _write_page(page, Edit(meant, cuts, place, f"`nodes` without `{name}`"), trial=trial)
+    place, nodes = document.node(name), document.nodes
+    cuts = yamltext.dropped(document.text, nodes, name) if nodes and _find_entry(nodes, name) else []
+    return _write(document, Edit(meant, cuts, place, f"`nodes` without `{name}`"), trial=trial)
 
 
 def set_address(
@@ -120,8 +120,8 @@ def set_address(
 
     A `trial` fails where the edit would.
     """
-    page = read_page(path)
-    node = page.data["nodes"].get(name)
+    document = read_document(path)
+    node = document.data["nodes"].get(name)
     wanted = _names(node) if names is None else list(names)
     if (_address(node), _names(node)) == (address, wanted):
         return False
@@ -133,12 +133,16 @@ def set_address(
         new = {**new, "names": wanted} if wanted else new
         data["nodes"][name] = new if isinstance(node, dict) or wanted else address
 
-    place = page.node(name)
+    place = document.node(name)
     more = f" and `names: {yamltext.listed(wanted)}`" if wanted else ""
     changed = wanted if wanted != _names(node) else None
-    cuts = _readdressed(page.text, place, address, changed) if place and name in page.data["nodes"] else []
+    cuts = (
+        _readdressed(document.text, place, address, changed)
+        if place and name in document.data["nodes"]
+        else []
+    )
     edit = Edit(meant, cuts, place, f"`{name}` with the address {quoted(address)}{more}")
-    return _write_page(page, edit, trial=trial)
+    return _write(document, edit, trial=trial)
 
 
 def _readdressed(text: str, place: Entry, address: str, names: Sequence[str] | None) -> Sequence[Cut]:
@@ -161,7 +165,7 @@ def _readdressed(text: str, place: Entry, address: str, names: Sequence[str] | N
 def line_of(path: Path, name: str) -> str:
     """Say where a node is written, as file and line; the file alone where that cannot be told."""
     try:
-        place = read_page(path).node(name)
+        place = read_document(path).node(name)
     except (OSError, errors.UsageError):
         place = None
     return f"{path.name}:{place.key.start_mark.line + 1}" if place else path.name
@@ -196,7 +200,7 @@ def _address(node: object) -> object:
     return node.get("address") if isinstance(node, dict) else node
 
 
-def read_page(path: Path) -> Page:
+def read_document(path: Path) -> Document:
     """Read the file as it is now; UsageError if it is no inventory any more."""
     import yaml
 
@@ -205,20 +209,20 @@ def read_page(path: Path) -> Page:
     root = yaml.compose(text, Loader=yaml.SafeLoader)
     if not isinstance(root, yaml.MappingNode):
         raise errors.UsageError(f"{path} was changed meanwhile, and is no inventory now")
-    return Page(path, text, yamltree.parse(text).data, root, encoding)
+    return Document(path, text, yamltree.parse(text).data, root, encoding)
 
 
-def _write_page(page: Page, edit: Edit, *, trial: bool = False) -> bool:
+def _write(document: Document, edit: Edit, *, trial: bool = False) -> bool:
     """Write the edited text if it means exactly what was meant; in a `trial` only see whether it could be."""
-    text = _edited(page, edit)
-    if trial and (why := _irreplaceable(page.path)):
-        raise _by_hand(page, edit, why)
+    text = _edited(document, edit)
+    if trial and (why := _irreplaceable(document.path)):
+        raise _by_hand(document, edit, why)
     if trial:
         return True
     try:
-        _replace(page, text)
+        _replace(document, text)
     except OSError as error:
-        raise _by_hand(page, edit, error.strerror or str(error)) from error
+        raise _by_hand(document, edit, error.strerror or str(error)) from error
     return True
 
 
@@ -234,25 +238,25 @@ def _irreplaceable(path: Path) -> str:
     return f"{target} is somebody else's, in a folder where only its owner may replace it" if sticky else ""
 
 
-def _edited(page: Page, edit: Edit) -> str:
+def _edited(document: Document, edit: Edit) -> str:
     """Return the edited text if it means exactly what was meant; nothing is written."""
-    wanted = copy.deepcopy(page.data)
+    wanted = copy.deepcopy(document.data)
     edit.meant(wanted)
-    text = yamltext.applied(page.text, edit.cuts)
+    text = yamltext.applied(document.text, edit.cuts)
     try:
-        reader.parse(text, page.path)
+        reader.parse(text, document.path)
     except errors.UsageError as error:
-        raise _by_hand(page, edit, f"it would be no inventory: {error.message}") from error
+        raise _by_hand(document, edit, f"it would be no inventory: {error.message}") from error
     if repr(yamltree.parse(text).data) != repr(wanted):
-        raise _by_hand(page, edit, "it is written in a way that this change would alter more")
+        raise _by_hand(document, edit, "it is written in a way that this change would alter more")
     return text
 
 
-def _by_hand(page: Page, edit: Edit, why: str) -> errors.Failed:
+def _by_hand(document: Document, edit: Edit, why: str) -> errors.Failed:
     line = edit.at.key.start_mark.line + 1 if edit.at else 1
-    seen = page.text.splitlines()[line - 1].strip()
+    seen = document.text.splitlines()[line - 1].strip()
     return errors.Failed(
-        f"{page.path}:{line}: could not be changed, and is as it was: {why}",
+        f"{document.path}:{line}: could not be changed, and is as it was: {why}",
         f"change it by hand, line {line} (`{seen}`); wanted: {edit.by_hand}",
     )
 
@@ -264,19 +268,19 @@ def _given(descriptor: int, before: os.stat_result) -> None:
             os.fchown(descriptor, owner, group)
 
 
-def _replace(page: Page, text: str) -> None:
+def _replace(document: Document, text: str) -> None:
     """Put the new text in the place of the old in one rename; behind a symbolic link, where it points."""
-    target = page.path.resolve()
+    target = document.path.resolve()
     before = target.stat()
     descriptor, partial = tempfile.mkstemp(prefix=f".{target.name}.", dir=target.parent)
     try:
         with os.fdopen(descriptor, "wb") as stream:
-            stream.write(page.encoding.encode(text))
+            stream.write(document.encoding.encode(text))
             stream.flush()
             _given(descriptor, before)
             os.fchmod(descriptor, before.st_mode & 0o7777)
             os.fsync(descriptor)
-        if target.read_bytes() != page.encoding.encode(page.text):
+        if target.read_bytes() != document.encoding.encode(document.text):
             raise OSError("somebody else changes it just now")
         Path(partial).replace(target)
     except OSError:

@@ -1,4 +1,4 @@
-"""An example is nobody's cluster: whoever left one as it was is told so before a host is dialled."""
+"""Recognise an example inventory that was never filled in, before one of its hosts is dialled."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ RESERVED = re.compile(r"(?i)(?:.*\.)?example\.?")
 """Names that are kept for examples (RFC 2606): no host has one, but in training labs below example.com."""
 
 
-def nobodys(text: str) -> str:
+def example_host(text: str) -> str:
     """Return the first host in an inventory's text that SSH would dial and only examples have; empty if there is none."""
     data = yamltree.parse(text).data
     return next((host for host in _dialled(data) if RESERVED.fullmatch(host)), "")

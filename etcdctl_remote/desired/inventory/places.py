@@ -9,6 +9,7 @@ from dataclasses import asdict, dataclass, field
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 from .model import KeepSpec
+from .yamltree import Finding
 
 KINDS = {
     "sftp": "sftp://[user@]host[:port]/path",
@@ -120,11 +121,7 @@ def copying(address: str, name: str) -> str:
     return shlex.join((*tool, "cp", f"{at.kind}://{at.host}/{file}", ".", *options))
 
 
-Found = tuple[tuple[str | int, ...], bool, str]
-"""Where, whether the key is meant, what."""
-
-
-def errors(backup: Mapping[str, object]) -> Iterator[Found]:
+def errors(backup: Mapping[str, object]) -> Iterator[Finding]:
     """List what contradicts itself under `backup`; a part of the wrong type is the schema's to report."""
     keep = backup.get("keep")
     policy = asdict(KeepSpec())

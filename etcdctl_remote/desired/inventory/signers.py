@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-Found = tuple[tuple[str | int, ...], bool, str]
-"""Where, whether the key is meant, what."""
+from .yamltree import Finding
 
 
-def errors(pki: Mapping[str, object]) -> Iterator[Found]:
+def errors(pki: Mapping[str, object]) -> Iterator[Finding]:
     """List what contradicts itself; a part of the wrong type is the schema's to report."""
     key, external = pki.get("ca_key"), pki.get("external")
     if isinstance(key, Mapping):
@@ -21,7 +20,7 @@ def errors(pki: Mapping[str, object]) -> Iterator[Found]:
         yield ("pki", "ca_key", "protect"), True, text
 
 
-def _ca_key(key: Mapping[str, object]) -> Iterator[Found]:
+def _ca_key(key: Mapping[str, object]) -> Iterator[Finding]:
     """`passphrase` and `identity` may stand there in any case: they open what was sealed before."""
     protect = key.get("protect", "none")
     place = ("pki", "ca_key")
@@ -36,7 +35,7 @@ def _ca_key(key: Mapping[str, object]) -> Iterator[Found]:
             yield (*place, "protect"), False, text
 
 
-def _external(external: Mapping[str, object], *, separate: bool) -> Iterator[Found]:
+def _external(external: Mapping[str, object], *, separate: bool) -> Iterator[Finding]:
     place = ("pki", "external")
     if separate and not external.get("peer_trust"):
         text = "peers have a CA of their own; expected `peer_trust` too, or `peer_ca: same`"

@@ -106,7 +106,7 @@ def advertised(text: str) -> str:
 def alternative(text: str) -> str:
     """Check a subject alternative name: an address or a DNS name, `*.` allowed in front."""
     if _looks_numeric(text):
-        return address(text) if not _is_loopback(text) else str(ipaddress.ip_address(text))
+        return address(text) if not is_loopback(text) else str(ipaddress.ip_address(text))
     host_name(text.removeprefix("*."))
     return text
 
@@ -227,7 +227,7 @@ def recipient(text: str) -> str:
 
 def is_loopback(text: str) -> bool:
     """Whether this is an address of the loopback interface."""
-    return _is_address(text) and _is_loopback(text)
+    return _is_address(text) and ipaddress.ip_address(text).is_loopback
 
 
 def _is_address(text: str) -> bool:
@@ -236,13 +236,6 @@ def _is_address(text: str) -> bool:
     except ValueError:
         return False
     return True
-
-
-def _is_loopback(text: str) -> bool:
-    try:
-        return ipaddress.ip_address(text).is_loopback
-    except ValueError:
-        return False
 
 
 def _looks_numeric(text: str) -> bool:

@@ -20,6 +20,8 @@ LIMIT_NODES = 50_000
 """Bounds after aliases are followed: a file of one screen can name a billion nodes."""
 
 Path = tuple[str | int, ...]
+Finding = tuple[Path, bool, str]
+"""A mistake before it has a line: where it is, whether in the key rather than the value, and its text."""
 INT = re.compile(r"[+-]?(0|[1-9][0-9]*)")
 FLOAT = re.compile(r"[+-]?[0-9]+\.[0-9]*")
 

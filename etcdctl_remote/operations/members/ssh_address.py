@@ -16,7 +16,7 @@ from ..session import Session
 
 def host_written(cluster: ClusterSpec, name: str) -> bool:
     """Whether the inventory itself says what SSH dials; else that is the node's address."""
-    node = editing.read_page(cluster.source).data["nodes"].get(name)
+    node = editing.read_document(cluster.source).data["nodes"].get(name)
     return isinstance(node, dict) and bool(node.get("host"))
 
 

@@ -57,13 +57,13 @@ def unreleased(want: Wish, now: ClusterState) -> dict[str, str]:
     link = f"{want.cluster.paths.bin}/etcd"
     runs = {name: release_of(link, host) for name, host in now.hosts.items()}
     return {
-        name: instead(link, release)
+        name: unreleased_advice(link, release)
         for name, release in runs.items()
         if release and version_of(link, now.hosts[name]) is None
     }
 
 
-def instead(link: str, odd: str) -> str:
+def unreleased_advice(link: str, odd: str) -> str:
     """Say what to do about a member that runs what is no release."""
     line = ".".join(odd.split(".")[:2])
     best = f"etcd {versions.newest(line)}" if line in versions.lines() else "a release of its line"

@@ -6,7 +6,7 @@ import json
 from collections.abc import Iterable, Iterator, Mapping
 
 from ... import untrusted
-from ...desired.etcd.logs import unheard
+from ...desired.etcd.logs import only_files
 from ...errors import at
 from ...remote import units
 from ...remote.host import Host
@@ -31,7 +31,7 @@ def streams(
 def elsewhere(session: Session, names: Iterable[str]) -> Iterator[str]:
     """Say of whom the journal has only what systemd says, and where the rest is."""
     for name in names:
-        if found := unheard(session.cluster.node(name).settings):
+        if found := only_files(session.cluster.node(name).settings):
             yield f"{name}: etcd logs to {', '.join(found)} there (`log-outputs`), not to the journal"
 
 

@@ -10,7 +10,7 @@ from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Refused, none_reached
 from ...observed.advice import together, under_way
 from ...observed.state import ClusterState
-from ..rollout.release_checks import instead, release_of, version_of
+from ..rollout.release_checks import release_of, unreleased_advice, version_of
 from ..rollout.safety_checks import refuse_unseen
 from ..session import Session
 
@@ -73,7 +73,7 @@ def looked_up(session: Session) -> Versions:
         tuple(nodes),
         newest,
         advisories.hitting(concerned),
-        tuple(f"{name} {instead(link, release)}" for name, release in odd.items())
+        tuple(f"{name} {unreleased_advice(link, release)}" for name, release in odd.items())
         or _ways(running, now, cluster),
     )
 

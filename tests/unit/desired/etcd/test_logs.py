@@ -14,7 +14,7 @@ FILE = "/var/log/etcd/etcd.log"
 
 
 @pytest.mark.parametrize(
-    ("value", "files", "unheard"),
+    ("value", "files", "only_files"),
     [
         ("stderr", (), ()),
         ("null", (), ()),
@@ -25,11 +25,11 @@ FILE = "/var/log/etcd/etcd.log"
         (f"[{FILE}, /data/log/b.log]", (FILE, "/data/log/b.log"), (FILE, "/data/log/b.log")),
     ],
 )
-def test_streams_and_files(value: str, files: tuple[str, ...], unheard: tuple[str, ...]) -> None:
+def test_streams_and_files(value: str, files: tuple[str, ...], only_files: tuple[str, ...]) -> None:
     """However they are written; the journal has nothing only where no stream is named."""
     (node, *_) = wish(extra=f"settings: {{log-outputs: {value}}}\n").nodes
     assert logs.files(node.settings) == files
-    assert logs.unheard(node.settings) == unheard
+    assert logs.only_files(node.settings) == only_files
 
 
 def test_the_old_name_of_the_setting() -> None:

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdctl_remote.desired.host.identity import Marker, cluster_id, hexadecimal, member_id
+from etcdctl_remote.desired.host.identity import Marker, cluster_id, member_id
 
 PEERS = ("http://127.0.0.1:12380", "http://127.0.0.1:22380", "http://127.0.0.1:32380")
 
@@ -14,12 +14,12 @@ PEERS = ("http://127.0.0.1:12380", "http://127.0.0.1:22380", "http://127.0.0.1:3
 def test_the_ids_of_a_real_bootstrap() -> None:
     """Read from the log of etcd 3.6.14 started with these URLs and the token `demo-token`."""
     members = [member_id([peer], "demo-token") for peer in PEERS]
-    assert [hexadecimal(one) for one in members] == [
+    assert [f"{one:x}" for one in members] == [
         "adf4b328fabeeffb",
         "9585aa660f3acb0b",
         "4ef3ca7870335375",
     ]
-    assert hexadecimal(cluster_id(members)) == "c8cabb6acea026b6"
+    assert f"{cluster_id(members):x}" == "c8cabb6acea026b6"
 
 
 @given(st.permutations(PEERS))

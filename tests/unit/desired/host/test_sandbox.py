@@ -14,16 +14,16 @@ from tests.unit.desired.wishes import wish
 def test_what_etcd_sees_and_may_write(path: str, options: dict[str, str], sees: bool, writes: bool) -> None:
     """As systemd has it."""
     lines = {key: (value,) for key, value in options.items()}
-    assert (sandbox.wall(path, lines, writes=False) is None) == sees
-    assert (sandbox.wall(path, lines, writes=True) is None) == writes
+    assert (sandbox.restriction(path, lines, writes=False) is None) == sees
+    assert (sandbox.restriction(path, lines, writes=True) is None) == writes
 
 
 def test_several_lines_and_one_that_takes_back() -> None:
     """A list grows by each line; an empty one begins it anew."""
     lines = {"InaccessiblePaths": ("/srv -/mnt", "/data")}
-    assert all(sandbox.wall(f"{path}/etcd", lines, writes=True) for path in ("/srv", "/mnt", "/data"))
+    assert all(sandbox.restriction(f"{path}/etcd", lines, writes=True) for path in ("/srv", "/mnt", "/data"))
     lines = {"InaccessiblePaths": ("/srv -/mnt", "", "/data")}
-    assert sandbox.wall("/srv/etcd", lines, writes=True) is None
+    assert sandbox.restriction("/srv/etcd", lines, writes=True) is None
 
 
 def test_our_own_defaults_hide_what_they_are_said_to() -> None:
@@ -33,10 +33,10 @@ def test_our_own_defaults_hide_what_they_are_said_to() -> None:
         ("/home/kv", "ProtectHome"),
         ("/root/kv", "ProtectHome"),
     ):
-        found = sandbox.wall(path, service.resolve({}), writes=True)
+        found = sandbox.restriction(path, service.resolve({}), writes=True)
         assert found
         assert found.option == option
-    assert sandbox.wall("/var/lib/etcd", service.resolve({}), writes=True) is None
+    assert sandbox.restriction("/var/lib/etcd", service.resolve({}), writes=True) is None
 
 
 @pytest.mark.parametrize(
