@@ -16,7 +16,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...desired.host.hostspec import LISTS
 from ...errors import Refused
 from ...observed.state import ClusterState
 from ...pki import crl
@@ -26,8 +25,7 @@ from ...pki.keyring import Sealed
 from ...plan.step import Plan
 from ...plan.steps.node import RestartEtcd
 from ..consent import Consent
-from ..rollout import apply, switch_certificates
-from ..rollout import planner as planner
+from ..rollout import apply, planner, switch_certificates
 from ..rollout.canary import watched
 from ..rollout.desired_state import Wish
 from ..rollout.plan_notes import SEALED, with_unsigned
@@ -109,7 +107,7 @@ def plan(want: Wish, now: ClusterState, held: Generation, targets: Sequence[Targ
     if not todo:
         taken_in = want.generation.revocations != held.revocations
         return replace(todo, notes=(*todo.notes, *([KNOWN_THERE] if taken_in else [])))
-    notes = (*_unknown(want, now, targets), *todo.notes, *_restarts(want, held, now, todo), OPEN)
+    notes = (*_unknown(want, now, targets), *todo.notes, *_restarts(want, now, todo), OPEN)
     if drift:
         return replace(
             todo, notes=(*notes, "the hosts are not as the inventory says: what `deploy` would do goes along")
@@ -129,20 +127,16 @@ def _unknown(want: Wish, now: ClusterState, targets: Sequence[Target]) -> tuple[
     return (UNKNOWN,) if lost else ()
 
 
-def _restarts(want: Wish, held: Generation, now: ClusterState, todo: Plan) -> tuple[str, ...]:
-    """Say whom this restarts and why: the ports whose members read no list until now."""
+def _restarts(want: Wish, now: ClusterState, todo: Plan) -> tuple[str, ...]:
+    """Say whether members restart, and why: for which ports some of them read no list yet."""
     if not any(isinstance(step, RestartEtcd) for stage in todo.stages for step in stage.steps):
         return (LATER,)
-    flags = {file: f"--{flag}=" for flag, file in LISTS.items()}
-    started = [host.unit.flags for host in now.hosts.values() if host.unit.running and host.unit.flags]
+    reading = switch_certificates.lists_in_use(now).values()
     first = [
         f"{port}s"
         for port, file in crl.FILES.items()
         if file in want.generation.revocations.files
-        and (
-            file not in held.revocations.files
-            or any(not any(has.startswith(flags[file]) for has in each) for each in started)
-        )
+        and not (reading and all(file in each for each in reading))
     ]
     return (FIRST.format(" and ".join(first)),) if first else ()
 

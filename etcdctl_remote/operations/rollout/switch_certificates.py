@@ -157,19 +157,24 @@ def running_with_other_cas(want: Wish, now: ClusterState) -> tuple[str, ...]:
     )
 
 
+def lists_in_use(now: ClusterState) -> dict[str, list[str]]:
+    """Name the lists of revoked certificates that each running member was started with."""
+    started = {
+        name: host.unit.flags for name, host in now.hosts.items() if host.unit.running and host.unit.flags
+    }
+    return {
+        name: [file for flag, file in LISTS.items() if any(has.startswith(f"--{flag}=") for has in flags)]
+        for name, flags in started.items()
+    }
+
+
 def refuse_lost_revocations(want: Wish, now: ClusterState) -> None:
     """Refuse a store without the list of revoked certificates that members were started with.
 
     While it is missing they refuse everybody, and without it they would accept what was revoked.
     """
-    gone = {
-        f"--{flag}=": file for flag, file in LISTS.items() if file not in want.generation.revocations.files
-    }
-    found = {
-        name: [file for flag, file in gone.items() if any(has.startswith(flag) for has in host.unit.flags)]
-        for name, host in now.hosts.items()
-        if host.unit.running and host.unit.flags
-    }
+    ours = want.generation.revocations.files
+    found = {name: [file for file in files if file not in ours] for name, files in lists_in_use(now).items()}
     if lacking := {name: f"runs with {', '.join(files)}" for name, files in found.items() if files}:
         raise Refused(
             f"members read a list of revoked certificates that certs/{want.cluster.name} does not have: it is "
