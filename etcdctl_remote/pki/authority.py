@@ -85,7 +85,7 @@ class Authority:
             .add_extension(identifier, critical=False)
             .add_extension(_authority_key(identifier), critical=False)
         )
-        return cls(_pem(builder.sign(key, _digest(key))), key_pem(key))
+        return cls(chain.pem([builder.sign(key, _digest(key))]), key_pem(key))
 
     def issue(self, profile: Profile, now: datetime) -> Credential:
         """Sign a new leaf with a new key; it never outlives this CA."""
@@ -104,7 +104,7 @@ class Authority:
         builder = builder.not_valid_before(start).not_valid_after(end)
         for extension, critical in self._leaf_extensions(profile, key):
             builder = builder.add_extension(extension, critical)
-        return _pem(builder.sign(self._signer, _digest(self._signer))) + self.intermediates
+        return chain.pem([builder.sign(self._signer, _digest(self._signer))]) + self.intermediates
 
     def placeholder(self, now: datetime) -> Authority:
         """Make a throw-away CA with the same end, to sign for a plan: that costs no request and no passphrase.
@@ -236,16 +236,22 @@ class Authority:
 
 def requested_extensions(profile: Profile, key: PublicKey) -> list[tuple[x509.ExtensionType, bool]]:
     """What a leaf says of itself, and whether that is critical."""
-    names: list[x509.GeneralName] = [x509.DNSName(name) for name in profile.dns]
-    names += [x509.IPAddress(address) for address in profile.addresses]
-    names += [x509.UniformResourceIdentifier(uri) for uri in profile.uris]
     rsa_key = isinstance(key, rsa.RSAPublicKey)
     return [
         (x509.BasicConstraints(ca=False, path_length=None), True),
         (_key_usage(digital_signature=True, key_encipherment=rsa_key), True),
         (x509.ExtendedKeyUsage([USAGES[usage] for usage in profile.usages]), False),
-        (x509.SubjectAlternativeName(names), not profile.common_name),  # RFC 5280, 4.2.1.6
+        (
+            x509.SubjectAlternativeName(alternative_names(profile)),
+            not profile.common_name,
+        ),  # RFC 5280, 4.2.1.6
     ]
+
+
+def alternative_names(profile: Profile) -> list[x509.GeneralName]:
+    """The subject alternative names of a leaf."""
+    dns, addresses = map(x509.DNSName, profile.dns), map(x509.IPAddress, profile.addresses)
+    return [*dns, *addresses, *map(x509.UniformResourceIdentifier, profile.uris)]
 
 
 def new_key(kind: KeyType) -> PrivateKey:
@@ -299,10 +305,6 @@ def _seconds(moment: datetime) -> datetime:
 
 def _digest(signer: PrivateKey) -> hashes.SHA256 | hashes.SHA384:
     return hashes.SHA384() if signer.key_size == 384 else hashes.SHA256()
-
-
-def _pem(certificate: x509.Certificate) -> bytes:
-    return certificate.public_bytes(serialization.Encoding.PEM)
 
 
 def _authority_key(identifier: x509.SubjectKeyIdentifier) -> x509.AuthorityKeyIdentifier:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from cryptography import x509
 
+from .authority import alternative_names
 from .profiles import Profile
 
 
@@ -17,18 +18,10 @@ def forbidden(ca: x509.Certificate, profiles: Iterable[Profile]) -> Iterator[str
     except x509.ExtensionNotFound:
         return
     allowed, excluded = list(limits.permitted_subtrees or ()), list(limits.excluded_subtrees or ())
-    wanted: dict[x509.GeneralName, None] = {}
-    for profile in profiles:
-        wanted |= dict.fromkeys(_names(profile))
+    wanted = dict.fromkeys(name for profile in profiles for name in alternative_names(profile))
     refused = [str(name.value) for name in wanted if not _may(name, allowed, excluded)]
     if refused:
         yield f"forbids the names {', '.join(refused)} (nameConstraints)"
-
-
-def _names(profile: Profile) -> Iterator[x509.GeneralName]:
-    yield from (x509.DNSName(name) for name in profile.dns)
-    yield from (x509.IPAddress(address) for address in profile.addresses)
-    yield from (x509.UniformResourceIdentifier(uri) for uri in profile.uris)
 
 
 def _may(

@@ -38,20 +38,14 @@ def refuse_misfit(
     every = (*nodes, *restarting)
     refuse_unfit(want, now, every)
     held = session.held()
-    hosts = {name: session.fleet.hosts[name] for name in every if name in now.hosts}
 
     def tried_on(host: Host) -> list[str]:
         if host.name not in nodes and _shown_already(want, now, host):
             return []
         return _tried(want, held, now, host)
 
-    tried = session.fleet.spread(hosts, tried_on)
-    wrong: dict[str, list[str]] = {}
-    for name, found in tried.items():
-        if isinstance(found, Exception):
-            raise found
-        wrong[name] = found
-    _refuse(wrong)
+    if hosts := [name for name in dict.fromkeys(every) if name in now.hosts]:
+        _refuse(session.fleet.each(tried_on, hosts=hosts, doing="try the new certificates"))
 
 
 def refuse_unfit(want: Wish, now: ClusterState, nodes: Collection[str] | None = None) -> None:
