@@ -77,6 +77,10 @@ class IssueOptions:
     names: str = ""
     days: int = 0
     """0: the inventory's `pki.leaf_days`."""
+    out: str = ""
+    """The folder for its files; empty: they stay in the store only."""
+    csr: str = ""
+    """The file of a request; empty: the key is made here."""
 
 
 def stem(name: str, kind: str) -> str:

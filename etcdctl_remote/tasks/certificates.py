@@ -114,10 +114,10 @@ def certs_issue(
     from ..pki.applications import IssueOptions
     from ..session import offline
 
-    screened, wanted = screen(output), IssueOptions(name, kind, usage, names, days)
+    screened, wanted = screen(output), IssueOptions(name, kind, usage, names, days, out, csr)
     noted = {"name": name, "kind": kind, "usage": usage, "out": bool(out), "csr": bool(csr)}
     with offline(inventory_path(inventory), "certs.issue", noted, ways_on(screened)) as (cluster, keys):
-        handed = operation(cluster, wanted, datetime.now(UTC), out=out, csr=csr, keys=keys)
+        handed = operation(cluster, wanted, datetime.now(UTC), keys)
     for note in handed.notes:
         screened.warn(note)
     document = applications.document(cluster, handed)
@@ -138,13 +138,14 @@ def certs_export(
 
     from ..console import applications
     from ..operations.certificates.export import export as operation
+    from ..pki.applications import IssueOptions
     from ..session import addressed, offline
 
     screened, path = screen(output), inventory_path(inventory)
     ways = ways_on(screened)
     with offline(path, "certs.export", {"name": name}, ways) as (cluster, keys):
         known = addressed(cluster, path, ways)
-        handed = operation(known, datetime.now(UTC), out=out, name=name, keys=keys)
+        handed = operation(known, IssueOptions(name, out=out), datetime.now(UTC), keys)
     for note in handed.notes:
         screened.warn(note)
     screened.result(*applications.exported(known, handed))

@@ -15,26 +15,24 @@ from .application_files import OPERATOR, deliver
 from .issue import Issuance, issue, load_existing
 
 
-def export(
-    cluster: ClusterSpec, now: datetime, *, out: str, name: str = "", keys: Keyring | None = None
-) -> Issuance:
-    """Write the newest certificate of `name` that members accept."""
+def export(cluster: ClusterSpec, asked: IssueOptions, now: datetime, keys: Keyring | None = None) -> Issuance:
+    """Write the newest certificate of `asked.name` that members accept, into `asked.out`."""
+    name, out = asked.name or OPERATOR, asked.out
     if not out:
         raise UsageError("--out is missing: the folder for the files", "for example --out ./client")
     held, root = load_existing(cluster, keys), Store.beside(cluster).root
     register = issued.issued(root)
     known = list(dict.fromkeys(one.name for one in register))
-    if name and name != OPERATOR and name not in known:
+    if name != OPERATOR and name not in known:
         raise UsageError(
             f"no certificate was issued to {name!r}; there are: {', '.join(known) or 'none'}",
             "`certs.issue --name` makes one",
         )
-    name = name or OPERATOR
     clients = [one for one in issued.named(register, name) if "client" in one.leaf.usages]
     found = next((one for one in reversed(clients) if one.accepted(held, now)), None)
     old = found and not held.authorities.client.signed(found.leaf.certificate, found.leaf.carried)
     if name == OPERATOR and (found is None or old):
-        return issue(cluster, IssueOptions(OPERATOR), now, out=out, keys=keys)
+        return issue(cluster, IssueOptions(OPERATOR, out=out), now, keys)
     if found is None:
         raise Refused(
             f"no member accepts what was issued to {name}: expired, revoked, of a former CA, or for no client",

@@ -44,17 +44,9 @@ class Issuance:
     notes: tuple[str, ...] = ()
 
 
-def issue(
-    cluster: ClusterSpec,
-    asked: IssueOptions,
-    now: datetime,
-    *,
-    out: str = "",
-    csr: str = "",
-    keys: Keyring | None = None,
-) -> Issuance:
+def issue(cluster: ClusterSpec, asked: IssueOptions, now: datetime, keys: Keyring | None = None) -> Issuance:
     """Check everything, have it signed, enter it in the register, and write the files that were asked for."""
-    wanted = application(cluster, asked)
+    wanted, out, csr = application(cluster, asked), asked.out, asked.csr
     key = incoming_csr.requested_key(_read(csr), csr, wanted.profile.usages) if csr else None
     held, store = load_existing(cluster, keys), Store.beside(cluster, keys)
     refuse_other_signer(held, cluster)

@@ -53,7 +53,7 @@ def test_a_new_key_has_the_readers_of_the_one_before(
 ) -> None:
     """By `certs.issue` and `certs.export`; at no moment can more read it, nor fewer."""
     out = tmp_path / "out"
-    issue(spec, IssueOptions(kind="patroni"), NOW, out=str(out))
+    issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW)
     given_to(out, owner, POSTGRES, mode)
     before, first = whose(out), (out / "patroni.key").read_bytes()
     seen = []
@@ -64,8 +64,8 @@ def test_a_new_key_has_the_readers_of_the_one_before(
         sync(number)
 
     monkeypatch.setattr(os, "fsync", synced)
-    assert issue(spec, IssueOptions(kind="patroni"), NOW, out=str(out)).notes == ()
-    assert export(spec, NOW, out=str(out), name="patroni").notes == ()
+    assert issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW).notes == ()
+    assert export(spec, IssueOptions(out=str(out), name="patroni"), NOW).notes == ()
     assert whose(out) == before
     assert (out / "patroni.key").read_bytes() != first
     keys = [has for names in seen for name, has in names.items() if "patroni.key" in name]
@@ -78,17 +78,17 @@ def test_who_has_to_read_a_key_is_told_the_first_time(spec: ClusterSpec, tmp_pat
     """With the line that lets him; typed, it is not told again."""
     for asked, user in ((IssueOptions(kind="patroni"), "postgres"), (IssueOptions("billing"), "USER")):
         out = tmp_path / user
-        (note,) = issue(spec, asked, NOW, out=str(out)).notes
+        (note,) = issue(spec, replace(asked, out=str(out)), NOW).notes
         (line,) = [part for part in note.split("`") if "chown" in part]
         words = shlex.split(line)
         name = asked.name or asked.kind
         assert words[words.index("chown") + 1 :] == [user, str(out), str(out / f"{name}.key")]
         assert "the files in the same folder" in note
-    assert export(spec, NOW, out=str(tmp_path / "own")).notes == ()
-    assert issue(spec, IssueOptions(kind="apiserver"), NOW, out=str(tmp_path / "api")).notes == ()
+    assert export(spec, IssueOptions(out=str(tmp_path / "own")), NOW).notes == ()
+    assert issue(spec, IssueOptions(kind="apiserver", out=str(tmp_path / "api")), NOW).notes == ()
     home = tmp_path / "home"
     home.mkdir(mode=0o700)
-    (note,) = issue(spec, IssueOptions("billing"), NOW, out=str(home / "billing")).notes
+    (note,) = issue(spec, IssueOptions("billing", out=str(home / "billing")), NOW).notes
     assert f"({home} is not)" in note
 
 
@@ -97,7 +97,7 @@ def test_nobody_gives_away_the_folder_that_newer_files_go_to(
 ) -> None:
     """Only root could write there again: anybody else copies the files."""
     monkeypatch.setattr(os, "geteuid", lambda: POSTGRES)
-    (note,) = issue(spec, IssueOptions(kind="patroni"), NOW, out=str(tmp_path / "out")).notes
+    (note,) = issue(spec, IssueOptions(kind="patroni", out=str(tmp_path / "out")), NOW).notes
     assert "copy the files to each host where it runs, into a folder of that user's" in note
     assert "chown" not in note
 
@@ -120,11 +120,11 @@ def test_another_users_files_are_left_to_root(
 ) -> None:
     """Who cannot give a new key to its reader does not take the old one away; before anything is signed."""
     out = tmp_path / "out"
-    issue(spec, IssueOptions(kind="patroni"), NOW, out=str(out))
+    issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW)
     before = {path: path.read_bytes() for path in out.iterdir()}
     monkeypatch.setattr(os, "geteuid", lambda: POSTGRES)
     with pytest.raises(Refused, match="another user's") as caught:
-        issue(spec, IssueOptions(kind="patroni"), NOW, out=str(out))
+        issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW)
     assert "`sudo cp" in caught.value.hint
     assert {path: path.read_bytes() for path in out.iterdir()} == before
 
@@ -140,21 +140,21 @@ def test_root_follows_nothing_that_others_have_laid(spec: ClusterSpec, tmp_path:
     os.chown(theirs, POSTGRES, POSTGRES)
     for folder in (theirs / "out", theirs / "out" / "below"):
         with pytest.raises(UsageError, match="a link that root does not follow"):
-            issue(spec, IssueOptions("app"), NOW, out=str(folder))
+            issue(spec, IssueOptions("app", out=str(folder)), NOW)
     assert not list(elsewhere.iterdir())
-    issue(spec, IssueOptions("app"), NOW, out=str(tmp_path / "mine"))
+    issue(spec, IssueOptions("app", out=str(tmp_path / "mine")), NOW)
     assert len(list(elsewhere.iterdir())) == 3
     os.mkfifo(theirs / "app.key")
     with pytest.raises(Refused, match="another file is there"):
-        issue(spec, IssueOptions("app"), NOW, out=str(theirs))
+        issue(spec, IssueOptions("app", out=str(theirs)), NOW)
 
 
 def test_that_some_read_cas_only_at_their_start_is_told(spec: ClusterSpec, tmp_path: Path) -> None:
     """Where the file is written anew with others in it."""
     out = str(tmp_path / "out")
-    export(spec, NOW, out=out)
-    assert export(spec, NOW, out=out).notes == ()
+    export(spec, IssueOptions(out=out), NOW)
+    assert export(spec, IssueOptions(out=out), NOW).notes == ()
     store = Store.beside(spec)
     store.save(rotation.trust_both(store.prepare(spec, NOW), spec, NOW))
-    (note,) = (note for note in export(spec, NOW, out=out).notes if "ca.crt" in note)
+    (note,) = (note for note in export(spec, IssueOptions(out=out), NOW).notes if "ca.crt" in note)
     assert "restart what reads it only at its start, as kube-apiserver does" in note

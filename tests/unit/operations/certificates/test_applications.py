@@ -27,7 +27,7 @@ from tests.unit.pki import openssl
 
 
 def issuing(town: Town, out: Path | str = "", **asked: Any) -> None:
-    issue(town.cluster, IssueOptions(**asked), datetime.now(UTC), out=str(out))
+    issue(town.cluster, IssueOptions(**asked, out=str(out)), datetime.now(UTC))
 
 
 def waits(town: Town, **task: Any) -> list[str]:
@@ -44,10 +44,10 @@ def obey(town: Town, *commands: str) -> None:
         flags = dict(zip([word.removeprefix("--") for word in words[::2]], words[1::2], strict=True))
         out, now = flags.pop("out"), datetime.now(UTC)
         if task == "certs.export":
-            export(town.cluster, now, out=out, **flags)
+            export(town.cluster, IssueOptions(out=out, **flags), now)
         else:
             days = int(flags.pop("days", "0"))
-            issue(town.cluster, IssueOptions(**flags, days=days), now, out=out)
+            issue(town.cluster, IssueOptions(**flags, days=days, out=out), now)
 
 
 def shown(town: Town, folder: Path, name: str) -> tuple[bool, bool]:
@@ -206,7 +206,7 @@ def test_whoever_made_a_request_is_asked_for_it(found: Found, tmp_path: Path) ->
         tmp_path / "app.key",
     )
     openssl.openssl("req", "-new", *words, "-subj", "/CN=app", "-out", request)
-    issue(town.cluster, IssueOptions("app"), datetime.now(UTC), csr=str(request), out=str(out))
+    issue(town.cluster, IssueOptions("app", csr=str(request), out=str(out)), datetime.now(UTC))
     obey(town, *waits(town))
     assert waits(town) == [f"certs.issue --name app --out {out} --csr FILE"]
 

@@ -92,7 +92,7 @@ def test_lost_while_a_ca_was_replaced(found: Found) -> None:
 def test_applications_that_nobody_knows_of_any_more(found: Found, tmp_path: Path) -> None:
     """No state that cuts one off comes by itself, however often it is typed; each stop names what they need."""
     town, out, now = found(), tmp_path / "sql", datetime.now(UTC)
-    issue(town.cluster, IssueOptions(kind="patroni"), now, out=str(out))
+    issue(town.cluster, IssueOptions(kind="patroni", out=str(out)), now)
     lost(town)
     for reached, confirmed in (
         (State.TRUST_BOTH, "rotate-certs --ca --pause-before-drop --confirm demo"),
@@ -112,7 +112,7 @@ def test_applications_that_nobody_knows_of_any_more(found: Found, tmp_path: Path
             assert any(note.startswith("left behind: every application without") for note in todo.notes)
         else:
             shutil.rmtree(out)
-            issue(town.cluster, IssueOptions(kind="patroni"), now, out=str(out))
+            issue(town.cluster, IssueOptions(kind="patroni", out=str(out)), now)
             town.replace_ca(confirm="demo")
         assert shown(town, out, "patroni") == (True, True)
     assert state(town) is None

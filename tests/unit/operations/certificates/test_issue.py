@@ -92,7 +92,7 @@ def test_kinds_say_how_they_are_used(
     spec: ClusterSpec, tmp_path: Path, kind: str, subject: str, stem: str
 ) -> None:
     """Names, files, and a snippet that is YAML and names the files; an address is in none of them."""
-    handed = issue(spec, IssueOptions(kind=kind), NOW, out=str(tmp_path / "out"))
+    handed = issue(spec, IssueOptions(kind=kind, out=str(tmp_path / "out")), NOW)
     assert handed.certificate.leaf.subject == subject
     assert [name.split(":")[0] for name in handed.certificate.leaf.names] == ["urn"]
     assert modes(tmp_path / "out") == {"ca.crt": "644", f"{stem}.crt": "644", f"{stem}.key": "600"}
@@ -136,13 +136,13 @@ def test_who_speaks_to_the_json_gateway_has_no_common_name(
     spec: ClusterSpec, tmp_path: Path, kind: str
 ) -> None:
     """The register, a copy of the newest and the list know it by the name it was issued under."""
-    handed = issue(spec, IssueOptions("db", kind), NOW, out=str(tmp_path / "out"))
+    handed = issue(spec, IssueOptions("db", kind, out=str(tmp_path / "out")), NOW)
     certificate = handed.certificate.leaf.certificate
     assert len(certificate.subject.rdns) == 0
     assert certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).critical
     assert "db: no common name, serial" in applications.issued(spec, handed)
     assert issued(root(spec))[0].reissue_command() == f"certs.issue --name db --kind {kind}"
-    again = export(spec, NOW, out=str(tmp_path / "again"), name="db")
+    again = export(spec, IssueOptions(out=str(tmp_path / "again"), name="db"), NOW)
     assert again.certificate.leaf == handed.certificate.leaf
 
 
@@ -153,7 +153,7 @@ def test_one_from_before_is_told_to_be_issued_anew(spec: ClusterSpec, tmp_path: 
     meta.write_text(meta.read_text().replace('"kind": ""', '"kind": "patroni"'))
 
     def told() -> bool:
-        notes = export(spec, NOW, out=str(tmp_path / "out"), name="patroni").notes
+        notes = export(spec, IssueOptions(out=str(tmp_path / "out"), name="patroni"), NOW).notes
         line = f"`certs.issue --name patroni --kind patroni --out {tmp_path / 'out'}` makes one without"
         return any(line in note for note in notes)
 
@@ -221,11 +221,11 @@ def test_a_bad_request_or_folder_changes_nothing(spec: ClusterSpec, tmp_path: Pa
     (tmp_path / "file").write_text("x")
     before = contents(tmp_path)
     with pytest.raises(UsageError, match="--csr"):
-        issue(spec, IssueOptions("app"), NOW, csr=str(tmp_path / "none"))
+        issue(spec, IssueOptions("app", csr=str(tmp_path / "none")), NOW)
     with pytest.raises(UsageError, match="is no request"):
-        issue(spec, IssueOptions("app"), NOW, csr=str(tmp_path / "file"))
+        issue(spec, IssueOptions("app", csr=str(tmp_path / "file")), NOW)
     with pytest.raises(UsageError, match="is no folder"):
-        issue(spec, IssueOptions("app"), NOW, out=str(tmp_path / "file" / "out"))
+        issue(spec, IssueOptions("app", out=str(tmp_path / "file" / "out")), NOW)
     assert contents(tmp_path) == before
 
 
@@ -235,7 +235,7 @@ def test_the_line_that_makes_another_repeats_what_was_asked_for(spec: ClusterSpe
     assert issue(spec, asked, NOW).certificate.reissue_command() == (
         "certs.issue --name a --kind patroni --usage server,client --names 10.0.0.9,b.example.net"
     )
-    made = issue(spec, IssueOptions("app"), NOW, csr=csr(tmp_path)).certificate
+    made = issue(spec, IssueOptions("app", csr=csr(tmp_path)), NOW).certificate
     assert made.reissue_command() == "certs.issue --name app --csr FILE"
 
 
@@ -253,21 +253,21 @@ def test_without_a_ca_nothing_is_made(tmp_path: Path) -> None:
 def test_only_our_own_predecessors_are_written_over(spec: ClusterSpec, tmp_path: Path) -> None:
     """Anything else is refused, before the register is touched; a link is never followed."""
     out = tmp_path / "out"
-    issue(spec, IssueOptions("app"), NOW, out=str(out))
+    issue(spec, IssueOptions("app", out=str(out)), NOW)
     first = (out / "app.key").read_bytes()
-    issue(spec, IssueOptions("app"), NOW, out=str(out))
+    issue(spec, IssueOptions("app", out=str(out)), NOW)
     assert (out / "app.key").read_bytes() != first
-    issue(spec, IssueOptions("app"), NOW, out=str(out))
+    issue(spec, IssueOptions("app", out=str(out)), NOW)
     assert [path.name for path in sorted(out.iterdir())] == ["app.crt", "app.key", "ca.crt"]
     for name in ("app.key", "app.crt", "ca.crt"):
         kept, before = (out / name).read_bytes(), len(issued(root(spec)))
         (out / name).write_bytes(b"mine")
         with pytest.raises(Refused, match=name):
-            issue(spec, IssueOptions("app"), NOW, out=str(out))
+            issue(spec, IssueOptions("app", out=str(out)), NOW)
         (out / name).unlink()
         (out / name).symlink_to(tmp_path / "elsewhere")
         with pytest.raises(Refused, match=name):
-            issue(spec, IssueOptions("app"), NOW, out=str(out))
+            issue(spec, IssueOptions("app", out=str(out)), NOW)
         (out / name).unlink()
         (out / name).write_bytes(kept)
         assert len(issued(root(spec))) == before
@@ -275,16 +275,20 @@ def test_only_our_own_predecessors_are_written_over(spec: ClusterSpec, tmp_path:
 
 def test_a_request_gives_all_but_the_key(spec: ClusterSpec, tmp_path: Path) -> None:
     """The register has none, and what is printed says whose it is."""
-    handed = issue(spec, IssueOptions("app"), NOW, out=str(tmp_path / "out"), csr=csr(tmp_path))
+    handed = issue(spec, IssueOptions("app", out=str(tmp_path / "out"), csr=csr(tmp_path)), NOW)
     assert modes(tmp_path / "out") == {"app.crt": "644", "ca.crt": "644"}
     assert issued(root(spec))[0].credential is None
-    text, document = applications.exported(spec, export(spec, NOW, out=str(tmp_path / "again"), name="app"))
+    text, document = applications.exported(
+        spec, export(spec, IssueOptions(out=str(tmp_path / "again"), name="app"), NOW)
+    )
     assert modes(tmp_path / "again") == {"app.crt": "644", "ca.crt": "644"}
     assert "app.key" not in text
     assert f"--key={sections.OWN_KEY}" in str(document["etcdctl"])
     assert "kubeadm" not in document
-    issue(spec, IssueOptions(kind="apiserver"), NOW, csr=csr(tmp_path))
-    _, theirs = applications.exported(spec, export(spec, NOW, out=str(tmp_path / "api"), name="apiserver"))
+    issue(spec, IssueOptions(kind="apiserver", csr=csr(tmp_path)), NOW)
+    _, theirs = applications.exported(
+        spec, export(spec, IssueOptions(out=str(tmp_path / "api"), name="apiserver"), NOW)
+    )
     assert f"{sections.OWN_KEY} → /etc/kubernetes" in str(theirs["kubeadm"])
     assert handed.certificate.leaf.subject == "app"
 
@@ -318,7 +322,7 @@ def test_a_failure_of_the_disk_leaves_no_half_files(
     out.mkdir()
     monkeypatch.setattr(os, "replace", full)
     with pytest.raises(Failed, match="No space left"):
-        export(spec, NOW, out=str(out))
+        export(spec, IssueOptions(out=str(out)), NOW)
     assert list(out.iterdir()) == []
 
 
@@ -328,7 +332,9 @@ def test_export_prints_kubeadms_section_where_it_may_be_meant(
 ) -> None:
     """With the operator's and kube-apiserver's; another application has no use for it."""
     issue(spec, IssueOptions("app", kind), NOW)
-    text, document = applications.exported(spec, export(spec, NOW, out=str(tmp_path / "app"), name="app"))
+    text, document = applications.exported(
+        spec, export(spec, IssueOptions(out=str(tmp_path / "app"), name="app"), NOW)
+    )
     assert "kubeadm" not in document
     assert "ClusterConfiguration" not in text
     assert (kind in document) == bool(kind)
@@ -351,8 +357,8 @@ def test_the_line_that_makes_another_has_the_same_flags(spec: ClusterSpec) -> No
 def test_export_issues_an_operator_once(spec: ClusterSpec, tmp_path: Path) -> None:
     """And prints a line for a shell, and a section for kubeadm."""
     out = tmp_path / "a b"
-    text, document = applications.exported(spec, export(spec, NOW, out=str(out)))
-    again = export(spec, NOW, out=str(tmp_path / "c"))
+    text, document = applications.exported(spec, export(spec, IssueOptions(out=str(out)), NOW))
+    again = export(spec, IssueOptions(out=str(tmp_path / "c")), NOW)
     assert len(issued(root(spec))) == 1
     assert again.certificate.leaf.serial == document["serial"]
     words = subprocess.run(
@@ -378,19 +384,19 @@ def test_export_gives_nothing_that_members_refuse(spec: ClusterSpec, tmp_path: P
         lists = crl.revoke(held.revocations, (entry,), {"client": held.authorities.client}, NOW)
         store.save(replace(held, revocations=lists, issued=("revoked",)))
     with pytest.raises(Refused, match="expired, revoked"):
-        export(spec, NOW, out=str(tmp_path / "out"), name="app")
-    assert export(spec, NOW, out=str(tmp_path / "out")).certificate.number == "0003"
+        export(spec, IssueOptions(out=str(tmp_path / "out"), name="app"), NOW)
+    assert export(spec, IssueOptions(out=str(tmp_path / "out")), NOW).certificate.number == "0003"
     later = NOW + timedelta(days=400)
-    assert export(spec, later, out=str(tmp_path / "out")).certificate.number == "0004"
+    assert export(spec, IssueOptions(out=str(tmp_path / "out")), later).certificate.number == "0004"
     with pytest.raises(UsageError, match="there are: app, operator"):
-        export(spec, NOW, out=str(tmp_path / "out"), name="nobody")
+        export(spec, IssueOptions(out=str(tmp_path / "out"), name="nobody"), NOW)
     with pytest.raises(UsageError, match="--out is missing"):
-        export(spec, NOW, out="")
+        export(spec, IssueOptions(out=""), NOW)
 
 
 def test_a_request_far_too_large_is_not_read(spec: ClusterSpec, tmp_path: Path) -> None:
     """It is another file; nothing is issued."""
     (tmp_path / "big.csr").write_bytes(b"0" * 70_000)
     with pytest.raises(UsageError, match="at most 64 KiB are read"):
-        issue(spec, IssueOptions("app"), NOW, csr=str(tmp_path / "big.csr"))
+        issue(spec, IssueOptions("app", csr=str(tmp_path / "big.csr")), NOW)
     assert not issued(root(spec))

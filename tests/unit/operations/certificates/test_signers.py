@@ -111,7 +111,7 @@ def asking(spec: ClusterSpec, types: str = RIGHT) -> tuple[Keyring, Person]:
 
 
 def issuing(spec: ClusterSpec, name: str = "app", *, out: str = "", csr: str = "") -> Issuance:
-    return issue(spec, IssueOptions(name), datetime.now(UTC), out=out, csr=csr)
+    return issue(spec, IssueOptions(name, out=out, csr=csr), datetime.now(UTC))
 
 
 def request(folder: Path) -> str:
@@ -137,14 +137,14 @@ def test_a_sealed_key_is_opened_once(sealed: ClusterSpec, tmp_path: Path) -> Non
     """For a key made here, for a request, and for the operator that an export issues at need."""
     now = datetime.now(UTC)
     keys, person = asking(sealed)
-    issue(sealed, IssueOptions("app"), now, out=str(tmp_path / "app"), keys=keys)
-    issue(sealed, IssueOptions("theirs"), now, csr=request(tmp_path), keys=keys)
-    export(sealed, now, out=str(tmp_path / "out"), keys=keys)
+    issue(sealed, IssueOptions("app", out=str(tmp_path / "app")), now, keys=keys)
+    issue(sealed, IssueOptions("theirs", csr=request(tmp_path)), now, keys=keys)
+    export(sealed, IssueOptions(out=str(tmp_path / "out")), now, keys=keys)
     assert [what.split(" of ")[0] for what in person.asked] == ["Passphrase"]
     assert accepted(sealed, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
     assert accepted(sealed, tmp_path / "out", "operator", tmp_path) == ("etcd-server-n1", "operator")
     keys, person = asking(sealed)
-    export(sealed, now, out=str(tmp_path / "out"), keys=keys)
+    export(sealed, IssueOptions(out=str(tmp_path / "out")), now, keys=keys)
     assert person.asked == []
 
 
@@ -154,7 +154,7 @@ def test_a_wrong_passphrase_changes_nothing(sealed: ClusterSpec, tmp_path: Path)
     before = contents(tmp_path)
     for keys, said in ((asking(sealed, "wrong")[0], "the passphrase is wrong"), (None, "nobody to ask")):
         with pytest.raises(UsageError, match=said):
-            issue(sealed, IssueOptions("other"), datetime.now(UTC), out=str(tmp_path / "out"), keys=keys)
+            issue(sealed, IssueOptions("other", out=str(tmp_path / "out")), datetime.now(UTC), keys=keys)
         with pytest.raises(UsageError, match=said):
             revoking(sealed, keys)
     assert contents(tmp_path) == before
@@ -165,7 +165,7 @@ def test_files_in_the_way_cost_no_passphrase(sealed: ClusterSpec, tmp_path: Path
     (tmp_path / "app.key").write_text("mine")
     keys, person = asking(sealed)
     with pytest.raises(Refused, match=r"app\.key: another file is there"):
-        issue(sealed, IssueOptions("app"), datetime.now(UTC), out=str(tmp_path), keys=keys)
+        issue(sealed, IssueOptions("app", out=str(tmp_path)), datetime.now(UTC), keys=keys)
     assert person.asked == []
 
 
@@ -199,8 +199,8 @@ def test_an_intermediate_stands_behind_the_leaf(plain: ClusterSpec, ca: openssl.
     stored(spec)
     issuing(spec, out=str(tmp_path / "app"))
     issuing(spec, "theirs", csr=request(tmp_path), out=str(tmp_path / "theirs"))
-    export(spec, datetime.now(UTC), out=str(tmp_path / "out"))
-    export(spec, datetime.now(UTC), out=str(tmp_path / "out"))
+    export(spec, IssueOptions(out=str(tmp_path / "out")), datetime.now(UTC))
+    export(spec, IssueOptions(out=str(tmp_path / "out")), datetime.now(UTC))
     assert [one.name for one in issued(root(spec))] == ["app", "theirs", "operator"]
     for path in (tmp_path / "app/app.crt", tmp_path / "theirs/theirs.crt", tmp_path / "out/operator.crt"):
         _, *behind = chain.load(path.read_bytes())
@@ -234,16 +234,16 @@ def test_what_an_intermediate_signed_is_fit(
 def test_a_command_signs(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) -> None:
     """It is told what for; the chain stands behind the leaf, and an export takes it again."""
     spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
-    handed = issue(spec, IssueOptions("app", days=20), datetime.now(UTC), out=str(tmp_path / "app"))
+    handed = issue(spec, IssueOptions("app", days=20, out=str(tmp_path / "app")), datetime.now(UTC))
     told = (tmp_path / "log").read_text().splitlines()[-1]
     assert told == "app application clientAuth urn:etcdctl-remote:demo:application:app"
     assert accepted(spec, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
     assert handed.certificate.authority == "0001"
     assert handed.certificate.leaf.days_left(datetime.now(UTC)) == 19
-    export(spec, datetime.now(UTC), out=str(tmp_path / "again"), name="app")
+    export(spec, IssueOptions(out=str(tmp_path / "again"), name="app"), datetime.now(UTC))
     assert contents(tmp_path / "again") == contents(tmp_path / "app")
     for _ in range(2):
-        export(spec, datetime.now(UTC), out=str(tmp_path / "out"))
+        export(spec, IssueOptions(out=str(tmp_path / "out")), datetime.now(UTC))
     assert [one.name for one in issued(root(spec))] == ["app", "operator"]
 
 
