@@ -148,3 +148,22 @@ def test_an_application_is_signed_elsewhere_too(
     answer(folder, ca, peer_ca)
     assert issue(folder, wanted, now).certificate.leaf.serial != handed.certificate.leaf.serial
     assert not list(Store.beside(folder).root.glob("pending/*"))
+
+
+def test_an_applications_answer_is_not_taken_again(
+    folder: ClusterSpec, commanded: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made
+) -> None:
+    """Killed after it was registered, before the request was removed: the next one asks anew."""
+    wanted, now = IssueOptions("app"), datetime.now(UTC)
+    deploy(commanded)
+    with pytest.raises(Refused):
+        issue(folder, wanted, now)
+    answer(folder, ca, peer_ca)
+    pending = Store.beside(folder).root / "pending"
+    before = contents(pending)
+    issue(folder, wanted, now)
+    for name, content in before.items():
+        (pending / name).write_bytes(content)
+    with pytest.raises(Refused) as caught:
+        issue(folder, wanted, now)
+    assert "not yet signed" in caught.value.hosts["app-application.csr"]

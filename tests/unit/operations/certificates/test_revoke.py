@@ -212,6 +212,16 @@ def test_a_certificate_that_a_node_uses_is_refused(tmp_path: Path) -> None:
     assert "peer certificate of n2" in str(target)
 
 
+def test_a_former_leaf_that_is_damaged_is_an_unknown_serial(tmp_path: Path) -> None:
+    """It can still be revoked, on both ports, with the cluster's name."""
+    want = wish(tmp_path)
+    serial, store = held(want).leaf("n2", Kind.PEER).serial, Store.beside(want.cluster)
+    store.save(store.prepare(want.cluster, NOW, Due(force=True)))
+    (store.root / "generations" / "0001" / "n2" / "peer.key").write_text("damaged")
+    (target,) = targets(want, RevokeOptions(serial=serial))
+    assert (target.known, target.revoked.ports) == (False, ("client", "peer"))
+
+
 def test_one_ca_for_all_means_one_list_for_all(tmp_path: Path) -> None:
     """An application's certificate would be accepted on the peer port, too."""
     want = wish(tmp_path, extra="pki: {peer_ca: same}")

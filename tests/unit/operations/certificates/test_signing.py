@@ -6,12 +6,16 @@ from pathlib import Path
 
 import pyrage
 import pytest
+from cryptography import x509
 
 from etcdctl_remote.errors import UsageError
+from etcdctl_remote.operations.certificates.revocation import RevokeOptions
+from etcdctl_remote.operations.certificates.revoke import revoke
 from etcdctl_remote.operations.certificates.rotate import rotate
 from etcdctl_remote.operations.consent import Consent, Declined
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.plan.step import Plan
+from tests.unit.operations.certificates.test_revoke_observed import refusing, unchecked
 from tests.unit.operations.certificates.test_store import consent
 from tests.unit.operations.rotating import FORCED, Town, shown_in, spec, town
 
@@ -71,6 +75,24 @@ def test_a_plan_that_was_agreed_to_is_signed_and_carried_out(sealed: Town, tmp_p
     assert not set(sealed.shows().values()) & set(before.values())
     sealed.assert_whole()
     sealed.assert_unharmed()
+
+
+def test_a_list_is_signed_by_the_sealed_key_once_agreed_to(
+    sealed: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The plan needs no key; what the nodes get is signed by the CA, not by its placeholder."""
+    unchecked(monkeypatch)
+    refusing(monkeypatch, sealed)
+    wanted = RevokeOptions(serial="abc")
+    assert revoke(sealed.session(), consent([], dry_run=True), wanted).notes.count(SAID) == 1
+    with pytest.raises(UsageError, match="identity"):
+        revoke(sealed.session(), consent([], confirm="demo"), wanted)
+    assert (sealed.world.done, sealed.held.revocations.files) == ([], {})
+    (tmp_path / "kept.txt").rename(tmp_path / "away.txt")
+    revoke(sealed.session(), consent([], confirm="demo"), wanted)
+    shipped = x509.load_der_x509_crl(sealed.held.revocations.files["ca.crl"])
+    assert shipped.is_signature_valid(sealed.held.authorities.client.parsed.public_key())
+    assert not sealed.deploy()
 
 
 def test_a_key_that_should_be_sealed_is_named_in_every_plan(
