@@ -15,10 +15,9 @@ from ...desired.inventory.model import ClusterSpec, NodeSpec, Version, url
 from ...observed.state import ClusterState, Data, HostState, Member, quorum
 from ...plan import gates
 from ...plan.board import LAG
-from ...plan.permit import over
 from ...plan.step import Gate, Stage
-from ...plan.steps.membership import JoinAsLearner, RemoveMember
-from ...plan.steps.node import Remove, StartEtcd
+from ...plan.steps.membership import JoinAsLearner
+from ...plan.steps.node import StartEtcd
 from ...quantities import size
 from ..ownership import identity_path
 from ..rollout import membership
@@ -57,17 +56,11 @@ class Joiner:
         return membership.at(self.members, self.url)
 
     @property
-    def others(self) -> tuple[Member, ...]:
-        """The member list without it."""
-        return tuple(member for member in self.members if self.url not in member.peer_urls)
-
-    @property
     def members_after(self) -> tuple[Member, ...]:
         """The member list once it has joined; etcd chooses its id."""
-        return (
-            *self.others,
-            Member(0, self.node.name, (self.url,), (self.want.cluster.client_url(self.node),)),
-        )
+        others = (member for member in self.members if self.url not in member.peer_urls)
+        own = Member(0, self.node.name, (self.url,), (self.want.cluster.client_url(self.node),))
+        return (*others, own)
 
     @property
     def host_after(self) -> HostState:
@@ -88,9 +81,6 @@ def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
     name, mine, begun = joiner.node.name, joiner.member, joiner.host.data is Data.MEMBER
     if mine and not mine.learner and mine.started:
         return
-    if mine and _lost_data(mine, joiner.host):
-        yield from _remove_learner(joiner, mine, now)
-        joiner, mine = replace(joiner, members=joiner.others), None
     if not joiner.host.unit.running and not begun:
         yield from _clear(joiner, now)
         spec = joiner.spec()
@@ -110,42 +100,6 @@ def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
     )
     if mine is None or mine.learner:
         yield from promoting(now, name, joiner.url)
-
-
-def _lost_data(member: Member, host: HostState) -> bool:
-    """Whether a learner had data once, and has none: the leader would count on entries that it has lost."""
-    marked = host.marker is not None and host.marker.member_id == member.id
-    return member.learner and host.data is not Data.MEMBER and (member.started or marked)
-
-
-def _remove_learner(joiner: Joiner, mine: Member, now: ClusterState) -> Iterator[Stage]:
-    """Take the node's own learner off the list: it counts for no quorum."""
-    name = joiner.node.name
-    via, etcdctl = membership.asked(now, but=[name])
-    step = RemoveMember(via, name, mine.id, etcdctl)
-    yield Stage(
-        f"Take the learner {name} off the list: its data is gone",
-        (step,),
-        gate=over((step,)),
-        until=membership.absent(mine, name),
-        deadline=membership.CONFIRMED,
-    )
-    marks = membership.marks(joiner.want.cluster)
-    forget = Remove(name, f"remove {', '.join(marks)}", marks)
-    yield Stage(f"Forget on {name} which member it was", (forget,), gate=_unlisted(joiner))
-
-
-def _unlisted(joiner: Joiner) -> Gate:
-    """Nobody lists a member at its address, and nothing runs or lies there."""
-    untouched = _untouched(joiner)
-
-    def gate(now: ClusterState) -> str | None:
-        if not now.members:
-            return "no member says who is listed"
-        listed = membership.at(now.members, joiner.url)
-        return f"member {listed.id:x} is listed at {joiner.url}" if listed else untouched(now)
-
-    return gate
 
 
 def _clear(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:

@@ -133,19 +133,23 @@ def replacement(want: Wish, now: ClusterState, old: Leaver, new: NodeSpec) -> Re
     note = _note(now, change.name, new.name)
     if member is None or not change.same_host:
         return replace(change, resumed=note is not None and (member is None or member.id == note.member_id))
-    founding = bool(member.name) or member.id == want.bootstrap_ids(new)[1]
-    joining = member.learner or not (member.started or founding)
-    joined = note is not None and member.id != note.member_id and _healthy(now, new, member)
-    if joining or joined:
+    if _joining(want, now, new, member) or (note and member.id != note.member_id and _healthy(now, new)):
         return Replacement(replace(old, target=replace(old.target, member=None)), new, note is not None)
     return change
 
 
-def _healthy(now: ClusterState, node: NodeSpec, member: Member) -> bool:
-    """Whether the node serves as this member, with its data and no alarm about it."""
+def _joining(want: Wish, now: ClusterState, node: NodeSpec, member: Member) -> bool:
+    """Whether the member is still on its way in, and can go on: a learner, or added and never started."""
+    host = now.hosts.get(node.name)
+    if host and membership.lost_data(member, host):
+        return False
+    return member.learner or not (member.name or member.id == want.bootstrap_ids(node)[1])
+
+
+def _healthy(now: ClusterState, node: NodeSpec) -> bool:
+    """Whether the node serves, has its data, and no alarm calls that corrupt."""
     host, standing = now.hosts.get(node.name), board(now).find(node.name)
-    serves = host is not None and host.serving and host.data is Data.MEMBER and host.member_id == member.id
-    return serves and standing is not None and not standing.corrupt
+    return bool(host and host.serving and host.data is Data.MEMBER and standing and not standing.corrupt)
 
 
 def _joins_first(change: Replacement, now: ClusterState) -> bool:

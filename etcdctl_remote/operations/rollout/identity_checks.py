@@ -15,7 +15,7 @@ from ...observed.matching import name_back
 from ...observed.state import ClusterState, Data
 from ..ownership import anothers, foreign, identity_path, installed_by_others, kept_path, token_of
 from .desired_state import Wish
-from .membership import member_of
+from .membership import lost_data, member_of
 
 
 def undeployed(want: Wish, now: ClusterState) -> dict[str, str]:
@@ -141,7 +141,7 @@ def former_member(names: Collection[str], want: Wish, now: ClusterState) -> dict
                 f"holds the data of member {marked:x}, which is not listed (any more): "
                 f"`replace-node --name {name}` moves that aside and adds it anew"
             )
-        elif mine and mine.started and not mine.learner and host.data is not Data.MEMBER:
+        elif mine and lost_data(mine, host):
             seen[name] = (
                 f"was member {mine.id:x}, but {gone(want.cluster, host)}: `replace-node --name {name}`; if its disk is "
                 "only not mounted, mount it"

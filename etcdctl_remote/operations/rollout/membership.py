@@ -18,7 +18,7 @@ from ...observed.matching import member_of as member_of
 from ...observed.matching import name_back, other_port
 from ...observed.matching import peer_url as peer_url
 from ...observed.matching import way_back as way_back
-from ...observed.state import ClusterState, HostState, Member, quorum
+from ...observed.state import ClusterState, Data, HostState, Member, quorum
 from ...plan.board import board
 from ...plan.permit import refuse_hopeless, risks
 from ...plan.reconcile import unit_step
@@ -47,6 +47,11 @@ def claimed_ids(host: HostState | None) -> set[int]:
     """Return the member ids that a host claims: by what its etcd answers, and by its marker."""
     ids = (host.member_id, host.marker.member_id if host.marker else None) if host else ()
     return {each for each in ids if each is not None}
+
+
+def lost_data(member: Member, host: HostState) -> bool:
+    """Whether a member had data once, and its host has none: the leader counts on entries that it has lost."""
+    return host.data is not Data.MEMBER and (member.started or member.id in claimed_ids(host))
 
 
 def silent_voters(now: ClusterState) -> list[str]:

@@ -16,6 +16,7 @@ from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
+from tests.unit.operations.members.test_replace import planned as replacing
 from tests.unit.operations.rollout.test_planner import INVENTORY, wish
 from tests.unit.operations.roster import Entry, Peopled, founded
 from tests.unit.operations.world import Crash, run
@@ -83,7 +84,7 @@ def test_a_voter_that_was_added_by_hand_is_started(tmp_path: Path) -> None:
     settled(want, world)
 
 
-def test_an_added_member_that_lost_its_data_is_added_anew(tmp_path: Path) -> None:
+def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
     """It was a learner and had data once: what its leader counts on is gone, so it gets another id."""
     want, world = grown(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
@@ -94,7 +95,10 @@ def test_an_added_member_that_lost_its_data_is_added_anew(tmp_path: Path) -> Non
     former = world.who["n4"]
     world.stop("n4")
     world.machines["n4"].log = None
-    add(want, world)
+    with pytest.raises(Refused) as caught:
+        add(want, world)
+    assert "`replace-node --name n4`" in caught.value.hosts["n4"]
+    run(replacing(want, world.observe(), "n4", ""), world)
     settled(want, world)
     assert former not in world.roster
     assert world.who["n4"] != former

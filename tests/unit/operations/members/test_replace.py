@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -145,6 +146,26 @@ def test_the_new_member_is_kept_while_the_note_is_there(tmp_path: Path) -> None:
     assert not planned(want, world.observe(), "n2", "")
     verified(world)
     assert planned(want, world.observe(), "n2", "").changes == before.changes
+
+
+def test_a_learner_that_lost_its_data_is_replaced_wherever_that_is_killed(tmp_path: Path) -> None:
+    """It was the new member of an interrupted replacement; it never starts again under its id."""
+    for cut in itertools.count():
+        want, world = begun(tmp_path, "", "n2")
+        first = planned(want, world.observe(), "n2", "")
+        run(replace(first, stages=first.stages[:-1]), world)
+        learner = world.who["n2"]
+        assert world.roster[learner].learner
+        lose(world, "n2")
+        world.budget = cut
+        with suppress(Crash):
+            run(planned(want, world.observe(), "n2", ""), world)
+            break
+        world.budget = None
+        run(planned(want, world.observe(), "n2", ""), world)
+        settled(want, world)
+        assert learner not in world.roster
+    assert cut > 5
 
 
 @pytest.mark.parametrize("size", [2, 4])
