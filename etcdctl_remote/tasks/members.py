@@ -123,9 +123,9 @@ def readdress(context: Context, asked: Asked, name: str = "", address: str = "")
 
     def run(opened: Session, consent: Consent) -> Plan:
         from ..operations.members.readdress import readdress as one
-        from ..operations.members.relocate import ahead, relocate
+        from ..operations.members.relocate import relocate
 
-        if address and not ahead(opened.cluster, name, address):
+        if address and opened.cluster.node(name).advertised != address:
             return one(opened, consent, name, address)
         with spool(spool_dir()) as folder:
             return relocate(opened, consent, folder, name)

@@ -13,10 +13,10 @@ from ...errors import UsageError, refuse_mistakes
 def readdress(path: Path, name: str, address: str) -> None:
     """Refuse a move of nobody, or to nowhere; without an address it goes to where the inventory has it."""
     if address or name:
-        refuse_mistakes((*_missing(name), *moving(reader.load(path), name, address)))
+        refuse_mistakes((*_missing(name), *_address(reader.load(path), name, address)))
 
 
-def moving(cluster: ClusterSpec, name: str, address: str) -> Iterator[UsageError]:
+def _address(cluster: ClusterSpec, name: str, address: str) -> Iterator[UsageError]:
     """Tell what is wrong with a move of a node to an address."""
     yield from _unknown(cluster, [name])
     if address:

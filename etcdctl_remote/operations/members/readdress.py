@@ -1,10 +1,11 @@
-"""Move one member to another address of its host: the inventory is edited once the cluster says that it is there.
+"""Move one member to another address of its host, and write that address into the inventory.
 
 Dangers, and what is done about them:
 
-- SSH dials that address from then on, and does not get in, or ends on another machine: it is tried first.
-- etcd cannot listen on an address that its host lacks: that is looked for.
-- All else is as where the inventory has the new address already: `relocate`.
+- SSH may dial that address from then on, and fail or reach another machine. It is tried first.
+- etcd cannot listen on an address that its host lacks. The host is asked for it.
+
+The move itself, and its dangers, are those of `relocate`.
 """
 
 from __future__ import annotations
@@ -14,50 +15,39 @@ from dataclasses import replace
 from ... import scripts
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
-from ...errors import Refused, UsageError, refuse_mistakes
+from ...errors import Refused, UsageError
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...remote.host import Command
 from ..consent import Consent
 from ..rollout import membership
 from ..rollout.desired_state import Wish
+from ..rollout.safety_checks import refuse_unseen
 from ..rollout.verify import seen
 from ..session import Session, resolved
-from . import arguments, ssh_address
-from .relocate import Way, formerly, leaving_from, move, named, noted
+from . import relocate, ssh_address
 
 
 def readdress(session: Session, consent: Consent, name: str, address: str) -> Plan:
-    """Move a member to where the inventory does not have it yet."""
+    """Move a member to an address that the inventory does not have yet."""
     cluster = resolved(session.cluster)
-    refuse_bad_input(cluster, name, address)
     editing.refuse_uneditable(editing.set_address, cluster.source, name, address)
-    now = seen(Wish(cluster, session.prepare(), {}), session, links=True)
+    now = seen(Wish(cluster, session.prepare(), {}), session)
+
+    node, there = cluster.node(name), moved(cluster, name, address)
     membership.refuse_no_quorum(cluster, now)
-    there = moved(cluster, name, address)
-    refuse_unfit(there, now, name)
-    old = cluster.node(name).bind
-    _refuse_absent(session, name, address, old)
-    ssh_address.refuse_out_of_reach(session, cluster.node(name), old, address)
-    leaving = {node: found for node, found in leaving_from(session, there).items() if node == name}
-    there = named(there, leaving)
-    way = Way(
-        frozenset({name}),
-        ((cluster.source, name, address, there.node(name).names),),
-        ahead=False,
-        former={name: formerly(there, now, name, session.held())},
-        notes=(
-            f"both addresses have to be there until it is done; then {cluster.source.name} is edited",
-            *noted(there, leaving),
-            *ssh_address.notes(cluster, cluster.node(name), old, address),
-        ),
+    refuse_unseen(now)
+    refuse_non_voter(there, now, name)
+    _refuse_absent(session, name, address, node.bind)
+    ssh_address.refuse_out_of_reach(session, node, node.bind, address)
+
+    move = relocate.survey(replace(session, cluster=there), now, frozenset({name}))
+    notes = (
+        f"{cluster.source.name} gets the new address first; the host needs both addresses until the move is done",
+        *move.notes,
+        *ssh_address.notes(cluster, node, node.bind, address),
     )
-    return move(replace(session, cluster=there), consent, way)
-
-
-def refuse_bad_input(cluster: ClusterSpec, name: str, address: str) -> None:
-    """Refuse before any host is asked: nothing was changed."""
-    refuse_mistakes(arguments.moving(cluster, name, address))
+    return relocate.one_by_one(session, consent, replace(move, edited=move.edited | {name}, notes=notes))
 
 
 def moved(cluster: ClusterSpec, name: str, address: str) -> ClusterSpec:
@@ -71,18 +61,13 @@ def moved(cluster: ClusterSpec, name: str, address: str) -> ClusterSpec:
     return replace(cluster, nodes=nodes)
 
 
-def refuse_unfit(cluster: ClusterSpec, now: ClusterState, name: str) -> None:
-    """Refuse to move who is no voter, or to the address of another member."""
-    node = cluster.node(name)
-    member = membership.member_of(cluster, now, node)
+def refuse_non_voter(cluster: ClusterSpec, now: ClusterState, name: str) -> None:
+    """Refuse a node that is no member, and a learner: some releases make it a voter when its URL changes."""
+    member = membership.member_of(cluster, now, cluster.node(name))
     if member is None or member.learner:
         what = "a learner" if member else "no member"
         hint = f"`promote --name {name}` first" if member else f"`add-node --name {name}` adds it"
         raise UsageError(f"{name} is {what}; nothing was changed", hint)
-    membership.refuse_mistaken(cluster, now, node, member)
-    url = cluster.peer_url(node)
-    if (other := membership.at(now.members, url)) and other.id != member.id:
-        raise Refused(f"{url} is the address of member {other.id:x}; nothing was changed", "see `members`")
 
 
 def _refuse_absent(session: Session, name: str, address: str, old: str) -> None:

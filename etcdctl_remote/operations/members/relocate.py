@@ -1,14 +1,14 @@
-"""Take the members to where the inventory has them, whether their old addresses are still there or not.
+"""Move members to the addresses that the inventory gives them, whether the old ones still exist or not.
 
 Dangers, and what is done about them:
 
-- Others turn away a member whose certificate does not name the address it dials from: from where each host's connections
-  leave is asked, and certificates name that as well; the inventory says so from then on, or the next deploy took it out.
-- Between the list and the restart the others look for a member where it is not yet: one at a time, leadership first,
-  behind the gates of every restart.
-- The old addresses are gone, and nobody finds anybody: no list can be changed then. All data is there, so a majority of the
-  logs has all that was acknowledged: the cluster is made anew from the furthest, as a recovery does it.
-- The inventory names another cluster's hosts: what lies on them says whose they are, never their address.
+- Peers reject a member whose certificate does not name the address that it dials from. Each host is asked
+  for its source address, which certificates and inventory then name as well.
+- Between the change of the list and its restart, a member is sought where it is not yet. Members move one at a
+  time, behind the gate of every restart, and certificates name both addresses until then.
+- If the old addresses are gone there is no quorum to change the list. A majority of the logs has all that was
+  acknowledged, so the cluster is rebuilt from the longest, as in a recovery.
+- The inventory may name another cluster's hosts. What lies on a host says whose it is, never its address.
 """
 
 from __future__ import annotations
@@ -26,28 +26,25 @@ from ...observed.ports import placed
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, node_profiles
+from ...plan.may import Risk
+from ...plan.permit import UNNAMED, risks, within
 from ...plan.step import Fact, Plan
-from ...plan.steps.node import RestartEtcd
 from ...preflight.packages import warned
 from ...remote.host import Command, Host
 from ..consent import Consent
 from ..recovery.recover import MOVE, readdress_all
-from ..rollout import membership, planner
-from ..rollout.apply import carried_out
+from ..rollout import apply, membership, planner
+from ..rollout.canary import watched
 from ..rollout.desired_state import Wish
+from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import unfinished
-from ..rollout.safety_checks import refuse_wiped
+from ..rollout.safety_checks import refuse_unseen, refuse_wiped
 from ..rollout.verify import seen
 from ..session import Session, resolved
 
 
-def ahead(cluster: ClusterSpec, name: str, address: str) -> bool:
-    """Whether the inventory has an address for a node already."""
-    return cluster.node(name).advertised == address
-
-
-def relocate(session: Session, consent: Consent, folder: Path, name: str = "") -> Plan:
-    """Move all members, or one, that are elsewhere than the inventory has them."""
+def relocate(session: Session, consent: Consent, folder: Path, name: str) -> Plan:
+    """Move the named member, or all, to where the inventory has them."""
     cluster = resolved(session.cluster)
     want = Wish(cluster, session.prepare(), {})
     now = seen(want, session)
@@ -57,8 +54,13 @@ def relocate(session: Session, consent: Consent, folder: Path, name: str = "") -
     if cut_off or (scattered(cluster, now) and not name):
         return readdress_all(session, consent, folder)
     membership.refuse_no_quorum(cluster, now)
+    refuse_unseen(now)
     refuse_wiped(want, now)
-    return one_by_one(session, consent, now, name)
+    going = frozenset(each for each in _misplaced(session.cluster, now) if name in ("", each))
+    if not going:
+        who = name or "every member"
+        return Plan(f"move {who}", notes=(Fact(f"{who} is where {cluster.source.name} has it"),))
+    return one_by_one(session, consent, survey(session, now, going))
 
 
 def _members(cluster: ClusterSpec, now: ClusterState) -> tuple[NodeSpec, ...]:
@@ -79,117 +81,115 @@ def _among(session: Session, nodes: Collection[NodeSpec]) -> Session:
 
 
 @dataclass(frozen=True)
-class Way:
-    """Which nodes go where the cluster of a session has them, and what the inventory has to say by then."""
+class Move:
+    """The members that move, and what inventory and certificates have to name for it."""
 
     going: frozenset[str]
-    edits: tuple[tuple[Path, str, str, tuple[str, ...]], ...]
-    """The nodes that get another address there, or further names: with these arguments of `editing.set_address`."""
-    ahead: bool
-    """Whether the inventory has the addresses already: names are written before certificates have them."""
-    former: Mapping[str, tuple[str, ...]]
-    """Where members are dialled until they restart: certificates name that as well for as long."""
-    notes: tuple[str, ...] = ()
-
-    def write(self) -> None:
-        """Edit the inventory."""
-        for edit in self.edits:
-            editing.set_address(*edit)
+    after: ClusterSpec
+    """The cluster once they have moved; other members stay where they run."""
+    during: ClusterSpec
+    """The same with their former addresses as further names: peers dial those until a member restarts."""
+    edited: frozenset[str]
+    """The nodes whose address and names the inventory takes from `after`."""
+    notes: tuple[str, ...]
 
 
-def one_by_one(session: Session, consent: Consent, now: ClusterState, name: str = "") -> Plan:
-    """Move who is elsewhere than the inventory has it, or one of them; the others stay where they are."""
-    cluster = session.cluster
-    away = {node.name for node in cluster.nodes if _away(cluster, now, node)}
-    going = frozenset(away & {name} if name else away)
-    for other in sorted(away - going):
-        cluster = staying(cluster, now, other, session.held())
-    if not going:
-        who = name or "every member"
-        return Plan(f"move {who}", notes=(Fact(f"{who} is where {cluster.source.name} has it"),))
-    _refuse_taken(cluster, now, going)
-    leaving = leaving_from(session, cluster)
-    cluster = named(cluster, leaving)
-    edits = tuple(
-        (cluster.source, each, cluster.node(each).bind, cluster.node(each).names) for each in leaving
-    )
-    former = {each: formerly(cluster, now, each, session.held()) for each in going}
-    way = Way(going, edits, ahead=True, former=former, notes=tuple(noted(cluster, leaving)))
-    return move(replace(session, cluster=cluster), consent, way)
+def survey(session: Session, now: ClusterState, going: frozenset[str]) -> Move:
+    """Work out the move of these members to where the session's cluster has them."""
+    cluster, held = session.cluster, session.held()
+    for other in sorted(_misplaced(cluster, now) - going):
+        cluster = staying(cluster, now, other, held)
+    refuse_taken(cluster, now, going)
+    sources = source_addresses(session, cluster)
+    after = _with_names(cluster, sources)
+    during = _with_names(after, {name: _former_addresses(after, now, name, held) for name in going})
+    return Move(going, after, during, frozenset(sources), tuple(_source_notes(after, sources)))
 
 
-def move(session: Session, consent: Consent, way: Way) -> Plan:
-    """Tell the members of each move, and restart who moves: one at a time, there is a quorum all the time.
-
-    Then certificates that name the former addresses as well are changed, without a restart.
-    """
-    cluster = named(session.cluster, way.former)
-    for edit in way.edits:
+def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
+    """Update each member's peer URL and restart it there; the cluster keeps its quorum all the time."""
+    nodes = [move.after.node(name) for name in sorted(move.edited)]
+    edits = [(move.after.source, node.name, node.bind, node.names) for node in nodes]
+    for edit in edits:
         editing.refuse_uneditable(editing.set_address, *edit)
+    moving = replace(session, cluster=move.during)
+    want = Wish(move.during, moving.prepare(), {}, move.going)
+    now = apply.observe(moving, want)
+    apply.refuse(moving, want, now)
 
-    def planned(want: Wish, now: ClusterState) -> Plan:
-        todo = planner.plan(want, now)
-        if not way.ahead:
-            _refuse_others(todo, way.going)
-        if todo:
-            todo = membership.told_risks(replace(todo, notes=(*todo.notes, *way.notes)))
-        return warned(replace(todo, title=_title(cluster, way.going)), cluster, session.fleet)
-
-    moving = replace(session, cluster=cluster)
-
-    def signed(generation: Generation) -> Generation:
-        if way.ahead:
-            way.write()
-        return moving.signed(generation)
-
-    todo = carried_out(moving, consent, Wish(cluster, moving.prepare(), {}, way.going), planned, sign=signed)
+    want = apply.with_archives(moving, want, now, dry_run=consent.dry_run)
+    todo = _plan(moving, want, now, move)
     if consent.dry_run:
         return todo
-    if cluster != session.cluster:
-        after = Wish(session.cluster, session.prepare(), {})
-        carried_out(session, replace(consent, yes=True, show=lambda plan: None), after, planner.plan)
-    if not way.ahead:
-        way.write()
+    if todo:
+        apply.check(moving, want, now, todo)
+        if not consent.given(todo):
+            return todo
+
+    # The inventory first: after an interruption, every task then advises the `readdress` that finishes the move.
+    for edit in edits:
+        editing.set_address(*edit)
+    _execute(moving, want, now, risks(todo))
+    if move.during != move.after:
+        _drop_former_addresses(replace(session, cluster=move.after))
     return todo
 
 
-def _refuse_others(todo: Plan, going: Collection[str]) -> None:
-    """Refuse to restart somebody for other reasons, where a deploy can do that first."""
-    restarts = {step.host for stage in todo.stages for step in stage.steps if isinstance(step, RestartEtcd)}
-    if others := sorted(restarts - set(going)):
-        raise Refused(
-            f"{', '.join(others)} would restart for other reasons, too; nothing was changed",
-            "`plan` shows them: `deploy` first",
-        )
+def _plan(session: Session, want: Wish, now: ClusterState, move: Move) -> Plan:
+    todo = with_unsigned(planner.plan(want, now), want)
+    if todo:
+        todo = membership.told_risks(replace(todo, notes=(*todo.notes, *move.notes)))
+    moves = ", ".join(f"{name} to {want.cluster.node(name).advertised}" for name in sorted(move.going))
+    return warned(replace(todo, title=f"move {moves}"), want.cluster, session.fleet)
 
 
-def _refuse_taken(cluster: ClusterSpec, now: ClusterState, going: Collection[str]) -> None:
-    """Refuse the address of a member that stays, and to move a member of which it is not certain whose it is."""
+def _execute(session: Session, want: Wish, now: ClusterState, agreed: Collection[Risk]) -> None:
+    """Have the certificates signed, bring the hosts to `want`, and verify it."""
+    signed = apply.signed(session, want)
+    todo = within(planner.plan(signed, now), agreed)
+    if want.generation.pending:
+        apply.check_leaves(session, signed, now, todo)
+    with watched(session, todo):
+        apply.execute(session, signed, now, todo)
+        apply.verify(session, signed, todo)
+
+
+def _drop_former_addresses(session: Session) -> None:
+    """Switch to certificates that name only the new addresses; that takes no restart."""
+    want = Wish(session.cluster, session.prepare(), {})
+    now = apply.observe(session, want)
+    apply.check(session, want, now, planner.plan(want, now))
+    _execute(session, want, now, UNNAMED)
+
+
+def refuse_taken(cluster: ClusterSpec, now: ClusterState, going: Collection[str]) -> None:
+    """Refuse the address of a member that stays, and a node whose member is ambiguous."""
     nodes = membership.owners(cluster, now)
     for name in sorted(going):
         node = cluster.node(name)
         membership.refuse_mistaken(cluster, now, node, membership.member_of(cluster, now, node))
-        held = membership.at(now.members, cluster.peer_url(cluster.node(name)))
-        owner = nodes[held.id].name if held and held.id in nodes else ""
-        if held and owner not in going:
+        url = cluster.peer_url(node)
+        holder = membership.at(now.members, url)
+        owner = nodes[holder.id].name if holder and holder.id in nodes else ""
+        if holder and owner not in going:
             raise Refused(
-                f"{cluster.peer_url(cluster.node(name))} is the address of member {held.id:x}; nothing was changed",
+                f"{url} is the address of member {holder.id:x}; nothing was changed",
                 f"`readdress` moves {owner}, too" if owner else "see `members`",
             )
 
 
-def _away(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> bool:
-    """Whether a member is listed elsewhere than the inventory has it, or runs there."""
-    url, member, there = (
-        cluster.peer_url(node),
-        membership.member_of(cluster, now, node),
-        placed(cluster, now.hosts[node.name]),
-    )
-    listed = member.peer_urls if member else (url,)
-    return url not in listed or url != there.peer_url(there.node(node.name))
+def _misplaced(cluster: ClusterSpec, now: ClusterState) -> set[str]:
+    """Name the members that are listed, or run, at another peer URL than the inventory gives them."""
+    found = set()
+    for node in cluster.nodes:
+        running = placed(cluster, now.hosts[node.name])
+        url, member = cluster.peer_url(node), membership.member_of(cluster, now, node)
+        if (member and url not in member.peer_urls) or url != running.peer_url(running.node(node.name)):
+            found.add(node.name)
+    return found
 
 
-def leaving_from(session: Session, cluster: ClusterSpec) -> Mapping[str, tuple[str, ...]]:
+def source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str, tuple[str, ...]]:
     """Name the addresses from which connections to the others leave, and that new certificates would not name any more.
 
     A host may say what it likes: what its present certificate does not name never comes into another one.
@@ -221,7 +221,9 @@ def _certified(held: Generation | None, name: str) -> frozenset[str]:
     return leaf.names if leaf else frozenset()
 
 
-def formerly(cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None) -> tuple[str, ...]:
+def _former_addresses(
+    cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None
+) -> tuple[str, ...]:
     """Return where a member is dialled until it restarts, and would not be found by its new certificates."""
     there, node = placed(cluster, now.hosts[name]).node(name), cluster.node(name)
     found = {there.bind, there.advertised} & _certified(held, name)
@@ -241,19 +243,15 @@ def staying(cluster: ClusterSpec, now: ClusterState, name: str, held: Generation
     return replace(there, ports=cluster.ports)
 
 
-def named(cluster: ClusterSpec, more: Mapping[str, tuple[str, ...]]) -> ClusterSpec:
+def _with_names(cluster: ClusterSpec, more: Mapping[str, tuple[str, ...]]) -> ClusterSpec:
     """Give nodes further names."""
     nodes = (replace(node, names=(*node.names, *more.get(node.name, ()))) for node in cluster.nodes)
     return replace(cluster, nodes=tuple(nodes))
 
 
-def _title(cluster: ClusterSpec, going: Collection[str]) -> str:
-    return f"move {', '.join(f'{name} to {cluster.node(name).advertised}' for name in sorted(going))}"
-
-
-def noted(cluster: ClusterSpec, leaving: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
-    """Say how one gets rid of an old address."""
-    for name, old in leaving.items():
+def _source_notes(cluster: ClusterSpec, sources: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
+    """Say how to get rid of an old source address."""
+    for name, old in sources.items():
         yield (
             f"connections of {name} leave from {', '.join(old)} still: its certificates name that as well, and so does "
             f"{cluster.source.name}, as its `names`. Remove it from the host, at once `restart --node {name}`, then take it "

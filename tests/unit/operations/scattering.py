@@ -87,7 +87,7 @@ def go(found: Town) -> None:
 def readdress(found: Town, folder: Path, *, dry_run: bool = False) -> Plan:
     """What the advice says: `readdress --confirm demo`."""
     agreed = consent(found.shown, dry_run=dry_run, confirm="demo")
-    return relocate.relocate(opened(found), agreed, folder)
+    return relocate.relocate(opened(found), agreed, folder, "")
 
 
 def opened(found: Town) -> Session:

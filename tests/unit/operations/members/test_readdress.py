@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.operations.members.readdress import moved, refuse_bad_input, refuse_unfit
+from etcdctl_remote.operations.members import arguments
+from etcdctl_remote.operations.members.readdress import moved, refuse_non_voter
+from etcdctl_remote.operations.members.relocate import refuse_taken
 from tests.unit.operations.rollout.test_planner import wish
 from tests.unit.operations.roster import Entry, founded
 
@@ -19,16 +20,17 @@ def test_learners_strangers_and_taken_addresses_stay(tmp_path: Path) -> None:
     """etcd once made a voter of a learner that was moved; a URL that another member has is refused."""
     want = wish(tmp_path)
     world, there = founded(want), moved(want.cluster, "n2", NEW)
-    refuse_unfit(there, world.observe(), "n2")
+    refuse_non_voter(there, world.observe(), "n2")
+    refuse_taken(there, world.observe(), ["n2"])
     world.roster[0x77] = Entry(0x77, "old", f"https://{NEW}:2380")
     with pytest.raises(Refused, match=f"https://{NEW}:2380 is the address of member 77; nothing was changed"):
-        refuse_unfit(there, world.observe(), "n2")
+        refuse_taken(there, world.observe(), ["n2"])
     world.roster[world.who["n2"]].learner = True
     with pytest.raises(UsageError, match="n2 is a learner; nothing was changed"):
-        refuse_unfit(there, world.observe(), "n2")
+        refuse_non_voter(there, world.observe(), "n2")
     del world.roster[0x77], world.roster[world.who["n2"]]
     with pytest.raises(UsageError, match="n2 is no member; nothing was changed"):
-        refuse_unfit(there, world.observe(), "n2")
+        refuse_non_voter(there, world.observe(), "n2")
 
 
 @pytest.mark.parametrize(
@@ -50,7 +52,7 @@ def test_bad_input_is_refused_before_anybody_is_asked(
         'cluster: demo\nversion: "3.6.14"\nnodes:\n  n2: 10.0.0.2\n  n3: 10.0.0.3\n'
         "  ported: {host: h, interface: eth0}\n  behind: {host: g, address: 10.0.0.5, advertise: 192.0.2.5}\n"
     )
-    cluster = reader.parse(text, tmp_path / "inventory.yaml")
+    (tmp_path / "inventory.yaml").write_text(text)
     with pytest.raises(UsageError, match=said) as caught:
-        refuse_bad_input(cluster, name, address)
+        arguments.readdress(tmp_path / "inventory.yaml", name, address)
     assert "nothing was changed" in caught.value.message

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -11,10 +12,10 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.deploy.start_stop import plan_start
-from etcdctl_remote.operations.members import relocate
+from etcdctl_remote.operations.members import readdress, relocate, ssh_address
 from etcdctl_remote.operations.members.relocate import staying
 from etcdctl_remote.operations.recovery.recover import refuse_startable
-from etcdctl_remote.operations.rollout import apply
+from etcdctl_remote.operations.rollout import apply, stability
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.operations.session import Ways
@@ -24,6 +25,7 @@ from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.operations.carrying import Name
 from tests.unit.operations.certificates.test_store import consent
+from tests.unit.operations.members.test_inventory_edits import PLAIN
 from tests.unit.operations.members.test_replace import lose
 from tests.unit.operations.members.test_replace import planned as replacing
 from tests.unit.operations.rollout.test_peer_port import deeds
@@ -184,7 +186,7 @@ def test_a_move_names_who_has_to_be_replaced(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     """Before anything else is said of a blank machine, whoever was to move."""
-    monkeypatch.setattr(relocate, "leaving_from", lambda *given: {})
+    monkeypatch.setattr(relocate, "source_addresses", lambda *given: {})
     want, world = begun(tmp_path, **ALL)
     shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
     shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
@@ -200,7 +202,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whoever dials a member before it restarts finds it by them; at the end they name the new one only."""
-    for place, name in ((apply, "_refuse_unready"), (apply, "refuse_misfit"), (relocate, "leaving_from")):
+    for place, name in ((apply, "_refuse_unready"), (apply, "refuse_misfit"), (relocate, "source_addresses")):
         monkeypatch.setattr(place, name, lambda *given, **more: {})
     monkeypatch.setattr(relocate, "warned", lambda todo, *given: todo)
     want, world = begun(tmp_path, n2="10.1.0.2")
@@ -209,7 +211,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
     shown: list[Plan] = []
     fleet = Fleet({name: Name(name) for name in world.machines})  # type: ignore[misc]
     session = Worldly(want.cluster, fleet, None, Ways(), proven=True, world=world)
-    todo = relocate.one_by_one(session, consent(shown), world.observe())
+    todo = relocate.relocate(session, consent(shown), tmp_path, "")
     assert [todo.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
     assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
     held = session.held()
@@ -218,6 +220,50 @@ def test_certificates_name_the_old_address_until_all_is_done(
     assert "10.1.0.2" in names
     assert "10.0.0.2" not in names
     assert world.strangers == []
-    again = relocate.one_by_one(session, consent(shown), world.observe())
+    again = relocate.relocate(session, consent(shown), tmp_path, "")
     assert not again
     assert "every member is where inventory.yaml has it" in again.notes
+
+
+def test_a_new_address_is_in_the_inventory_before_the_first_step(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Not in a dry run. Killed after any step, `readdress` without arguments finishes the move."""
+    for place, name in (
+        (apply, "_refuse_unready"),
+        (apply, "refuse_misfit"),
+        (relocate, "source_addresses"),
+        (readdress, "_refuse_absent"),
+        (ssh_address, "refuse_out_of_reach"),
+    ):
+        monkeypatch.setattr(place, name, lambda *given, **more: {})
+    monkeypatch.setattr(relocate, "warned", lambda todo, *given: todo)
+    monkeypatch.setattr(stability, "SETTLE", 0.0)
+    for cut in itertools.count():
+        (tmp_path / str(cut)).mkdir()
+        session, world = deployed_on_disk(tmp_path / str(cut))
+        source = session.cluster.source
+        todo = readdress.readdress(session, consent([], dry_run=True), "n2", "10.1.0.2")
+        assert source.read_text() == PLAIN
+        if cut == todo.changes:
+            break
+        world.budget = cut
+        with pytest.raises(Crash):
+            readdress.readdress(session, consent([]), "n2", "10.1.0.2")
+        assert source.read_text() == PLAIN.replace("10.0.0.2", "10.1.0.2")
+        world.budget = None
+        again = replace(session, cluster=reader.load(source))
+        relocate.relocate(again, consent([]), tmp_path, "")
+        assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
+        assert not plan(Wish(again.cluster, again.prepare(), {}), world.observe()), cut
+
+
+def deployed_on_disk(folder: Path) -> tuple[Worldly, Peopled]:
+    """Three members, with their inventory and their certificates on disk."""
+    want = wish(folder)
+    want.cluster.source.write_text(PLAIN)
+    shutil.copytree(folder / "certs", folder / "kept", symlinks=True)
+    shutil.copytree(folder / "kept", Store.beside(want.cluster).root, symlinks=True)
+    world = founded(want)
+    fleet = Fleet({name: Name(name) for name in world.machines})
+    return Worldly(want.cluster, fleet, None, Ways(), proven=True, world=world), world

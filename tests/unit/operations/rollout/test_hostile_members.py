@@ -27,7 +27,7 @@ from etcdctl_remote.observed.state import (
     Told,
     UnitState,
 )
-from etcdctl_remote.operations.members import readdress
+from etcdctl_remote.operations.members import relocate
 from etcdctl_remote.operations.ownership import kept_path
 from etcdctl_remote.operations.rollout import data_checks, membership, restore_state
 from etcdctl_remote.operations.status import logs
@@ -258,4 +258,4 @@ def test_whose_member_moves() -> None:
     assert endpoint
     forged = replace(now.hosts["n1"], endpoint=replace(endpoint, member_id=IDS["n2"]))
     with pytest.raises(Refused, match="not certain which member n1 is"):
-        readdress.refuse_unfit(CLUSTER, replace(now, hosts={**now.hosts, "n1": forged}), "n1")
+        relocate.refuse_taken(CLUSTER, replace(now, hosts={**now.hosts, "n1": forged}), ["n1"])
