@@ -22,7 +22,7 @@ from ...plan.step import Plan, Stage
 from ...preflight.packages import warned
 from ..backups.schedule import unscheduled
 from ..consent import Consent
-from ..rollout import membership, pending_change
+from ..rollout import apply, membership, pending_change
 from ..rollout.desired_state import Wish
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.verify import seen
@@ -43,7 +43,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     _refuse_instead_of_lost(want, now, names)
     new_hosts.refuse_unfit(want, now, names)
 
-    want = new_hosts.with_archives(session, want, new_hosts.only(now, names), dry_run=consent.dry_run)
+    want = apply.with_archives(session, want, new_hosts.only(now, names), dry_run=consent.dry_run)
     todo = warned(with_unsigned(plan(want, now, names), want), want.cluster, session.fleet, names)
     if not named:
         todo = with_unreachable(todo, session.cluster, now)

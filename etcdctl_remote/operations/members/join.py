@@ -1,8 +1,7 @@
-"""The stages by which one node becomes a member: as a learner, which votes only once it has caught up. Pure.
+"""The stages by which a node joins: as a learner, which is promoted once it has caught up. Pure.
 
-etcd lets nobody start as part of an `existing` cluster before the list has it, so the member is added
-first. As a learner that is no danger: it counts for no quorum, whether it ever starts or not.
-No process of another member is touched.
+etcd starts a member of an `existing` cluster only if the member list has it, so it is added first. That is
+safe for a learner: it counts for no quorum, whether it ever starts or not. No other member is restarted.
 """
 
 from __future__ import annotations
@@ -56,6 +55,11 @@ class Joiner:
         return membership.at(self.members, self.url)
 
     @property
+    def started(self) -> bool:
+        """Whether its etcd runs, or has run: then its files stay as they are."""
+        return self.host.unit.running or self.host.data is Data.MEMBER
+
+    @property
     def members_after(self) -> tuple[Member, ...]:
         """The member list once it has joined; etcd chooses its id."""
         others = (member for member in self.members if self.url not in member.peer_urls)
@@ -65,7 +69,7 @@ class Joiner:
     @property
     def host_after(self) -> HostState:
         """The host with the files that joining writes."""
-        if self.host.unit.running or self.host.data is Data.MEMBER:
+        if self.started:
             return self.host
         return replace(self.host, paths={**self.host.paths, **as_paths(self.spec())})
 
@@ -77,20 +81,13 @@ class Joiner:
 
 
 def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
-    """Install, add as a learner, start, let it catch up, promote: whatever of it is still to do."""
-    name, mine, begun = joiner.node.name, joiner.member, joiner.host.data is Data.MEMBER
-    if mine and not mine.learner and mine.started:
+    """Install, add as a learner, start, wait until it has caught up, promote: what is left of that."""
+    name, member = joiner.node.name, joiner.member
+    if member and member.started and not member.learner:
         return
-    if not joiner.host.unit.running and not begun:
-        yield from _clear(joiner, now)
-        spec = joiner.spec()
-        install = [*installing(joiner.want, spec, joiner.host), installed(joiner.want, now, spec)]
-        by_hand = mine is not None and not mine.learner
-        untouched = _untouched(joiner)
-        gate = untouched if by_hand else gates.every(untouched, _addable(joiner))
-        yield Stage(f"Install on {name}", tuple(install), gate=gate)
-        title = f"Make {name} the voter that was added" if by_hand else f"Add {name} as a learner"
-        yield Stage(title, (replace(_add(joiner, now), listed=by_hand),), gate=gate)
+    if not joiner.started:
+        yield from _set_aside(joiner, now)
+        yield from _install_and_add(joiner, now)
     yield Stage(
         f"Start {name}, and let it catch up",
         (StartEtcd(name),),
@@ -98,16 +95,27 @@ def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
         until=CatchUp(name),
         deadline=CATCH_UP,
     )
-    if mine is None or mine.learner:
+    if member is None or member.learner:
         yield from promoting(now, name, joiner.url)
 
 
-def _clear(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
-    """Set aside a first start of its own that was cut off."""
+def _set_aside(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
+    """Set aside what an interrupted first start of this node has left."""
     cluster, name = joiner.want.cluster, joiner.node.name
     alone = replace(now, hosts={name: joiner.host})
     stopping = failing(alone, [name])
     yield from (stage for stage in clearing(cluster, alone, stopping, _listed(joiner)) if stage.steps)
+
+
+def _install_and_add(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
+    """Install etcd and add the learner; of a voter that was added by hand, only record the id."""
+    name, spec = joiner.node.name, joiner.spec()
+    install = (*installing(joiner.want, spec, joiner.host), installed(joiner.want, now, spec))
+    by_hand = joiner.member is not None and not joiner.member.learner
+    gate = _blank(name) if by_hand else gates.every(_blank(name), _addable(joiner))
+    yield Stage(f"Install on {name}", install, gate=gate)
+    title = f"Make {name} the voter that was added" if by_hand else f"Add {name} as a learner"
+    yield Stage(title, (replace(_add(joiner, now), listed=by_hand),), gate=gate)
 
 
 def _add(joiner: Joiner, now: ClusterState) -> JoinAsLearner:
@@ -131,9 +139,8 @@ def _add(joiner: Joiner, now: ClusterState) -> JoinAsLearner:
     return JoinAsLearner(joiner.node.name, joiner.url, cluster.name, identity_path(cluster), etcdctl)
 
 
-def _untouched(joiner: Joiner) -> Gate:
-    """What the host holds is what it held when this was planned, and nothing runs there."""
-    name = joiner.node.name
+def _blank(name: str) -> Gate:
+    """No etcd runs on the host, and its data directory holds no log."""
 
     def gate(now: ClusterState) -> str | None:
         host = now.hosts.get(name)
@@ -175,7 +182,7 @@ def unaddable(cluster: ClusterSpec, node: NodeSpec, now: ClusterState, advice: s
 
 
 def _too_few(now: ClusterState) -> str | None:
-    """Say why etcd would add nobody: it wants a majority of one more to be there, before 3.5.30 and 3.6.11 all."""
+    """Say why too few voters serve: etcd wants a majority of one more, and before 3.5.30 and 3.6.11 all."""
     voters, away = now.voters, membership.silent_voters(now)
     careful = any(_wants_all(host.endpoint.version) for host in now.hosts.values() if host.endpoint)
     need = len(voters) if careful or len(voters) == 1 else quorum(len(voters) + 1)
@@ -185,7 +192,7 @@ def _too_few(now: ClusterState) -> str | None:
 
 
 def _wants_all(version: str) -> bool:
-    """Whether this release adds nobody while any voter is away (etcd-io/etcd#21667)."""
+    """Whether this release adds no member while any voter is away (etcd-io/etcd#21667)."""
     try:
         running = Version.leading(version)
     except ValueError:

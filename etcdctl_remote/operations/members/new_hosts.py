@@ -11,7 +11,6 @@ from ...errors import HostKeyRefused, Refused, Unreachable, bare
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Due
 from ..rollout import membership
-from ..rollout.apply import archives
 from ..rollout.check_settings import refuse_unstartable
 from ..rollout.desired_state import Wish
 from ..rollout.safety_checks import refuse_unfit_hosts
@@ -79,11 +78,6 @@ def _refuse_address(want: Wish, now: ClusterState, node: NodeSpec) -> None:
 def only(now: ClusterState, names: Collection[str]) -> ClusterState:
     """Return the observation of these hosts alone: the others need no release."""
     return replace(now, hosts={name: now.hosts[name] for name in names})
-
-
-def with_archives(session: Session, want: Wish, now: ClusterState, *, dry_run: bool) -> Wish:
-    """Add the release for the hosts that lack it."""
-    return replace(want, archives=archives(session, want.cluster.version, now, dry_run))
 
 
 def preflight(session: Session, want: Wish, now: ClusterState, turnover: Turnover) -> None:

@@ -35,7 +35,7 @@ from ...preflight.packages import warned
 from ..backups.schedule import unscheduled
 from ..consent import Consent
 from ..ownership import identity_path, kept_path, ours
-from ..rollout import membership, pending_change
+from ..rollout import apply, membership, pending_change
 from ..rollout.desired_state import Wish
 from ..rollout.lost_certificates import kept
 from ..rollout.membership import Target
@@ -89,7 +89,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     change = replacement(want, now, leaver, want.cluster.node(new))
     refuse(want, now, change)
 
-    want = new_hosts.with_archives(session, want, new_hosts.only(now, [new]), dry_run=consent.dry_run)
+    want = apply.with_archives(session, want, new_hosts.only(now, [new]), dry_run=consent.dry_run)
     todo = membership.told_risks(with_unsigned(plan(want, now, change), want))
     todo = warned(todo, want.cluster, session.fleet, [new])
     if consent.dry_run:
