@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
@@ -10,19 +10,16 @@ from ...acquire import Archive, acquire, look
 from ...desired.inventory.model import Version
 from ...errors import Problem, UsageError, refuse_mistakes
 from ...observed.state import ClusterState
-from ...pki.generation import Generation
 from ...plan.keys import refuse_recorded
 from ...plan.permit import risks
 from ...plan.step import Plan
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ..consent import Consent
 from ..session import Session, cache_dir
-from .canary import watched
 from .check_certificates import refuse_misfit
 from .check_settings import refuse_unstartable
 from .desired_state import Wish
 from .membership_checks import moving
-from .plan_notes import with_unsigned
 from .safety_checks import refuse_unsafe
 from .switch_certificates import refuse_lost_revocations, restarting, switching
 from .verify import prove, refuse_silent, seen
@@ -80,36 +77,6 @@ def verify(session: Session, want: Wish, todo: Plan) -> ClusterState:
     session.remember(want.generation, now)
     refuse_silent(now)
     return now
-
-
-def carried_out(
-    session: Session,
-    consent: Consent,
-    want: Wish,
-    plan: Callable[[Wish, ClusterState], Plan],
-    before: Wish | None = None,
-    sign: Callable[[Generation], Generation] | None = None,
-) -> Plan:
-    """Bring the hosts to `want` by what `plan` plans, and prove that nothing is left to do.
-
-    `before` is what else `plan` compares the hosts with; `sign` signs more than leaves.
-    """
-    now = seen(want, session, before)
-    refuse(session, want, now)
-    want = with_archives(session, want, now, dry_run=consent.dry_run)
-    todo = with_unsigned(plan(want, now), want)
-    if todo and not consent.dry_run:
-        check(session, want, now, todo)
-    if not confirm(consent, todo):
-        return todo
-    if sign or want.generation.pending:
-        want = replace(want, generation=(sign or session.signed)(want.generation))
-        todo = plan(want, now)
-        check_leaves(session, want, now, todo)
-    with watched(session, todo, on=now.has_quorum):
-        execute(session, want, now, todo)
-        verify(session, want, todo)
-    return todo
 
 
 def _refuse_unready(session: Session, want: Wish, now: ClusterState, todo: Plan) -> None:
