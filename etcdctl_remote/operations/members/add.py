@@ -16,6 +16,7 @@ from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
+from ...observed.matching import member_of
 from ...observed.replacement import places
 from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan, Stage
@@ -24,10 +25,11 @@ from ..backups.schedule import unscheduled
 from ..consent import Consent
 from ..rollout import apply, membership, pending_change
 from ..rollout.desired_state import Wish
+from ..rollout.membership_checks import refuse_misplaced
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.verify import seen
 from ..session import Session
-from . import new_hosts
+from . import initial_cluster, new_hosts
 from .join import Joiner, join, unaddable
 
 
@@ -39,7 +41,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     names = named or missing(want, now)
 
     membership.refuse_no_quorum(want.cluster, now)
-    membership.refuse_elsewhere(want.cluster, now)
+    refuse_misplaced(want.cluster, now)
     _refuse_instead_of_lost(want, now, names)
     new_hosts.refuse_unfit(want, now, names)
 
@@ -70,7 +72,7 @@ def missing(want: Wish, now: ClusterState) -> list[str]:
 
 def _missing(want: Wish, now: ClusterState, node: NodeSpec) -> bool:
     """A founding member that never started is not: `deploy` starts it."""
-    member = membership.member_of(want.cluster, now, node)
+    member = member_of(want.cluster, now, node)
     if member is None or member.learner:
         return True
     return not member.started and member.id != want.bootstrap_ids(node)[1]
@@ -78,7 +80,7 @@ def _missing(want: Wish, now: ClusterState, node: NodeSpec) -> bool:
 
 def _refuse_instead_of_lost(want: Wish, now: ClusterState, names: Sequence[str]) -> None:
     """Refuse while a lost voter keeps etcd from adding a member, and name the replacement that works."""
-    new = [name for name in names if membership.member_of(want.cluster, now, want.cluster.node(name)) is None]
+    new = [name for name in names if member_of(want.cluster, now, want.cluster.node(name)) is None]
     commands = [place.command for place in places(want.cluster, now) if place.new in new]
     if commands and (reason := unaddable(want.cluster, want.cluster.node(new[0]), now)):
         raise Refused(
@@ -96,7 +98,7 @@ def plan(want: Wish, now: ClusterState, names: Sequence[str]) -> Plan:
         joiner = Joiner(want, cluster.node(name), now.hosts[name], members)
         stages += join(joiner, now)
         members, joined[name] = joiner.members_after, joiner.host_after
-    stages.append(membership.relisting(cluster, now, members, joined))
+    stages.append(initial_cluster.updating(cluster, now, members, joined))
     voters = sum(not member.learner for member in members)
     return Plan(
         f"add {', '.join(names) or 'nodes'} to {cluster.name}",
@@ -116,7 +118,7 @@ def with_unreachable(todo: Plan, cluster: ClusterSpec, now: ClusterState) -> Pla
     lost = [
         node.name
         for node in cluster.nodes
-        if node.name in now.unreachable and membership.member_of(cluster, now, node) is None
+        if node.name in now.unreachable and member_of(cluster, now, node) is None
     ]
     notes = (f"{name} is left out: {now.unreachable[name]}" for name in lost)
     return replace(todo, notes=(*todo.notes, *notes), left_out=tuple(lost), incomplete=bool(lost))

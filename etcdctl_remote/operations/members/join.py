@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec, Version, url
+from ...observed.matching import at
 from ...observed.state import ClusterState, Data, HostState, Member, quorum
 from ...plan import gates
 from ...plan.board import LAG
@@ -24,6 +25,7 @@ from ..rollout.check_settings import installed
 from ..rollout.desired_state import Wish, as_paths
 from ..rollout.first_start import clearing, failing
 from ..rollout.planner import installing
+from . import initial_cluster
 from .promote import promoting
 
 CATCH_UP = 3600.0
@@ -52,7 +54,7 @@ class Joiner:
     @property
     def member(self) -> Member | None:
         """Its entry, if it is listed already."""
-        return membership.at(self.members, self.url)
+        return at(self.members, self.url)
 
     @property
     def started(self) -> bool:
@@ -75,7 +77,7 @@ class Joiner:
 
     def spec(self) -> HostSpec:
         """Say what its host should look like before its first start: no marker yet, and no identity."""
-        whole = membership.initial_cluster(self.want.cluster, self.members_after)
+        whole = initial_cluster.value(self.want.cluster, self.members_after)
         joining = replace(self.want.membership(self.node), initial_cluster=whole)
         return self.want.spec_as(self.node, self.host, joining)
 
@@ -121,7 +123,7 @@ def _install_and_add(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
 def _add(joiner: Joiner, now: ClusterState) -> JoinAsLearner:
     """Build the step that adds it, by its own etcdctl against the voters that serve."""
     cluster = joiner.want.cluster
-    nodes = membership.owners(cluster, now)
+    nodes = membership.nodes_by_id(cluster, now)
     serve = [
         node
         for member in now.voters
@@ -177,7 +179,7 @@ def unaddable(cluster: ClusterSpec, node: NodeSpec, now: ClusterState, advice: s
             f"{other} is listed at an address that no member has, and who joins needs all addresses: "
             f"`remove-node --name {other}` before {node.name} is added"
         )
-    few = None if membership.at(now.members, peer) else _too_few(now)
+    few = None if at(now.members, peer) else _too_few(now)
     return few and few + advice
 
 
@@ -207,7 +209,7 @@ def _listed(joiner: Joiner) -> Gate:
     def gate(now: ClusterState) -> str | None:
         if joiner.host.data is Data.MEMBER and joiner.member:
             return None
-        found = membership.at(now.members, joiner.url)
+        found = at(now.members, joiner.url)
         return None if found else f"{joiner.node.name} is not listed at {joiner.url}"
 
     return gate

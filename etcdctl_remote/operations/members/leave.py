@@ -15,6 +15,7 @@ from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed
 from ...observed import rows
+from ...observed.matching import peer_url
 from ...observed.state import ClusterState, HostState, Member
 from ...pki.generation import Generation
 from ...plan import gates
@@ -25,10 +26,10 @@ from ...plan.steps.membership import RemoveMember
 from ...plan.steps.node import StopEtcd
 from ..ownership import ours
 from ..rollout import membership
-from ..rollout.membership import Target
 from ..rollout.restart_member import led_by_another
 from ..rollout.uninstall import taking
 from ..session import Session
+from .target import Target
 
 
 @dataclass(frozen=True)
@@ -64,7 +65,7 @@ def from_list(leaver: Leaver, now: ClusterState, gate: Permit) -> Iterator[Stage
         return
     if node in now.hosts and not member.learner:
         yield from led_by_another(node, now, "goes")
-    voter, etcdctl = membership.asked(now, but=[node])
+    voter, etcdctl = membership.voter_to_ask(now, but=[node])
     yield Stage(
         f"Remove {target.name} from the member list",
         (RemoveMember(voter, target.name, member.id, etcdctl),),
@@ -130,7 +131,7 @@ def listed_as(
     cluster: ClusterSpec, now: ClusterState, node: NodeSpec, members: Sequence[Member]
 ) -> str | None:
     """Name the member of a list that may be this node: by its name, its address, or what its host claims."""
-    url, claimed = membership.peer_url(cluster, node), membership.claimed_ids(now.hosts.get(node.name))
+    url, claimed = peer_url(cluster, node), membership.claimed_ids(now.hosts.get(node.name))
     found = [m for m in members if m.name == node.name or url in m.peer_urls or m.id in claimed]
     return f"member {found[0].id:x} at {' '.join(found[0].peer_urls)} is listed" if found else None
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
+from ...observed.matching import member_of
 from ...observed.state import ClusterState, Member
 from ...plan.board import board
 from ...plan.may import Act, Intent
@@ -22,7 +23,7 @@ def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:
     """Move leadership to `to`, or to the follower that has applied the most."""
     cluster = session.cluster
     now = observe_members(session, kept(session))
-    todo = membership.told_risks(plan(cluster, now, to))
+    todo = membership.with_risks(plan(cluster, now, to))
     if todo and consent.given(todo):
         membership.execute(session, todo)
     return todo
@@ -44,7 +45,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
         raise Refused(
             f"{leader} leads, and no etcd of ours is installed there; nothing was changed", "see `status`"
         )
-    name = cluster.node(to).name if to else membership.called(now, successor)
+    name = cluster.node(to).name if to else membership.gate_name(now, successor)
     stage = Stage(
         f"Hand leadership over to {name}",
         (MoveLeader(leader, name, successor.id, told.argv, stops=False),),
@@ -58,7 +59,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
 def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) -> Member:
     """Choose who is to lead: a voter that serves, and that can be counted on."""
     if to:
-        found = membership.member_of(cluster, now, cluster.node(to))
+        found = member_of(cluster, now, cluster.node(to))
         if found is None or found.learner:
             raise UsageError(
                 f"{to} is {'a learner' if found else 'no member'}: it cannot lead; nothing was changed",

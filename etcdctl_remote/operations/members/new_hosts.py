@@ -8,6 +8,7 @@ from datetime import timedelta
 
 from ...desired.inventory.model import NodeSpec
 from ...errors import HostKeyRefused, Refused, Unreachable, bare
+from ...observed.matching import at, member_of, way_back
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Due
 from ..rollout import membership
@@ -58,15 +59,15 @@ def refuse_unfit(want: Wish, now: ClusterState, names: Sequence[str]) -> None:
 def _refuse_address(want: Wish, now: ClusterState, node: NodeSpec) -> None:
     """Refuse a node that is a member at another address, and an address that another member has."""
     peer, host = want.cluster.peer_url(node), now.hosts.get(node.name)
-    found = membership.at(now.members, peer)
-    own = membership.member_of(want.cluster, now, node)
+    found = at(now.members, peer)
+    own = member_of(want.cluster, now, node)
     if own and found is None:
         raise Refused(
             f"{node.name} is member {own.id:x} at {' '.join(own.peer_urls)}, the inventory gives it {peer}; "
             "nothing was changed",
             f"its host has no data of that one: `replace-node --name {node.name}`"
             if host and host.data is not Data.MEMBER
-            else membership.way_back(want.cluster, node, own),
+            else way_back(want.cluster, node, own),
         )
     if found and found.started and found.name != node.name and found.id not in membership.claimed_ids(host):
         raise Refused(

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
+from ...observed.matching import member_of
 from ...observed.state import ClusterState, Member
 from ...plan import gates
 from ...plan.may import Act, Intent
@@ -17,6 +18,7 @@ from ..rollout import membership
 from ..rollout.lost_certificates import kept
 from ..rollout.observe_members import observe_members
 from ..session import Session
+from . import initial_cluster
 
 DEADLINE = 120.0
 """Seconds for a promoted member to serve; etcd promotes nobody that is far behind."""
@@ -25,7 +27,7 @@ DEADLINE = 120.0
 def promote(session: Session, consent: Consent, name: str = "") -> Plan:
     """Promote a learner, or every one there is."""
     now = observe_members(session, kept(session))
-    todo = membership.told_risks(plan(session.cluster, now, name))
+    todo = membership.with_risks(plan(session.cluster, now, name))
     if todo and consent.given(todo):
         membership.execute(session, todo)
     return todo
@@ -38,7 +40,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, name: str) -> Plan:
     title, notes = f"promote in {cluster.name}", list[str]()
     stages: list[Stage] = []
     for node in nodes:
-        member = membership.member_of(cluster, now, node)
+        member = member_of(cluster, now, node)
         if member and member.learner:
             _refuse_unstarted(now, node.name, member)
             stages += promoting(now, node.name, member.peer_urls[0])
@@ -48,7 +50,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, name: str) -> Plan:
             notes.append(Fact(f"{name} is a voter already"))
     if not stages and not name:
         notes.append(Fact("there is no learner"))
-    stages.append(membership.relisting(cluster, now, now.members, {}))
+    stages.append(initial_cluster.updating(cluster, now, now.members, {}))
     todo = tuple(stage for stage in stages if stage.steps)
     lost = [node.name for node in cluster.nodes if node.name in now.unreachable]
     notes += [
@@ -80,7 +82,7 @@ def _refuse_unstarted(now: ClusterState, name: str, member: Member) -> None:
 
 def promoting(now: ClusterState, name: str, url: str) -> Iterator[Stage]:
     """Ask a voter; done once a majority lists it as one, and it serves itself."""
-    via, etcdctl = membership.asked(now, but=[name])
+    via, etcdctl = membership.voter_to_ask(now, but=[name])
     yield Stage(
         f"Promote {name} to a voter",
         (PromoteMember(via, name, url, etcdctl),),

@@ -16,6 +16,7 @@ from ... import scripts
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
+from ...observed.matching import member_of
 from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...remote.host import Command
@@ -63,7 +64,7 @@ def moved(cluster: ClusterSpec, name: str, address: str) -> ClusterSpec:
 
 def refuse_non_voter(cluster: ClusterSpec, now: ClusterState, name: str) -> None:
     """Refuse a node that is no member, and a learner: some releases make it a voter when its URL changes."""
-    member = membership.member_of(cluster, now, cluster.node(name))
+    member = member_of(cluster, now, cluster.node(name))
     if member is None or member.learner:
         what = "a learner" if member else "no member"
         hint = f"`promote --name {name}` first" if member else f"`add-node --name {name}` adds it"

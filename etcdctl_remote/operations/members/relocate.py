@@ -22,6 +22,7 @@ from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
 from ...observed.data_loss import scattered
+from ...observed.matching import at, member_of
 from ...observed.ports import placed
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
@@ -41,6 +42,7 @@ from ..rollout.restore_state import unfinished
 from ..rollout.safety_checks import refuse_unseen, refuse_wiped
 from ..rollout.verify import seen
 from ..session import Session, resolved
+from .target import refuse_ambiguous
 
 
 def relocate(session: Session, consent: Consent, folder: Path, name: str) -> Plan:
@@ -66,7 +68,7 @@ def relocate(session: Session, consent: Consent, folder: Path, name: str) -> Pla
 def _members(cluster: ClusterSpec, now: ClusterState) -> tuple[NodeSpec, ...]:
     """Choose the nodes that are members; whoever is to join does so afterwards."""
     if now.has_quorum:
-        return tuple(node for node in cluster.nodes if membership.member_of(cluster, now, node))
+        return tuple(node for node in cluster.nodes if member_of(cluster, now, node))
     listed = {pair.partition("=")[0] for host in now.hosts.values() if host.told for pair in host.told.listed}
     data = {name for name, host in now.hosts.items() if host.data is Data.MEMBER}
     return tuple(node for node in cluster.nodes if node.name in listed | data)
@@ -138,7 +140,7 @@ def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
 def _plan(session: Session, want: Wish, now: ClusterState, move: Move) -> Plan:
     todo = with_unsigned(planner.plan(want, now), want)
     if todo:
-        todo = membership.told_risks(replace(todo, notes=(*todo.notes, *move.notes)))
+        todo = membership.with_risks(replace(todo, notes=(*todo.notes, *move.notes)))
     moves = ", ".join(f"{name} to {want.cluster.node(name).advertised}" for name in sorted(move.going))
     return warned(replace(todo, title=f"move {moves}"), want.cluster, session.fleet)
 
@@ -164,12 +166,12 @@ def _drop_former_addresses(session: Session) -> None:
 
 def refuse_taken(cluster: ClusterSpec, now: ClusterState, going: Collection[str]) -> None:
     """Refuse the address of a member that stays, and a node whose member is ambiguous."""
-    nodes = membership.owners(cluster, now)
+    nodes = membership.nodes_by_id(cluster, now)
     for name in sorted(going):
         node = cluster.node(name)
-        membership.refuse_mistaken(cluster, now, node, membership.member_of(cluster, now, node))
+        refuse_ambiguous(cluster, now, node, member_of(cluster, now, node))
         url = cluster.peer_url(node)
-        holder = membership.at(now.members, url)
+        holder = at(now.members, url)
         owner = nodes[holder.id].name if holder and holder.id in nodes else ""
         if holder and owner not in going:
             raise Refused(
@@ -183,7 +185,7 @@ def _misplaced(cluster: ClusterSpec, now: ClusterState) -> set[str]:
     found = set()
     for node in cluster.nodes:
         running = placed(cluster, now.hosts[node.name])
-        url, member = cluster.peer_url(node), membership.member_of(cluster, now, node)
+        url, member = cluster.peer_url(node), member_of(cluster, now, node)
         if (member and url not in member.peer_urls) or url != running.peer_url(running.node(node.name)):
             found.add(node.name)
     return found

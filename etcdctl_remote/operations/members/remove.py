@@ -21,6 +21,7 @@ from datetime import UTC, datetime
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import UsageError
+from ...observed.matching import member_of
 from ...observed.state import ClusterState, Member
 from ...pki.generation import Generation
 from ...pki.reading import was_node
@@ -29,26 +30,26 @@ from ...plan.step import Fact, Plan, Stage
 from ..consent import Consent
 from ..rollout import membership, pending_change
 from ..rollout.lost_certificates import kept
-from ..rollout.membership import Target
 from ..rollout.observe_members import observe_members
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.uninstall import logged
 from ..session import Session
-from . import leave
+from . import initial_cluster, leave
 from .leave import Leaver
+from .target import Target, find, is_unknown
 
 
 def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     """Remove a node, or a member of no node by its name or id."""
     cluster, held = session.cluster, kept(session)
     now = observe_members(session, held)
-    if membership.nobody(cluster, now, name) and was_node(session.store().root, name):
+    if is_unknown(cluster, now, name) and was_node(session.store().root, name):
         return _removed_already(cluster, held, name)
 
-    leaver = Leaver(cluster, held, membership.find(cluster, now, name), datetime.now(UTC))
+    leaver = Leaver(cluster, held, find(cluster, now, name), datetime.now(UTC))
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
 
-    todo = membership.told_risks(plan(leaver, now))
+    todo = membership.with_risks(plan(leaver, now))
     if not consent.given(todo):
         return todo
 
@@ -57,7 +58,7 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
 
     if node := leaver.target.node:
         now = observe_members(session, held)
-        remains = replace(leaver, target=Target(name, node, membership.member_of(cluster, now, node)))
+        remains = replace(leaver, target=Target(name, node, member_of(cluster, now, node)))
         membership.verify_done(plan(remains, now), "the member is not all gone")
         pending_change.clear(session, now, [name])
         leave.from_inventory(session, now, node)
@@ -87,7 +88,7 @@ def plan(leaver: Leaver, now: ClusterState) -> Plan:
         *_recording(target, now),
         *leave.from_list(leaver, now, planned(leaver.removal, now=now)),
         *leave.from_host(leaver, now),
-        membership.relisting(cluster, now, left, {}),
+        initial_cluster.updating(cluster, now, left, {}),
     )
     notes = (*_notes(left), *leave.member_notes(target, now), *logged(cluster, [target.name]))
     return Plan(
@@ -108,7 +109,7 @@ def _refuse_only_voter(leaver: Leaver, now: ClusterState) -> None:
 def _recording(target: Target, now: ClusterState) -> Iterator[Stage]:
     """Note the removal on a voter that stays: the node's own host may be dead, or its disk full."""
     if target.node and target.member:
-        voter, _ = membership.asked(now, but=[target.node.name])
+        voter, _ = membership.voter_to_ask(now, but=[target.node.name])
         yield pending_change.recording(PendingChange(voter, Task.REMOVE, target.node.name, target.member.id))
 
 

@@ -24,6 +24,7 @@ from ...errors import Failed, Refused
 from ...observed.data_location import strayed
 from ...observed.data_loss import data_paths, way_back
 from ...observed.diagnosis import bereft
+from ...observed.matching import member_of
 from ...observed.state import ClusterState, Data, HostState, Member, UnitState
 from ...pki.reading import was_node
 from ...plan.board import Standing, board
@@ -38,15 +39,15 @@ from ..ownership import identity_path, kept_path, ours
 from ..rollout import apply, membership, pending_change
 from ..rollout.desired_state import Wish
 from ..rollout.lost_certificates import kept
-from ..rollout.membership import Target
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.uninstall import OURS
 from ..rollout.verify import seen
 from ..session import Session
-from . import leave, new_hosts
+from . import initial_cluster, leave, new_hosts
 from .join import Joiner, join, unaddable
 from .leave import Leaver
+from .target import Target, find, is_unknown
 
 
 @dataclass(frozen=True)
@@ -90,7 +91,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     refuse(want, now, change)
 
     want = apply.with_archives(session, want, new_hosts.only(now, [new]), dry_run=consent.dry_run)
-    todo = membership.told_risks(with_unsigned(plan(want, now, change), want))
+    todo = membership.with_risks(with_unsigned(plan(want, now, change), want))
     todo = warned(todo, want.cluster, session.fleet, [new])
     if consent.dry_run:
         return todo
@@ -115,10 +116,10 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
 
 def _find(session: Session, now: ClusterState, old: str, new: str) -> Target:
     """Find the old member; an earlier run may have taken it out of the list and the inventory."""
-    gone = membership.nobody(session.cluster, now, old)
+    gone = is_unknown(session.cluster, now, old)
     if gone and (_note(now, old, new) or was_node(session.store().root, old)):
         return Target(old, None, None)
-    return membership.find(session.cluster, now, old)
+    return find(session.cluster, now, old)
 
 
 def _note(now: ClusterState, old: str, new: str) -> PendingChange | None:
@@ -197,7 +198,7 @@ def _refuse_intact(change: Replacement, now: ClusterState) -> None:
 
 
 def _votes(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> bool:
-    member = membership.member_of(cluster, now, node)
+    member = member_of(cluster, now, node)
     return member is not None and member.started and not member.learner
 
 
@@ -227,7 +228,7 @@ def plan(want: Wish, now: ClusterState, change: Replacement) -> Plan:
         joiner = Joiner(want, new, host, old.others(now.members))
         stages = [*leave.from_list(old, now, planned(old.removal, now=now)), *clear, *join(joiner, now)]
     members = old.others(joiner.members_after)
-    stages.append(membership.relisting(cluster, now, members, {new.name: joiner.host_after}))
+    stages.append(initial_cluster.updating(cluster, now, members, {new.name: joiner.host_after}))
     stages = [stage for stage in stages if stage.steps]
     if stages and not change.resumed:
         note = PendingChange(new.name, Task.REPLACE, change.name, change.going.id if change.going else 0)
@@ -250,7 +251,7 @@ def _clearing(change: Replacement, now: ClusterState) -> Iterator[Stage]:
     if not _has_remains(change, now):
         return
     host, cluster = now.hosts[change.new.name], change.old.cluster
-    marks = (*membership.marks(cluster), kept_path(cluster))
+    marks = (*membership.marker_paths(cluster), kept_path(cluster))
     # The marker goes last: after an interruption the next run must still know that the host is ours.
     steps: list[Step] = [
         *(
@@ -276,7 +277,7 @@ def _has_remains(change: Replacement, now: ClusterState) -> bool:
     if change.going:
         return True
     marked = host.marker.member_id if host.marker else host.member_id
-    if successor := membership.member_of(cluster, now, change.new):
+    if successor := member_of(cluster, now, change.new):
         return marked not in (None, successor.id)
     return host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG) or marked is not None
 
@@ -294,7 +295,7 @@ def _cleared(change: Replacement, now: ClusterState) -> ClusterState:
     if not _has_remains(change, now):
         return after
     host, cluster = now.hosts[change.new.name], change.old.cluster
-    gone = {UNIT_PATH, *membership.marks(cluster), *_data(cluster, host)}
+    gone = {UNIT_PATH, *membership.marker_paths(cluster), *_data(cluster, host)}
     blank = replace(
         host,
         unit=UnitState(),

@@ -9,9 +9,10 @@ from urllib.parse import urlsplit
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.certificates.wire import own, shown
+from ...observed.matching import peer_url
 from ...observed.state import ClusterState, Data
 from ...pki.profiles import Kind
-from ..rollout.membership import called, owners, peer_url
+from ..rollout.membership import gate_name, nodes_by_id
 from ..session import Session
 
 
@@ -34,8 +35,8 @@ def notes(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
 
 def refuse_running(session: Session, cluster: ClusterSpec, now: ClusterState) -> None:
     """Refuse where a member of no node serves, or runs: it would go on with the old history beside the new cluster."""
-    nodes = owners(cluster, now)
-    left = {called(now, m): " ".join(m.peer_urls) for m in now.members if m.id not in nodes}
+    nodes = nodes_by_id(cluster, now)
+    left = {gate_name(now, m): " ".join(m.peer_urls) for m in now.members if m.id not in nodes}
     if left := left or _running(session, cluster, now):
         raise Refused(
             f"{', '.join(left)} would serve on beside the new {cluster.name}: in no inventory; nothing was changed",

@@ -181,7 +181,7 @@ def _enters_3_7(stop: Version, running: Collection[Version]) -> bool:
 
 def _listing_anew(now: ClusterState) -> Plan:
     """Have the members of 3.5 write their list of members where 3.6 reads it."""
-    step = ListAnew(*membership.asked(now))
+    step = ListAnew(*membership.voter_to_ask(now))
     return Plan("list the members anew", (Stage("Write down the members for etcd 3.6", (step,)),))
 
 

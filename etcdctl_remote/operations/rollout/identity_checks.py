@@ -11,11 +11,11 @@ from ...observed.clusters import another, others
 from ...observed.data_loss import HOLDS, doomed, gone, hollow, way_back
 from ...observed.disk import unmounted
 from ...observed.foreign import STAYS
-from ...observed.matching import name_back
+from ...observed.matching import member_of, name_back
 from ...observed.state import ClusterState, Data
 from ..ownership import anothers, foreign, identity_path, installed_by_others, kept_path, token_of
 from .desired_state import Wish
-from .membership import lost_data, member_of
+from .membership import lost_data
 
 
 def undeployed(want: Wish, now: ClusterState) -> dict[str, str]:

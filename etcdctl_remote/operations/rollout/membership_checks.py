@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...errors import Refused
 from ...observed.data_loss import joining
+from ...observed.matching import at, member_of, name_back, other_port, peer_url, way_back
 from ...observed.state import ClusterState, Data, HostState, Member
 from . import pending_change
 from .desired_state import Wish
-from .membership import elsewhere, ported, way_back
 
 
 def interrupted(want: Wish, now: ClusterState) -> dict[str, str]:
@@ -16,71 +18,106 @@ def interrupted(want: Wish, now: ClusterState) -> dict[str, str]:
 
 
 def undeployable(want: Wish, now: ClusterState) -> dict[str, str]:
-    """Leave out those that the plan moves; who is elsewhere has to move before anything else is judged by its address."""
+    """Return the differences that the plan does not resolve; a wrong address comes before all others."""
     going = moving(want, now)
-    found = {name: what for name, what in strangers(want, now).items() if name not in going}
-    away = elsewhere(want.cluster, now).keys() - going.keys()
+    found = {name: what for name, what in differences(want, now).items() if name not in going}
+    away = misplaced_voters(want.cluster, now)
     return {name: what for name, what in found.items() if name in away} or found
 
 
 def moving(want: Wish, now: ClusterState) -> dict[str, Member]:
-    """Find the voters that a plan takes to another peer URL: to another port all, to another address whom it is about."""
-    away, other_port = elsewhere(want.cluster, now), ported(want.cluster, now)
-    return {name: member for name, member in away.items() if name in want.moving or name in other_port}
+    """Find the voters that a plan gives another peer URL: those it is about, and all whose port changes."""
+    return {
+        name: member
+        for name, member in misplaced_voters(want.cluster, now).items()
+        if name in want.moving or other_port(want.cluster, want.cluster.node(name), member)
+    }
 
 
-def strangers(want: Wish, now: ClusterState) -> dict[str, str]:
-    """Nodes that are no member, members that are in no inventory, and those that are listed elsewhere."""
+def misplaced_voters(cluster: ClusterSpec, now: ClusterState) -> dict[str, Member]:
+    """Find the voters that are listed at another peer URL than the inventory gives their nodes."""
+    found = ((node, member_of(cluster, now, node)) for node in cluster.nodes)
+    return {
+        node.name: member
+        for node, member in found
+        if member
+        and member.started
+        and not member.learner
+        and peer_url(cluster, node) not in ("", *member.peer_urls)
+    }
+
+
+def refuse_misplaced(cluster: ClusterSpec, now: ClusterState) -> None:
+    """Refuse while voters are not where the inventory has them: a new member would not find them."""
+    if away := misplaced_voters(cluster, now):
+        raise Refused(
+            f"{', '.join(away)}: the inventory has another address; nothing was changed",
+            "; ".join(dict.fromkeys(way_back(cluster, cluster.node(name), away[name]) for name in away)),
+            {name: f"is at {' '.join(member.peer_urls)}" for name, member in away.items()},
+        )
+
+
+def misnamed(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+    """Find the nodes whose hosts are this cluster's members of other names."""
+    marks = {name: host.marker for name, host in now.hosts.items() if host.marker}
+    return {
+        name: f"is the member {mark.name}, not {name}: {name_back(cluster, name, mark.name)}"
+        for name, mark in marks.items()
+        if mark.cluster == cluster.name and mark.name not in ("", name)
+    }
+
+
+def differences(want: Wish, now: ClusterState) -> dict[str, str]:
+    """Say of nodes that are no members, members of no node, and members at other URLs what to do."""
     if not now.members:
         return {}
-    wanted = {want.cluster.peer_url(node): node.name for node in want.cluster.nodes}
-    listed = {peer: member for member in now.members for peer in member.peer_urls}
-    elsewhere = _elsewhere(want, now)
-    seen = {
-        name: f"{peer} is no member of the cluster: `{_task(now, name)} --name {name}`"
-        for peer, name in wanted.items()
-        if peer not in listed
-    }
-    seen |= {
-        node: f"the inventory gives it {want.cluster.peer_url(want.cluster.node(node))}, its membership says "
-        f"{' '.join(member.peer_urls)}: {way_back(want.cluster, want.cluster.node(node), member)}"
-        for node, member in elsewhere.items()
-    }
-    for peer, member in listed.items():
-        if member in elsewhere.values():
-            continue
-        name = wanted.get(peer)
-        if (
-            name
-            and not member.started
-            and _fresh(now, name)
-            and (what := _unstarted(want, now, name, member))
-        ):
+    cluster, displaced = want.cluster, _displaced(want, now)
+    others = [member for member in now.members if member not in displaced.values()]
+    seen: dict[str, str] = {}
+    for node in cluster.nodes:
+        name, peer = node.name, cluster.peer_url(node)
+        if (member := at(others, peer)) and (what := _unfit(want, now, node, member)):
             seen[name] = what
-        if name and (id := _former(now, now.hosts[name])):
+        elif own := displaced.get(name):
             seen[name] = (
-                f"is listed as member {member.id:x}, and has the data of member {id:x}, which was removed for good: "
-                f"`replace-node --name {name}` moves that aside and adds it anew"
+                f"the inventory gives it {peer}, its membership says {' '.join(own.peer_urls)}: "
+                f"{way_back(cluster, node, own)}"
             )
-        if name is None:
-            seen[member.name or f"{member.id:x}"] = (
-                f"member {member.id:x} at {peer} is in no inventory: put it there, or "
-                f"`remove-node --name {member.name or format(member.id, 'x')}`"
+        elif at(now.members, peer) is None:
+            seen[name] = f"{peer} is no member of the cluster: `{_task(now, name)} --name {name}`"
+    wanted = {cluster.peer_url(node) for node in cluster.nodes}
+    for member in others:
+        name = member.name or f"{member.id:x}"
+        if peer := next((url for url in member.peer_urls if url not in wanted), ""):
+            seen[name] = (
+                f"member {member.id:x} at {peer} is in no inventory: put it there, or `remove-node --name {name}`"
             )
     return seen
 
 
+def _unfit(want: Wish, now: ClusterState, node: NodeSpec, member: Member) -> str:
+    """Say why a deploy cannot run the member that is listed at a node's address; empty if it can."""
+    host = now.hosts[node.name]
+    if removed := _former(now, host):
+        return (
+            f"is listed as member {member.id:x}, and has the data of member {removed:x}, which was removed for good: "
+            f"`replace-node --name {node.name}` moves that aside and adds it anew"
+        )
+    blank = host.data is not Data.MEMBER and host.marker is None
+    return _unstarted(want, now, node.name, member) if blank and not member.started else ""
+
+
 def _former(now: ClusterState, host: HostState) -> int | None:
-    """Return the id of the member whose data lies there, if it was removed; of another cluster's others speak."""
+    """Return the id of the removed member whose data the host has; another cluster's data is not judged here."""
     if host.written_by and host.written_by[0] not in now.cluster_ids:
         return None
     return host.holds if all(member.id != host.holds for member in now.members) else None
 
 
 def _unstarted(want: Wish, now: ClusterState, name: str, member: Member) -> str:
-    """Say why a deploy does not start a member for the first time; empty for one of the first, as long as all are listed.
+    """Say why a deploy does not start a member for the first time; empty for a founding member.
 
-    etcd makes the id of a cluster of its first members: where another list is given it begins another cluster.
+    etcd derives the cluster id from the founding members: started with another list, it founds another cluster.
     """
     cluster, founding = want.bootstrap_ids(want.cluster.node(name))
     if member.id != founding:
@@ -97,12 +134,12 @@ def _unstarted(want: Wish, now: ClusterState, name: str, member: Member) -> str:
 
 
 def _task(now: ClusterState, name: str) -> str:
-    """Name the task for a node that is not listed: it may have been a member, by its data or by the name of one that is."""
+    """Name the task for a node that is not listed: `replace-node` if it has been a member."""
     listed = any(member.name == name for member in now.members)
     return "replace-node" if listed else joining(now.hosts[name])
 
 
-def _elsewhere(want: Wish, now: ClusterState) -> dict[str, Member]:
+def _displaced(want: Wish, now: ClusterState) -> dict[str, Member]:
     """Find the nodes whose own member, by the id they report, is listed at another peer URL than the wanted."""
     found = {}
     for node in want.cluster.nodes:
@@ -112,7 +149,3 @@ def _elsewhere(want: Wish, now: ClusterState) -> dict[str, Member]:
         if member and want.cluster.peer_url(node) not in member.peer_urls:
             found[node.name] = member
     return found
-
-
-def _fresh(now: ClusterState, name: str) -> bool:
-    return now.hosts[name].data is not Data.MEMBER and now.hosts[name].marker is None

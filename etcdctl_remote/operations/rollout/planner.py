@@ -271,7 +271,7 @@ def _moving(want: Wish, now: ClusterState, member: Member, turns: Sequence[str])
     """
     name, nodes = turns[-1], want.cluster.nodes
     if any(host.serving for other, host in now.hosts.items() if other not in turns) or len(nodes) == 1:
-        via, etcdctl = membership.asked(now, but=turns if len(nodes) > 1 else ())
+        via, etcdctl = membership.voter_to_ask(now, but=turns if len(nodes) > 1 else ())
     else:
         via, etcdctl = turns[0], argv(want.cluster, want.cluster.node(turns[0]))
     url = want.cluster.peer_url(want.cluster.node(name))

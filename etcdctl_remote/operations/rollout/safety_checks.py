@@ -22,7 +22,7 @@ from .identity_checks import (
     undeployed,
     wiped,
 )
-from .membership_checks import interrupted, strangers, undeployable
+from .membership_checks import differences, interrupted, undeployable
 from .misplaced_data import misplaced
 from .quota_checks import outgrown
 from .release_checks import other_release, unlike_others, unreleased
@@ -55,7 +55,7 @@ def refuse_unsafe(want: Wish, now: ClusterState, *, any_release: bool = False) -
         outgrown,
         unreleased,
         *(() if any_release else (other_release,)),
-        strangers if any_release else undeployable,
+        differences if any_release else undeployable,
     )
     _refuse(f"deploy to {want.cluster.name} would be unsafe; nothing was changed", checks, want, now)
 

@@ -7,10 +7,11 @@ from contextlib import suppress
 from copy import copy
 
 from ...errors import HostKeyRefused, LoginFailed, Problem, Unreachable, gather
+from ...observed.matching import member_of
 from ...observed.replacement import places
 from ...observed.state import ClusterState
 from ..session import Session
-from . import lost_certificates, membership
+from . import lost_certificates
 
 
 def problem(session: Session) -> Problem:
@@ -38,7 +39,7 @@ def _ways(session: Session, now: ClusterState, away: list[str]) -> Iterator[str]
     for name in away:
         if name in instead:
             yield f"if {name} is lost for good, {instead[name]}"
-        elif now.has_quorum and membership.member_of(cluster, now, cluster.node(name)):
+        elif now.has_quorum and member_of(cluster, now, cluster.node(name)):
             yield (
                 f"if {name} is lost for good, `remove-node --name {name}`, or name another host in the inventory and "
                 f"`replace-node --name {name} --with` that"

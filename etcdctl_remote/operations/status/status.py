@@ -23,7 +23,7 @@ from ...remote.host import Host
 from ..deploy import moved_aside
 from ..ownership import kept_path
 from ..rollout import lost_certificates, pending_change, restore_state
-from ..rollout.membership import misnamed
+from ..rollout.membership_checks import misnamed
 from ..rollout.stability import GLANCE, settled
 from ..session import Session
 

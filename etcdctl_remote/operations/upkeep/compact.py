@@ -181,7 +181,7 @@ def compacted(session: Session, now: ClusterState, revision: int) -> bool:
 
 def _read(session: Session, now: ClusterState, key: str, *flags: str) -> list[object]:
     """Read a key, or what else the flags of `etcdctl get` ask for."""
-    node, argv = membership.asked(now)
+    node, argv = membership.voter_to_ask(now)
     words = (*argv, "get", key, *flags, "-w", "json")
     result = asked(
         session.fleet.hosts[node],

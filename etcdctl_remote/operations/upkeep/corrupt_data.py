@@ -24,7 +24,7 @@ from ..session import Session
 def refuse_different(session: Session, consent: Consent, now: ClusterState) -> str:
     """Compare what the members hold; Refused where they differ. Say whose data could not be seen."""
     silent = {
-        membership.called(now, member): member.id
+        membership.gate_name(now, member): member.id
         for member in now.members
         if not any(host.serving and host.member_id == member.id for host in now.hosts.values())
     }
@@ -71,7 +71,7 @@ def _refuse(
 def accusing(session: Session, now: ClusterState, name: str) -> Plan:
     """Plan an alarm that names a member, where there is only one that names nobody; asked of another member."""
     id, stands = now.hosts[name].member_id or NOBODY, raised(now)
-    via, _ = membership.asked(now, but=[name])
+    via, _ = membership.voter_to_ask(now, but=[name])
     step = AccuseMember(via, name, id, partial(connect, session, via))
     needed = NOBODY in stands and CORRUPT not in stands.get(id, ())
     stages = (Stage("Say whose data is wrong", (step,)),) if needed else ()

@@ -70,7 +70,7 @@ def defrag(
     now = observe_members(session, held)
     asked = nodes or [node.name for node in session.cluster.nodes]
     at = sight(session, now, asked, Known.of(session, budget))
-    todo = membership.told_risks(plan(session.cluster, at, worth, asked))
+    todo = membership.with_risks(plan(session.cluster, at, worth, asked))
     if due := steps(todo):
         refuse_parting(now)
         refuse_crowded(at, todo)

@@ -65,7 +65,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
     owner = compact.apiserver(session, now) if case.full else ""
     todo = plan(session.cluster, at, case, doubt, owner)
     refuse_short(session.cluster, now, todo)
-    todo = membership.told_risks(todo)
+    todo = membership.with_risks(todo)
     if case.full:
         refuse_parting(now)
     if consent.insisting(doubt, owner).given(todo):
@@ -141,7 +141,7 @@ def freeing(now: ClusterState, case: Case) -> Iterator[Stage]:
 
 
 def _disarming(now: ClusterState, *, agreed: bool) -> Stage:
-    node, etcdctl = membership.asked(now)
+    node, etcdctl = membership.voter_to_ask(now)
     return Stage("Disarm", (DisarmAlarms(node, etcdctl, agreed),))
 
 

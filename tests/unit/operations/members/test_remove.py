@@ -16,7 +16,8 @@ from etcdctl_remote.observed.state import ClusterState, Served, Wire
 from etcdctl_remote.operations.members import move_leader, promote
 from etcdctl_remote.operations.members.leave import Leaver
 from etcdctl_remote.operations.members.remove import plan
-from etcdctl_remote.operations.rollout import membership, planner
+from etcdctl_remote.operations.members.target import find
+from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.status.members import _rows
 from etcdctl_remote.pki.store import Store
@@ -32,7 +33,7 @@ AT = datetime(2026, 11, 22, tzinfo=UTC)
 
 
 def leaver(want: Wish, now: ClusterState, name: str) -> Leaver:
-    return Leaver(want.cluster, want.generation, membership.find(want.cluster, now, name), AT)
+    return Leaver(want.cluster, want.generation, find(want.cluster, now, name), AT)
 
 
 def planned(want: Wish, now: ClusterState, name: str) -> Plan:

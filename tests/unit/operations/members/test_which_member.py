@@ -10,10 +10,12 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.matching import member_of
 from etcdctl_remote.observed.state import Marker
 from etcdctl_remote.operations.members.add import missing
 from etcdctl_remote.operations.members.leave import listed_as
 from etcdctl_remote.operations.members.new_hosts import refuse_unfit
+from etcdctl_remote.operations.members.target import find
 from etcdctl_remote.operations.rollout import membership
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from tests.unit.operations.members.test_remove import planned
@@ -84,7 +86,7 @@ def test_a_dead_node_under_another_name_is_not_just_forgotten(tmp_path: Path) ->
     hosts = {name: host for name, host in now.hosts.items() if name != "n3"}
     dead = replace(now, hosts=hosts, unreachable={"db3": "no route to host"})
     with pytest.raises(Refused, match="not certain which member db3 is; nothing was changed") as caught:
-        membership.find(cluster, dead, "db3")
+        find(cluster, dead, "db3")
     assert f"{world.who['n3']:x} (n3)" in caught.value.hosts["db3"]
 
 
@@ -96,10 +98,10 @@ def test_a_copied_disk_makes_nobody_a_member(tmp_path: Path) -> None:
     idle = replace(first.unit, active="inactive", sub="dead", pid=0)
     copied = replace(first, node="n6", unit=idle, endpoint=None, members=None)
     now = replace(now, hosts={**now.hosts, "n6": copied})
-    assert membership.member_of(wide.cluster, now, wide.cluster.node("n6")) is None
+    assert member_of(wide.cluster, now, wide.cluster.node("n6")) is None
     for name, seen in (("n6", "is marked as the member n1"), ("n1", "n6 says that it is member")):
         with pytest.raises(Refused) as caught:
-            membership.find(wide.cluster, now, name)
+            find(wide.cluster, now, name)
         assert seen in caught.value.hosts[name]
 
 
@@ -113,7 +115,7 @@ def test_an_id_alone_is_not_enough(tmp_path: Path) -> None:
     )
     hosts = {name: host for name, host in now.hosts.items() if name != "n3"}
     with pytest.raises(Refused) as caught:
-        membership.find(cluster, replace(now, hosts={**hosts, "db3": host}), "db3")
+        find(cluster, replace(now, hosts={**hosts, "db3": host}), "db3")
     assert "calls itself n3, at https://10.0.0.3:2380" in caught.value.hosts["db3"]
 
 
@@ -126,4 +128,4 @@ def test_a_namesake_goes_first_and_by_its_id(tmp_path: Path) -> None:
         planned(want, world.observe(), "n3")
     assert "member 77 at https://10.9.9.9:2380 calls itself n3, too" in caught.value.hosts["n3"]
     assert "`remove-node --name 77`" in caught.value.hosts["n3"]
-    assert membership.find(want.cluster, world.observe(), "77").node is None
+    assert find(want.cluster, world.observe(), "77").node is None

@@ -27,7 +27,8 @@ from etcdctl_remote.observed.state import (
     Told,
     UnitState,
 )
-from etcdctl_remote.operations.members import relocate
+from etcdctl_remote.operations.members import initial_cluster, relocate
+from etcdctl_remote.operations.members.target import find
 from etcdctl_remote.operations.ownership import kept_path
 from etcdctl_remote.operations.rollout import data_checks, membership, restore_state
 from etcdctl_remote.operations.status import logs
@@ -75,8 +76,8 @@ def state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterSt
 def test_units_of_others_have_the_lines_that_they_should_have(name: str, urls: list[str]) -> None:
     """The list of members is one argument, of a name and an address each; nothing else changes."""
     members = listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls})
-    wanted = membership.initial_cluster(CLUSTER, members)
-    before, after = (systemd.lines(text) for text in (UNIT, membership.relisted(UNIT, wanted)))
+    wanted = initial_cluster.value(CLUSTER, members)
+    before, after = (systemd.lines(text) for text in (UNIT, initial_cluster.in_unit(UNIT, wanted)))
     assert [line for line in after if line[1] != "ExecStart"] == [
         line for line in before if line[1] != "ExecStart"
     ]
@@ -101,13 +102,13 @@ def test_it_can_be_taken_out(name: str, urls: list[str]) -> None:
     """By what the gate, and so `members`, calls it; and nobody else goes in its place."""
     now = state(listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls}))
     (ghost,) = (member for member in now.members if member.id == 0xBAD)
-    for called in (membership.called(now, ghost), "bad"):
-        found = membership.find(CLUSTER, now, called).member
+    for called in (membership.gate_name(now, ghost), "bad"):
+        found = find(CLUSTER, now, called).member
         assert found
         assert found.id == 0xBAD
     for node in CLUSTER.nodes:
         if name != node.name:
-            target = membership.find(CLUSTER, now, node.name)
+            target = find(CLUSTER, now, node.name)
             assert target.member
             assert target.member.id == IDS[node.name]
 
@@ -115,14 +116,14 @@ def test_it_can_be_taken_out(name: str, urls: list[str]) -> None:
 def test_two_of_one_name_are_two() -> None:
     """etcd makes one member of two entries with one name, and whoever joins would not start."""
     members = listed({"ID": 0xBAD, "name": "n3", "peerURLs": ["https://10.9.9.9:2380"]})
-    assert "bad=https://10.9.9.9:2380" in membership.initial_cluster(CLUSTER, members).split(",")
+    assert "bad=https://10.9.9.9:2380" in initial_cluster.value(CLUSTER, members).split(",")
 
 
 def test_who_calls_itself_by_the_id_of_another() -> None:
     """Each goes by its own id."""
     now = state(listed({"ID": 0xBAD, "name": "bae"}, {"ID": 0xBAE, "name": "bad"}))
     for id in (0xBAD, 0xBAE):
-        found = membership.find(CLUSTER, now, f"{id:x}").member
+        found = find(CLUSTER, now, f"{id:x}").member
         assert found
         assert found.id == id
 

@@ -10,7 +10,8 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.rollout import membership, planner
+from etcdctl_remote.operations.members.target import find
+from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.status.members import _rows
@@ -46,7 +47,7 @@ def test_a_renamed_node_is_named_with_the_line_that_puts_it_right(tmp_path: Path
         "n3": "",
     }
     with pytest.raises(Refused) as doubted:
-        membership.find(want.cluster, now, "db2")
+        find(want.cluster, now, "db2")
     assert back in doubted.value.hosts["db2"]
 
 
@@ -63,7 +64,7 @@ def test_swapped_names_are_no_copy_alone(tmp_path: Path) -> None:
         planner.plan(want, now)
     assert sorted(caught.value.hosts) == ["n2", "n3"]
     with pytest.raises(Refused) as doubted:
-        membership.find(want.cluster, now, "n2")
+        find(want.cluster, now, "n2")
     assert "it is n3's" in doubted.value.hosts["n2"]
     assert "remove-node" not in doubted.value.hosts["n2"], "that one serves"
 

@@ -1,0 +1,90 @@
+"""Find the node or member that `--name` means, and refuse where that is ambiguous. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...errors import Refused, UsageError
+from ...observed.matching import member_of, name_back, peer_url
+from ...observed.state import ClusterState, Member
+from ..rollout.membership import claimed_ids, gate_name, nodes_by_id
+
+
+@dataclass(frozen=True)
+class Target:
+    """What a task is about: a node, a member, or a node that is one."""
+
+    name: str
+    """As the gate calls it: the node, or what the member calls itself, or its id in hex."""
+    node: NodeSpec | None
+    member: Member | None
+
+
+def find(cluster: ClusterSpec, now: ClusterState, name: str) -> Target:
+    """Find a node, or a member of no node by its name or its id; UsageError if there is none."""
+    node = next((node for node in cluster.nodes if node.name == name), None)
+    if node:
+        member = member_of(cluster, now, node)
+        refuse_ambiguous(cluster, now, node, member)
+        return Target(gate_name(now, member) if member else name, node, member)
+    nodes = nodes_by_id(cluster, now)
+    ghosts = [member for member in now.members if member.id not in nodes]
+    same = [member for member in ghosts if name in (member.name, f"{member.id:x}")]
+    if len(same) > 1:
+        ids = ", ".join(f"{member.id:x}" for member in same)
+        raise UsageError(f"{len(same)} members call themselves {name}", f"name one by its id: {ids}")
+    if same:
+        return Target(gate_name(now, same[0]), None, same[0])
+    owner = next((nodes[m.id].name for m in now.members if m.id in nodes and name == f"{m.id:x}"), "")
+    if owner:
+        raise UsageError(f"member {name} is the node {owner}", f"name it so: --name {owner}")
+    known = [node.name for node in cluster.nodes] + [member.name or f"{member.id:x}" for member in ghosts]
+    raise UsageError(f"there is no node and no member {name}; nothing was changed", f"of: {', '.join(known)}")
+
+
+def is_unknown(cluster: ClusterSpec, now: ClusterState, name: str) -> bool:
+    """Whether no node has this name, and no listed member this name or id."""
+    called = {each for member in now.members for each in (member.name, f"{member.id:x}")}
+    return name not in called | {node.name for node in cluster.nodes}
+
+
+def refuse_ambiguous(cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: Member | None) -> None:
+    """Refuse unless it is certain which member a node is: the wrong member could be changed."""
+    if seen := list(_ambiguities(cluster, now, node, member)):
+        raise Refused(
+            f"it is not certain which member {node.name} is; nothing was changed",
+            "`members` shows them all; a member goes by its id, too",
+            {node.name: "; ".join(seen)},
+        )
+
+
+def _ambiguities(
+    cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: Member | None
+) -> Iterator[str]:
+    host = now.hosts.get(node.name)
+    if host and host.marker and host.marker.name and host.marker.name != node.name:
+        back = name_back(cluster, node.name, host.marker.name)
+        yield f"its host is marked as the member {host.marker.name}: {back}"
+    if member:
+        yield from _conflicts(cluster, now, node, member)
+    nodes = nodes_by_id(cluster, now)
+    for same in now.members:
+        if same.name == node.name and (member is None or same.id != member.id):
+            own = nodes.get(same.id)
+            way = f"it is {own.name}'s" if own else f"`remove-node --name {same.id:x}` first"
+            yield f"member {same.id:x} at {' '.join(same.peer_urls)} calls itself {node.name}, too: {way}"
+    ghosts = [each for each in now.members if each.id not in nodes]
+    if member is None and host is None and ghosts:
+        found = ", ".join(f"{each.id:x} ({each.name or 'never started'})" for each in ghosts)
+        yield f"its host does not tell, and these are of no node: {found}. Is it one of them? `remove-node` that first"
+
+
+def _conflicts(cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: Member) -> Iterator[str]:
+    """Say what contradicts a member that was found by its id."""
+    twice = [name for name, host in now.hosts.items() if name != node.name and member.id in claimed_ids(host)]
+    if twice:
+        yield f"{', '.join(twice)} says that it is member {member.id:x}, too: one is a copy of the other's disk"
+    if member.name not in ("", node.name) and peer_url(cluster, node) not in member.peer_urls:
+        yield f"member {member.id:x} calls itself {member.name}, at {' '.join(member.peer_urls)}"
