@@ -6,7 +6,7 @@ whose the lock is, and a new holder writes his name before he tries that file: s
 sees the command, or the command sees him.
 
 A laptop that slept and woke sends what it was about to send. So each command looks on its host
-whether the lock is still held, by this run and with its number; otherwise it does nothing.
+whether the lock is still held by this run; otherwise it does nothing.
 
 A check takes no lock; only its listeners hold that file, alone, and not while the lock is taken.
 """
@@ -53,15 +53,13 @@ class Fence:
     lock: str
     busy: str
     holder: str
-    number: int = 0
-    """Greater than that of every run before."""
 
     def under(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
         """The same command under the lock; one that only reads, or is not root, stays as it is."""
         if not (command.writes and command.root):
             return command
         told = _told(command.about, now) + (f", for {command.timeout:g} s at most" if ends else "")
-        own = (self.busy, self.lock, self.holder, str(self.number), told, "ends" * ends)
+        own = (self.busy, self.lock, self.holder, told, "ends" * ends)
         return _after(scripts.load("lock/under"), own, command)
 
 
@@ -194,7 +192,7 @@ def taken(host: str, text: str) -> Problem:
         return ConnectionLost(
             f"{host}: this run has lost the cluster's lock: nothing more is done there", "run the task again"
         )
-    described, process, number, *_ = *text.strip().split("\n"), "", "", ""
+    described, process, *_ = *text.strip().split("\n"), ""
     free = f"`sudo kill {process}` on {host} frees the lock there, and the next run names the other hosts"
     if not re.fullmatch(r"[0-9]{1,10}", process):
         free = f"{_FIND} on {host} shows which process has the lock"
@@ -202,7 +200,7 @@ def taken(host: str, text: str) -> Problem:
     try:
         holder = json.loads(described)
         who, task, since = (untrusted.line(holder[key], 200) for key in ("who", "task", "since"))
-        seen = f"{who} runs {task} since {since} (run number {untrusted.line(number, 16) or '?'})"
+        seen = f"{who} runs {task} since {since}"
     except (ValueError, KeyError, TypeError, RecursionError):
         seen = "another run"
     return Locked(f"{host}: the cluster is locked: {seen}", hint)

@@ -7,20 +7,17 @@ noticed there (sshd may take two hours), the process ends because it has heard n
 A run that can do with a majority of the hosts takes as many locks as it gets. Two majorities
 share a host, so it is still one run at a time.
 
-Each run has a number, one more than the greatest its hosts have seen: the lock's files keep it, and
-no command of a run with another number does anything there. It begins anew once all hosts were
-rebooted, and where it has sixteen digits: no honest host gets there, and one that says so shall not
-keep the others from counting. The run's random name beside it does not come twice.
+Each run has a random name, which it writes into the lock. A command that writes does so only while the lock is
+held and has that name: a run that has lost the lock can do nothing more on that host.
 
 What the dead laptop began may go on for a while: an unpack, a stop. So every command that
 writes holds a second file, shared, for as long as it lives; whoever takes the lock waits
-for that one too. And a command that starts only after the lock went to another run does nothing.
+for that one too.
 """
 
 from __future__ import annotations
 
 import json
-import re
 import secrets
 import threading
 import time
@@ -28,9 +25,10 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from functools import partial
 
-from .. import scripts, untrusted
-from ..errors import CommandFailed, ConnectionLost, Failed, Locked, Problem, Unreachable, UsageError, gather
+from .. import scripts
+from ..errors import CommandFailed, ConnectionLost, Locked, Problem, Unreachable, UsageError, gather
 from .fence import BUSY, TAKEN, Beside, Fence, Fenced, Terms, listed, still_busy, taken
 from .fleet import Fleet
 from .host import Command, Held, Host
@@ -57,20 +55,10 @@ class Lock:
     left_out: dict[str, Problem] = field(default_factory=dict)
     """Why the others have none: nothing is written there."""
 
-    @property
-    def numbers(self) -> dict[str, int]:
-        """What each host made of this run's number when it gave its lock."""
-        return {name: int(held.first_line) for name, held in list(self.held.items())}
-
-    @property
-    def number(self) -> int:
-        """This run's number; 0 until a host has given its lock."""
-        return max(self.numbers.values(), default=0)
-
     def fenced(self, fleet: Fleet) -> Fleet:
         """The hosts that are locked; every command that writes there does so under this lock."""
         locked = replace(fleet, hosts={name: fleet.hosts[name] for name in self.held})
-        return _on(locked, replace(self.fence, number=self.number))
+        return _on(locked, self.fence)
 
     def beat(self, over: threading.Event) -> None:
         """Give every host a sign of life now and then, until it is over."""
@@ -107,8 +95,7 @@ def hold(
         names = sorted(fleet.hosts)
         for hosts in (names[:1], names[1:]):
             if hosts:
-                fleet.each(_taker(lock, tell), hosts, doing="take the lock")
-        _number(lock, fleet)
+                fleet.each(partial(_take, lock, tell), hosts, doing="take the lock")
         yield lock
 
 
@@ -135,7 +122,6 @@ def hold_most(
             lock.left_out.update(_failures(lock, fleet, hosts, tell))
         if 2 * len(lock.left_out) >= nodes:
             raise _too_few(lock.left_out, nodes)
-        _number(lock, fleet)
         yield lock
 
 
@@ -143,7 +129,7 @@ def hold_most(
 def _lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str) -> Iterator[Lock]:
     """A lock that no host has given yet; those that have at the end get it back."""
     since = (now or datetime.now(UTC)).isoformat(timespec="seconds")
-    holder = json.dumps({"who": who, "task": task, "since": since, "run": secrets.token_hex(4)})
+    holder = json.dumps({"who": who, "task": task, "since": since, "run": secrets.token_hex(8)})
     lock = Lock(Fence(path, _busy(path), holder))
     patience, over = RETURN, threading.Event()
     threading.Thread(target=lock.beat, args=(over,), daemon=True, name="lock-beat").start()
@@ -173,7 +159,7 @@ def _busy(path: str) -> str:
 
 def _failures(lock: Lock, fleet: Fleet, hosts: list[str], tell: Callable[[str], None]) -> dict[str, Problem]:
     """Take the lock on these hosts; why some did not give it, unless another run has it, or two are one host."""
-    found = fleet.spread({name: fleet.hosts[name] for name in hosts}, _taker(lock, tell))
+    found = fleet.spread({name: fleet.hosts[name] for name in hosts}, partial(_take, lock, tell))
     failures = {name: error for name, error in found.items() if isinstance(error, Exception)}
     ends = {
         name: error
@@ -200,41 +186,14 @@ def _too_few(left_out: Mapping[str, Problem], nodes: int) -> Problem:
     return type(problem)(seen, f"{problem.hint}{way}", problem.hosts)
 
 
-def _number(lock: Lock, fleet: Fleet) -> None:
-    """Write this run's number on the hosts that have seen less than others, before it does anything."""
-    behind = {name: seen for name, seen in lock.numbers.items() if seen < lock.number}
-
-    def write(host: Host) -> None:
-        fenced = Fenced(host.name, host, replace(lock.fence, number=behind[host.name]))
-        args = (lock.fence.lock, str(lock.number))
-        fenced.run(Command(scripts.load("lock/number"), args, about=f"number the lock {lock.fence.lock}"))
-
-    fleet.each(write, tuple(behind), doing="number the lock")
-
-
-def _taker(lock: Lock, tell: Callable[[str], None]) -> Callable[[Host], None]:
-    """What takes one host's lock, with no smaller number than the hosts before have given."""
-    least = lock.number
-    return lambda host: _take(lock, host, least, tell)
-
-
-def _numbered(host: Host, held: Held) -> Held:
-    """Give the lock back if the host says no number with it."""
-    if not re.fullmatch(r"[0-9]{1,16}", held.first_line):
-        held.close()
-        said = untrusted.line(held.first_line, 200)
-        raise Failed(f"{host.name}: take the lock: it gave {said!r} instead of a number")
-    return held
-
-
-def _take(lock: Lock, host: Host, least: int, tell: Callable[[str], None]) -> None:
+def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
     """Take one host's lock; wait for what a former run left under way there."""
     fence, end, told = lock.fence, time.monotonic() + PATIENCE, False
-    args = (fence.lock, fence.busy, fence.holder, str(least), f"{SILENCE:g}")
+    args = (fence.lock, fence.busy, fence.holder, f"{SILENCE:g}")
     command = Command(scripts.load("lock/hold"), args, about=f"take the lock {fence.lock}", timeout=20.0)
     while True:
         try:
-            lock.held[host.name] = _numbered(host, host.hold(command))
+            lock.held[host.name] = host.hold(command)
             return
         except CommandFailed as error:
             if error.exit_status == TAKEN:

@@ -21,11 +21,11 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
-from etcdctl_remote.errors import ConnectionLost, Locked, Overdue
+from etcdctl_remote.errors import Locked, Overdue
 from etcdctl_remote.remote.fence import Due, Fenced
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Held, Host, Result
-from etcdctl_remote.remote.lock import hold, hold_most
+from etcdctl_remote.remote.lock import hold
 from etcdctl_remote.remote.wire import Patience
 from tests.waiting import PATIENCE, until
 
@@ -35,7 +35,7 @@ from .sshd import Sshd
 NAMES = ("n1", "n2", "n3")
 RUNS = 20
 SINCE = datetime(2026, 11, 5, 12, 30, tzinfo=UTC)
-TAKEN = r"(n\d): the cluster is locked: run-(\d+)@laptop runs deploy since 2026-11-05T12:30:00\+00:00 \(run number (\d+)\)"
+TAKEN = r"(n\d): the cluster is locked: run-(\d+)@laptop runs deploy since 2026-11-05T12:30:00\+00:00"
 
 
 @pytest.fixture
@@ -111,23 +111,17 @@ def connect(hosts: list[Sshd]) -> Iterator[Callable[[], Fleet]]:
         yield begin
 
 
-def number(host: Sshd) -> int:
-    """What a host's lock file keeps."""
-    return int((host.folder / "run.lock").read_text(encoding="utf-8").splitlines()[2])
-
-
 def test_of_twenty_runs_one_proceeds(connect: Callable[[], Fleet], hosts: list[Sshd]) -> None:
-    """The others exit 4 and name it, its task, since when and its number; nobody waits for another."""
+    """The others exit 4 and name it, its task and since when; nobody waits for another."""
     fleets = [connect() for _ in range(RUNS)]
     together, ended = threading.Barrier(RUNS), threading.Semaphore(0)
-    proceeded, numbers, refused = list[int](), list[int](), list[Locked]()
+    proceeded, refused = list[int](), list[Locked]()
 
     def run(which: int) -> None:
         together.wait(PATIENCE)
         try:
-            with hold(fleets[which], f"run-{which}@laptop", "deploy", SINCE, "@/run.lock") as lock:
+            with hold(fleets[which], f"run-{which}@laptop", "deploy", SINCE, "@/run.lock"):
                 proceeded.append(which)
-                numbers.append(lock.number)
                 assert all(ended.acquire(timeout=PATIENCE) for _ in range(RUNS - 1))
         except Locked as error:
             refused.append(error)
@@ -140,33 +134,10 @@ def test_of_twenty_runs_one_proceeds(connect: Callable[[], Fleet], hosts: list[S
     for error in refused:
         found = re.fullmatch(TAKEN, error.message)
         assert found, error.message
-        assert (found[1], int(found[2]), int(found[3])) == ("n1", proceeded[0], numbers[0])
+        assert (found[1], int(found[2])) == ("n1", proceeded[0])
         assert error.exit_code == 4
     with hold(connect(), "bob", "deploy", path="@/run.lock") as lock:
-        assert lock.number == numbers[0] + 1
-
-
-def test_the_number_grows_and_survives_the_loss_of_a_host(
-    connect: Callable[[], Fleet], hosts: list[Sshd]
-) -> None:
-    """The others keep it, and the host gets it again; a run that does without a host goes on from there too."""
-    for expected in (1, 2):
-        with hold(connect(), "ann", "deploy", path="@/run.lock") as lock:
-            assert lock.number == expected
-    for lost in hosts:
-        before = max(number(host) for host in hosts)
-        (lost.folder / "run.lock").unlink()
-        with hold(connect(), "ann", "deploy", path="@/run.lock") as lock:
-            made = lost.folder / "made"
-            lock.fenced(connect()).hosts["n1"].run(Command(':>"$1"', (str(made),)))
-            assert made.exists()
-            assert [number(host) for host in hosts] == [before + 1] * 3
-    whole = connect()
-    for name in NAMES:
-        without = replace(whole, hosts={key: host for key, host in whole.hosts.items() if key != name})
-        before = max(number(host) for host in hosts)
-        with hold_most(without, {name: ConnectionLost("gone")}, "ann", "restart", "@/run.lock") as lock:
-            assert lock.number == before + 1
+        assert lock.alive()
 
 
 # -- a laptop that is gone, or slept -----------------------------------------------------------
@@ -263,7 +234,7 @@ def is_free(host: Sshd) -> bool:
 def test_a_laptop_that_slept_while_another_took_the_lock(
     laptop: Laptop, connect: Callable[[], Fleet], hosts: list[Sshd]
 ) -> None:
-    """Its connections stand, and its next step is refused on each host, which names the other and his number."""
+    """Its connections stand, and its next step is refused on each host, which names the other."""
     laptop.process.send_signal(signal.SIGSTOP)
     for host in hosts:
         free(host)
@@ -271,7 +242,7 @@ def test_a_laptop_that_slept_while_another_took_the_lock(
         laptop.process.send_signal(signal.SIGCONT)
         for name, host in zip(NAMES, hosts, strict=True):
             said = f"4 {name}: the cluster is locked: bob@desk runs upgrade since 2026-11-05T12:30:00+00:00"
-            assert laptop.act(name) == f"{said} (run number {lock.number})"
+            assert laptop.act(name) == said
             assert not (host.folder / "made").exists()
         lock.require()
     assert laptop.act("n2").startswith("3 n2: this run has lost the cluster's lock"), "nor afterwards"
@@ -304,16 +275,18 @@ def test_a_laptop_that_slept_until_its_connections_were_closed(
             assert not (host.folder / "made").exists()
 
 
-def test_a_number_that_is_not_its_own_stops_a_run(connect: Callable[[], Fleet], hosts: list[Sshd]) -> None:
-    """Even where the name would do."""
-    fleet = connect()
-    with hold(fleet, "ann", "restart", path="@/run.lock") as lock:
-        path = hosts[2].folder / "run.lock"
-        holder, process, own = path.read_text(encoding="utf-8").splitlines()
-        path.write_text(f"{holder}\n{process}\n{int(own) + 1}\n", encoding="utf-8")
-        with pytest.raises(Locked, match=f"n3: .* ann runs restart .* .run number {int(own) + 1}."):
-            lock.fenced(fleet).hosts["n3"].run(Command('touch "$1"', ("@/made",)))
-    assert not (hosts[2].folder / "made").exists()
+def test_a_run_is_told_from_its_twin(connect: Callable[[], Fleet], hosts: list[Sshd]) -> None:
+    """The same operator begins the same task in the same second: the random name alone stops the former run."""
+    fleet, make = connect(), Command('touch "$1"', ("@/made",))
+    with hold(fleet, "ann", "restart", SINCE, "@/run.lock") as former:
+        stale = former.fenced(fleet).hosts
+    with hold(fleet, "ann", "restart", SINCE, "@/run.lock") as lock:
+        for name, host in zip(NAMES, hosts, strict=True):
+            with pytest.raises(Locked, match=f"{name}: the cluster is locked: ann runs restart"):
+                stale[name].run(make)
+            assert not (host.folder / "made").exists()
+            lock.fenced(fleet).hosts[name].run(make)
+            assert (host.folder / "made").exists()
 
 
 def test_what_a_link_held_up_for_too_long_does_nothing(

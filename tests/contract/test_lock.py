@@ -70,7 +70,7 @@ def test_who_has_just_taken_it_is_told(server: Sshd, connect: Connect) -> None:
     path = Path(each_own(server))
     path.write_text('{"who": "old", "task": "stop", "since": "x"}\n1\n7\n', encoding="utf-8")
     late = """exec 9<>"$1"; flock 9; read -r self _ </proc/self/stat; echo taken; read -r _
-printf '%s\n%s\n%s\n' '{"who": "ann", "task": "deploy", "since": "now"}' "$self" 8 1<>"$1"; read -r _"""
+printf '%s\n%s\n' '{"who": "ann", "task": "deploy", "since": "now"}' "$self" 1<>"$1"; read -r _"""
     with (
         subprocess.Popen(
             ["sh", "-c", late, "sh", str(path)], stdin=subprocess.PIPE, stdout=subprocess.PIPE
@@ -85,19 +85,9 @@ printf '%s\n%s\n%s\n' '{"who": "ann", "task": "deploy", "since": "now"}' "$self"
         until(lambda: not waited_for(path))
         holder.stdin.write(b"\n")
         holder.stdin.flush()
-        with pytest.raises(Refused, match=r"ann runs deploy since now \(run number 8\)"):
+        with pytest.raises(Refused, match=r"ann runs deploy since now"):
             ours.result()
         holder.communicate(b"\n")
-
-
-def test_a_number_that_no_host_can_have_counted_to(server: Sshd, connect: Connect) -> None:
-    """One host may say any number, which the others then write down: they count anew, and shut nobody out."""
-    path = Path(each_own(server))
-    for number, following in (("999999999999999", 10**15), ("1000000000000000", 1), ("9" * 40, 1)):
-        path.write_text(f'{{"who": "old", "task": "stop", "since": "x"}}\n1\n{number}\n', encoding="utf-8")
-        with hold(connect(server), "ann", "deploy", SINCE, str(path)) as lock:
-            assert lock.number == following
-            lock.fenced(connect(server)).hosts["n1"].run(Command("true", about="write"))
 
 
 def test_two_nodes_that_are_one_host_are_told(server: Sshd, connect: Connect) -> None:

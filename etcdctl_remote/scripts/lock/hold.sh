@@ -1,8 +1,7 @@
 #!/bin/sh
-# Take the cluster's lock on this host, print the run's number, and keep the lock while lines arrive on standard
-# input.
-# Arguments: $1 the lock, $2 the file that commands under way hold, $3 the holder, $4 its least number, $5 the
-# seconds of silence after which it ends.
+# Take the cluster's lock on this host, print `held`, and keep the lock while lines arrive on standard input.
+# Arguments: $1 the lock, $2 the file that commands under way hold, $3 the holder, $4 the seconds of silence after
+# which it ends.
 # Writes: those two files.
 #
 # Exit 75: another run has the lock. Exit 76: a command of a former run is still under way. The holder is written
@@ -14,18 +13,14 @@
 
 open_both "$1" "$2"
 flock -w 1 9 || whose "$1"
-{ read -r _; read -r _; read -r number; } <"$1"
-case $number in ''|*[!0-9]*|????????????????*) number=0 ;; esac
-number=$((number + 1))
-[ "$number" -ge "$4" ] || number=$4
-printf '%s\n%s\n%s\n' "$3" "$self" "$number" 1<>"$1" || exit 1
+printf '%s\n%s\n' "$3" "$self" 1<>"$1" || exit 1
 flock -w 2 8 || tell "$2"
 : >"$2"
 exec 8>&-
-echo "$number"
+echo held
 heard=0
 while [ $heard = 0 ]; do
-  (exec timeout "$5" sh -c 'read -r _' 9>&- >/dev/null 2>&1)
+  (exec timeout "$4" sh -c 'read -r _' 9>&- >/dev/null 2>&1)
   heard=$?
 done
-[ $heard != 124 ] || { echo "it heard nothing from here for $5 s" >&2; exit 1; }
+[ $heard != 124 ] || { echo "it heard nothing from here for $4 s" >&2; exit 1; }

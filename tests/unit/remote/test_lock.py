@@ -12,8 +12,6 @@ from dataclasses import dataclass, field
 from itertools import chain, combinations, product
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from etcdctl_remote import scripts
 from etcdctl_remote.errors import (
@@ -29,7 +27,7 @@ from etcdctl_remote.errors import (
 from etcdctl_remote.remote import lock as locks
 from etcdctl_remote.remote.fence import BUSY, TAKEN
 from etcdctl_remote.remote.fleet import Fleet
-from etcdctl_remote.remote.host import Command, Result
+from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.lock import hold_most
 from tests.waiting import PATIENCE, until
 
@@ -40,7 +38,6 @@ class Node:
 
     name: str
     owner: str = ""
-    number: int = 0
     beats: int = 0
     turn: threading.Lock = field(default_factory=threading.Lock)
     asked: list[str] = field(default_factory=list)
@@ -64,17 +61,9 @@ class Side:
             raise self.sick
         with self.node.turn:
             if self.node.owner:
-                raise CommandFailed(self.name, command.about, TAKEN, f"{self.node.owner}\n7\n3\n")
+                raise CommandFailed(self.name, command.about, TAKEN, f"{self.node.owner}\n7\n")
             self.node.owner = holder
-            self.node.number = max(self.node.number + 1, int(command.args[3]))
-        return Given(self.node, str(self.node.number))
-
-    def run(self, command: Command, stdin: bytes = b"", *, check: bool = True, sent: object = None) -> Result:
-        """Write a number, under the lock."""
-        holder, number = command.args[2:4]
-        assert (holder, int(number)) == (self.node.owner, self.node.number)
-        self.node.number = int(command.args[-1])
-        return Result(0, b"", b"")
+        return Given(self.node, "held")
 
 
 @dataclass
@@ -188,45 +177,11 @@ def test_somebody_elses_lock_is_never_passed_over(name: str) -> None:
     other = next(node for node in them if node.name == name)
     other.owner = json.dumps({"who": "bob", "task": "deploy", "since": "noon"})
     sick = "n3" if name == "n1" else "n1"
-    with pytest.raises(
-        Locked, match=f"{name}: the cluster is locked: bob runs deploy since noon .run number 3."
-    ):
+    with pytest.raises(Locked, match=f"{name}: the cluster is locked: bob runs deploy since noon"):
         hold_most(seen(them, **{sick: HUNG}), {}, "ann", "start").__enter__()
     assert [node.name for node in them if node.owner] == [name]
     if name == "n1":
         assert [len(node.asked) for node in them] == [1, 0, 0], "the first is asked alone"
-
-
-@given(st.lists(st.sampled_from(["n1", "n2", "n3", ""]), min_size=1, max_size=8), st.sampled_from([0, 1, 2]))
-def test_the_number_grows_from_run_to_run(sick: list[str], forgets: int) -> None:
-    """Whichever host each run does without, and though one host at a time has lost its number."""
-    them, last = nodes(3), 0
-    for name in sick:
-        if all(node.number == last for node in them):
-            them[forgets].number = 0
-        with hold_most(seen(them, **({name: HUNG} if name else {})), {}, "ann", "start") as lock:
-            assert lock.number > last
-            last = lock.number
-            assert {node.number for node in them if node.name in lock.held} == {last}
-
-
-def test_a_host_that_says_no_number_is_left_out() -> None:
-    """What its shell says instead is told, and its lock is given back."""
-    them = nodes(3)
-    fleet = seen(them)
-    loud = fleet.hosts["n2"]
-    fleet.hosts = {**fleet.hosts, "n2": Loud(loud.node)}  # type: ignore[attr-defined, dict-item]
-    with hold_most(fleet, {}, "ann", "start") as lock:
-        assert sorted(lock.held) == ["n1", "n3"]
-        assert "gave 'Welcome!' instead of a number" in lock.left_out["n2"].message
-        assert [node.owner for node in them if node.name == "n2"] == [""]
-
-
-class Loud(Side):
-    """A host whose shell greets."""
-
-    def hold(self, command: Command, stdin: bytes = b"") -> Given:
-        return Given(super().hold(command, stdin).node, "Welcome!")
 
 
 def test_a_bug_is_no_sick_host() -> None:

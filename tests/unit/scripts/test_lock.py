@@ -16,8 +16,8 @@ from .programs import Programs
 @contextmanager
 def held(host: Programs, folder: Path, holder: str) -> Iterator[subprocess.Popen[str]]:
     """Have a run hold the lock."""
-    with host.start("lock/hold", folder / "lock", folder / "busy", holder, 0, 600) as process:
-        assert process.stdout.readline() == "1\n"
+    with host.start("lock/hold", folder / "lock", folder / "busy", holder, 600) as process:
+        assert process.stdout.readline() == "held\n"
         yield process
 
 
@@ -25,19 +25,19 @@ def held(host: Programs, folder: Path, holder: str) -> Iterator[subprocess.Popen
 def test_a_second_run_is_told_who_has_the_lock(host: Programs, tmp_path: Path) -> None:
     """With the process that holds it."""
     with held(host, tmp_path, "ann") as process:
-        found = host.run("lock/hold", tmp_path / "lock", tmp_path / "busy", "bob", 0, 600)
-    assert found == (TAKEN, "", f"ann\n{process.pid}\n1\n")
+        found = host.run("lock/hold", tmp_path / "lock", tmp_path / "busy", "bob", 600)
+    assert found == (TAKEN, "", f"ann\n{process.pid}\n")
 
 
-@runs("lock/under", "lock/number")
+@runs("lock/under")
 def test_a_command_goes_on_only_for_the_holder(host: Programs, tmp_path: Path) -> None:
-    """Not for another run, and not once the lock is free."""
+    """Not for another run, and not once the lock is free. The file is as the first release left it, with a number."""
+    (tmp_path / "lock").write_text("a run with a longer name\n1\n12\n")
 
     def under(holder: str) -> tuple[int, str, str]:
-        return host.run("lock/under", tmp_path / "busy", tmp_path / "lock", holder, 2, "restart etcd", "")
+        return host.run("lock/under", tmp_path / "busy", tmp_path / "lock", holder, "restart etcd", "")
 
     with held(host, tmp_path, "ann"):
-        host.run("lock/number", tmp_path / "lock", 2)
         assert under("ann") == (0, "", "")
         assert (tmp_path / "busy").read_text().endswith(" restart etcd\n")
         assert under("bob")[0] == TAKEN
