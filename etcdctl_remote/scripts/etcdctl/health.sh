@@ -8,8 +8,8 @@
 . lib/section.sh
 
 require_installed "$1"
-where_it_listens
-[ -z "$at" ] || { program=$1; shift 2; set -- "$program" "--endpoints=$at" "$@"; }
+program=$1 own=$(own_endpoint "$2"); shift 2
+set -- "$program" "$own" "$@"
 "$@" health || exit
 section status
 "$@" status 2>/dev/null || :

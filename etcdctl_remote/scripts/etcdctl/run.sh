@@ -6,10 +6,8 @@
 
 . lib/etcdctl.sh
 
-endpoint=$1; shift
-require_installed "$1"
-if [ "$endpoint" = own ]; then
-  where_it_listens
-  [ -z "$at" ] || { program=$1; shift 2; set -- "$program" "--endpoints=$at" "$@"; }
-fi
-exec "$@"
+whose=$1 program=$2; shift 2
+require_installed "$program"
+[ "$whose" = own ] || exec "$program" "$@"
+own=$(own_endpoint "$1"); shift
+exec "$program" "$own" "$@"

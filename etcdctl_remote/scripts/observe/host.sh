@@ -14,7 +14,7 @@
 # etcd answers nothing before it is ready, so only a ready one is asked, in parallel with the rest. The first call
 # has standard error to itself, and the others wait in a pipe: output written at once would mix. etcd 3.4 lists
 # members from memory, so there, and if the version is unknown, `endpoint health` makes a linearizable read too; a
-# denial by etcd's auth does not fail it. A member whose host has lost its address still answers on the loopback.
+# denial by etcd's auth does not fail it.
 #
 # Texts are for diffs, so a big file gives none. Drop-ins are looked for on disk too: systemd does not see a new
 # directory until it reloads. Every gate runs this, so what the shell can do itself starts no program.
@@ -24,14 +24,13 @@
 . lib/foreign.sh
 . lib/holds.sh
 . lib/host_activity.sh
+. lib/listens.sh
 . lib/places.sh
 . lib/section.sh
 . lib/unpacked.sh
 
 trap - HUP INT TERM PIPE
 ask=$1 config=$2 data=$3 wal=$4 user=$5 etcdctl=$6 endpoint=$7 wait=$8; shift 8
-nl='
-'
 theirs() { case $nl$1 in *"$nl@@"*) ;; *) printf '%s\n' "$1" ;; esac; }
 # a small file's text, if it can be read
 text() { while IFS= read -r line || [ -n "$line" ]; do printf '%s\n' "$line"; done 2>/dev/null <"$1"; }
@@ -91,15 +90,9 @@ EOF
   esac
 fi
 case $places in *"$nl"*) ;; *) places= ;; esac
-# whether the host still has the address of a URL; where nobody tells it has
-here() { ip_=${1#*://} ip_=${ip_%:*} ip_=${ip_#[} ip_=${ip_%]}; [ -n "$(ip -o addr show to "$ip_" 2>&1)" ]; }
-program='' told_endpoint=$endpoint
-if [ "$pid" != 0 ]; then
-  program=$(readlink "/proc/$pid/exe")
-  flags=$(tr '\0' '\n' <"/proc/$pid/cmdline")
-  after "$flags" --listen-client-urls=; endpoint=${rest%%,*} endpoint=${endpoint:-$told_endpoint}
-  case $rest in *,*) here "$endpoint" || endpoint=${rest##*,} ;; esac
-fi
+program=''
+[ "$pid" = 0 ] || program=$(readlink "/proc/$pid/exe")
+where_it_listens "$pid" "$endpoint"
 asked() {
   case $program in /opt/etcd/v3.4.*) ;; /opt/etcd/v*) call members member list; return ;; esac
   call read endpoint health | { call members member list; cat; }

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import fcntl
+import subprocess
 from pathlib import Path
+
+import pytest
 
 from etcdctl_remote.plan.steps.node import IN_USE
 from tests.shells import runs
@@ -16,6 +19,28 @@ def test_a_question_has_etcdctls_answer(host: Programs) -> None:
     """Both outputs, and its exit code."""
     etcdctl = host.add("etcdctl", 'echo "$2"; echo no >&2; exit 3')
     assert host.run("etcdctl/read", etcdctl, "get", "$(a b)") == (3, "$(a b)\n", "no\n")
+
+
+@runs("etcdctl/health", "etcdctl/run")
+@pytest.mark.parametrize(
+    ("flag", "asked"),
+    [
+        ("--listen-client-urls=https://10.0.0.1:1,https://127.0.0.1:1", "https://10.0.0.1:1"),
+        ("--listen-client-urls=https://[fd00::2]:1,https://127.0.0.1:1", "https://127.0.0.1:1"),
+        ("--listen-client-urls=http://10.0.0.1:1", "https://inventory:1"),
+        ("--listen-client-urls=https://10.0.0.2:1,http://127.0.0.1:1", "https://inventory:1"),
+        ("--name=n1", "https://inventory:1"),
+    ],
+)
+def test_a_member_is_asked_where_it_listens(host: Programs, flag: str, asked: str) -> None:
+    """On the loopback if its host has lost its address, and never without TLS."""
+    host.add("ip", '[ "$5" != 10.0.0.1 ] || echo "2: eth0 inet 10.0.0.1/24"')
+    words = (host.add("etcdctl", 'echo "$1"'), "--endpoints=https://inventory:1")
+    with subprocess.Popen(["sh", "-c", "read -r _", flag, "--other"], stdin=subprocess.PIPE) as process:
+        host.add("systemctl", f"echo {process.pid}")
+        assert host.run("etcdctl/health", *words)[1].startswith(f"--endpoints={asked}\n")
+        assert host.run("etcdctl/run", "own", *words) == (0, f"--endpoints={asked}\n", "")
+        assert host.run("etcdctl/run", "typed", *words)[1] == "--endpoints=https://inventory:1\n"
 
 
 @runs("etcdctl/patiently")

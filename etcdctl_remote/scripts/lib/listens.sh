@@ -1,0 +1,22 @@
+#!/bin/sh
+# A function that reads where the running member listens: a new address or port counts only from its restart on.
+
+# $1 the id of its process, or 0; $2 the URL to take if that tells none. Sets `flags` to its command line, one word a
+# line, and `endpoint` to the URL to ask. That is its first; if the host has lost that address, its last, the loopback.
+# Only HTTPS counts: an intruder in etcd could forge the line, and must not get what etcdctl sends.
+where_it_listens() {
+  flags=''
+  [ "${1:-0}" = 0 ] || flags=$(tr '\0' '\n' 2>/dev/null <"/proc/$1/cmdline")
+  urls=${flags#*"$nl"--listen-client-urls=} urls=${urls%%"$nl"*} endpoint=${urls%%,*}
+  case $urls in https://*,*) has_address "$endpoint" || endpoint=${urls##*,} ;; esac
+  case $endpoint in https://*) ;; *) endpoint=$2 ;; esac
+}
+
+# $1 a URL. Where `ip` cannot tell, the host has its address.
+has_address() {
+  address=${1#*://} address=${address%:*} address=${address#[} address=${address%]}
+  [ -n "$(ip -o addr show to "$address" 2>&1)" ]
+}
+
+nl='
+'
