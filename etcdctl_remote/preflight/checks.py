@@ -19,10 +19,9 @@ from . import firewall
 from .disk import measure
 from .facts import Facts
 from .judge import RECORDED, judge
-from .names import names, resolve
+from .names import names
 from .network import probe
 from .pace import pace
-from .question import host_names
 from .reach import CHECK as NETWORK
 from .reach import blocked, mistaken, reach
 from .release import obtainable
@@ -49,8 +48,6 @@ class Scope:
     """Measures fsync latency: takes up to 2 s and writes a temporary file."""
     units: Collection[str] = ()
     """Nodes on which the unit that they would get is linted: takes 0.1 s of CPU each."""
-    here: bool = False
-    """Whether this computer, too, is asked what it takes advertised names for."""
     cache: Path | None = None
     """Where releases are kept on the laptop, to ask whether the wanted one can be had."""
     part: Callable[[str, int], AbstractContextManager[Sent]] = untold
@@ -67,7 +64,7 @@ def run(
     with scope.part("look at the hosts", len(fleet.hosts)) as sent:
         told = _facts(cluster, fleet, sent)
     found = [*told.failed, *judge(cluster, generation, told.facts)]
-    found += names(cluster, told.facts, resolve(host_names(cluster)) if scope.here else {})
+    found += names(cluster, told.facts)
     if read := {name: one for name, one in told.facts.items() if name in scope.units}:
         with scope.part("have their systemd read the unit", len(read)) as sent:
             found += lint(cluster, generation, fleet, read, counted(sent))

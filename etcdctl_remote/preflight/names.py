@@ -1,13 +1,9 @@
-"""Whether the host names that members advertise mean the same everywhere: on their own host, on the others, here."""
+"""Whether the host names that members advertise mean the same everywhere: on their own host and on the others."""
 
 from __future__ import annotations
 
-import socket
-import threading
-import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import suppress
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.findings import Finding, Result
@@ -16,13 +12,11 @@ from .facts import Facts
 from .question import host_names
 from .sockets import as_address
 
-SECONDS = 3.0
-"""A name server that does not answer this computer in this time tells it nothing."""
 Found = frozenset[Address]
 
 
-def names(cluster: ClusterSpec, facts: Mapping[str, Facts], here: Mapping[str, Found]) -> Iterator[Finding]:
-    """Judge what each host, and this computer (`here`), takes the advertised names for."""
+def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]:
+    """Judge what each host takes the advertised names for."""
     wanted = host_names(cluster)
     members = [node for node in cluster.nodes if node.advertised in wanted]
     taken = {
@@ -31,7 +25,6 @@ def names(cluster: ClusterSpec, facts: Mapping[str, Facts], here: Mapping[str, F
     meant = {node.advertised: _meant(node, taken[node.advertised]) for node in members}
     for host, seen in facts.items():
         odd = [*_lost(host, taken), *(one for node in members for one in _odd(seen, node, taken, meant))]
-        odd += [one for node in members if node.name == host for one in _differs_here(node, meant, here)]
         yield from odd
         if not wanted:
             yield Finding(host, "names", Result.PASS, "not needed: all URLs are addresses")
@@ -43,23 +36,6 @@ def names(cluster: ClusterSpec, facts: Mapping[str, Facts], here: Mapping[str, F
 def addresses(texts: Iterable[str]) -> Found:
     """Read the addresses that a resolver gave."""
     return frozenset(address for text in texts if (address := as_address(text)))
-
-
-def resolve(wanted: Iterable[str]) -> dict[str, Found]:
-    """Ask this computer's own resolver; what it does not know, or not in time, is left out."""
-    found: dict[str, Found] = {}
-
-    def ask(name: str) -> None:
-        with suppress(OSError, UnicodeError):
-            found[name] = addresses(str(entry[4][0]) for entry in socket.getaddrinfo(name, None))
-
-    asking = [threading.Thread(target=ask, args=(name,), daemon=True) for name in wanted]
-    for thread in asking:
-        thread.start()
-    until = time.monotonic() + SECONDS
-    for thread in asking:
-        thread.join(max(0.0, until - time.monotonic()))
-    return dict(found)
 
 
 def _meant(node: NodeSpec, taken: Mapping[str, Found]) -> Found:
@@ -103,16 +79,6 @@ def _odd(
     else:
         text = f"{where}, this host itself: {node.name} is not found; put {_told(meant[name])} in its place{_template(seen)}"
         yield Finding(seen.node, "names", Result.FAIL, text)
-
-
-def _differs_here(node: NodeSpec, meant: Mapping[str, Found], here: Mapping[str, Found]) -> Iterator[Finding]:
-    name = node.advertised
-    if name in here and not here[name] & meant[name]:
-        text = (
-            f"{name} is {_told(here[name])} on this computer, and {_told(meant[name])} on the hosts: "
-            f"clients here find it only if both lead to {node.name}"
-        )
-        yield Finding(node.name, "names", Result.PASS, text)
 
 
 def _told(found: Found) -> str:

@@ -33,7 +33,6 @@ def check(session: Session) -> tuple[Finding, ...]:
     part = partial(Doing(session, PARTS).stage, things=True)
     scope = checks.Scope(
         disk=True,
-        here=True,
         units=tuple(fleet.hosts),
         cache=cache_dir(),
         part=lambda what, size: part(what, size=size),

@@ -1,4 +1,4 @@
-"""Host names that members advertise, as each host and this computer take them."""
+"""Host names that members advertise, as each host takes them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from etcdctl_remote.observed.findings import Finding, Result
-from etcdctl_remote.preflight.names import addresses, names
+from etcdctl_remote.preflight.names import names
 
 from .wish import cluster, fresh
 
@@ -19,7 +19,6 @@ LINE = (2, "127.0.1.1\tN1.example n1 # made by the installer")
 
 def judged(
     hosts: Mapping[str, Mapping[str, tuple[str, ...]]],
-    here: Mapping[str, tuple[str, ...]] | None = None,
     lines: tuple[tuple[int, str], ...] = (),
 ) -> list[Finding]:
     """Judge three hosts that know all names; `hosts` says where one takes a name for something else."""
@@ -27,7 +26,7 @@ def judged(
         name: replace(fresh(name), names={**OWN, **hosts.get(name, {})}, hosts=lines)
         for name in ("n1", "n2", "n3")
     }
-    return list(names(WISH, facts, {name: addresses(found) for name, found in (here or {}).items()}))
+    return list(names(WISH, facts))
 
 
 def odd(*args: object, **more: object) -> list[Finding]:
@@ -35,16 +34,14 @@ def odd(*args: object, **more: object) -> list[Finding]:
 
 
 def test_names_that_mean_the_same_everywhere_pass() -> None:
-    """Also on this computer; one that it does not know is none of the hosts' business."""
-    assert [(one.node, one.result) for one in judged({}, OWN)] == [
-        (n, Result.PASS) for n in ("n1", "n2", "n3")
-    ]
+    """Each host says what it takes them for."""
+    assert [(one.node, one.result) for one in judged({})] == [(n, Result.PASS) for n in ("n1", "n2", "n3")]
     assert "n2.example is 10.226.82.12" in judged({})[0].message
 
 
 def test_addresses_need_no_names() -> None:
     """Only a host name in `advertise` is ever looked up."""
-    (one,) = names(cluster(), {"n1": fresh()}, {})
+    (one,) = names(cluster(), {"n1": fresh()})
     assert one.message == "not needed: all URLs are addresses"
 
 
@@ -92,13 +89,3 @@ def test_behind_nat_a_host_may_know_its_own_address_and_others_the_outer_one() -
     """Both lead to the member."""
     outer = {"n1.example": ("192.0.2.1",)}
     assert odd({"n2": outer, "n3": outer}) == []
-
-
-def test_this_computer_may_take_it_for_something_else() -> None:
-    """That is said, and no warning: names often mean another address outside."""
-    assert odd({}, {"n2.example": ("198.51.100.7",)}) == []
-    (one,) = (
-        each for each in judged({}, {"n2.example": ("198.51.100.7",)}) if "this computer" in each.message
-    )
-    assert one.node == "n2"
-    assert "n2.example is 198.51.100.7 on this computer, and 10.226.82.12 on the hosts" in one.message
