@@ -72,16 +72,6 @@ class Occupied:
 
 
 @dataclass(frozen=True)
-class Limits:
-    """What systemd may give to a service."""
-
-    files: int | None = None
-    """Its own limit of open files; None: no limit."""
-    resource: bool = True
-    """Whether it may raise that (CAP_SYS_RESOURCE)."""
-
-
-@dataclass(frozen=True)
 class Facts:
     """Everything one round trip tells. Empty or None means: not seen."""
 
@@ -132,7 +122,8 @@ class Facts:
     """What drop-ins of the unit say of its sandbox: option and value, in order."""
     memory: Mapping[str, int] = field(default_factory=dict)
     """Bytes: MemTotal, MemAvailable."""
-    limits: Limits = Limits()
+    files: int | None = None
+    """How many files systemd itself may open, and so give to a service; None: no limit."""
     addresses: tuple[tuple[str, str], ...] = ()
     """Interface (`-` if not known) and address with its prefix length if known."""
     names: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -244,7 +235,7 @@ def _read(cluster: ClusterSpec, node: str, said: Mapping[str, list[str]]) -> Fac
         links={words[0]: words[1] for words in _words(said, "links") if len(words) > 1},
         dropins=tuple(_parted(line, "=") for line in lines("dropins", [])),
         memory=_memory(lines("memory", [])),
-        limits=_limits(lines("limits", [])),
+        files=_number(_one(said, "files") or ""),
         addresses=tuple((words[0], words[1]) for words in _words(said, "addresses") if len(words) > 1),
         names={words[0]: tuple(dict.fromkeys(words[1:])) for words in _words(said, "names")},
         hosts=tuple(
@@ -288,7 +279,7 @@ def _one(said: Mapping[str, list[str]], section: str) -> str | None:
 
 def _number(text: str) -> int | None:
     """Read the leading number of `252` or `239-82`."""
-    found = re.search(r"[0-9]{1,9}", text)
+    found = re.search(r"[0-9]{1,18}", text)
     return int(found[0]) if found else None
 
 
@@ -339,18 +330,3 @@ def _places(cluster: ClusterSpec, said: Mapping[str, list[str]]) -> dict[str, Pl
 
 def _memory(lines: list[str]) -> dict[str, int]:
     return {line.split(":")[0]: untrusted.digits(line.split()[1]) * 1024 for line in lines}
-
-
-def _limits(lines: list[str]) -> Limits:
-    """A user namespace that is not the machine's own counts as unprivileged, whatever it shows."""
-    said = {
-        line.rsplit(None, 3)[0] if line.startswith("Max ") else line.split()[0]: line.split()
-        for line in lines
-    }
-    files = next((words[-2] for key, words in said.items() if key.startswith("Max open files")), "unlimited")
-    capabilities = int(said.get("CapEff", ["", "0"])[1], 16)
-    whole = said.get("userns", ["", "0", "0", "4294967295"])[1:] == ["0", "0", "4294967295"]
-    return Limits(
-        files=None if files == "unlimited" else untrusted.digits(files),
-        resource=whole and bool(capabilities >> 24 & 1),
-    )

@@ -253,11 +253,11 @@ def memory(case: Case) -> Iterator[Finding]:
 
 
 def limits(case: Case) -> Iterator[Finding]:
-    """How many files etcd may open. systemd gives the closest it can: a container may get less."""
-    wanted, can = _last(case.cluster.service, "LimitNOFILE").rpartition(":")[2], case.facts.limits
-    files = UNLIMITED if wanted in ("", "infinity") else int(wanted) if wanted.isdigit() else UNLIMITED
-    if not can.resource and can.files is not None:
-        files = min(files, can.files)
+    """How many files etcd may open. systemd raises its own limit as far as it may, and gives no more than that."""
+    wanted = _last(case.cluster.service, "LimitNOFILE").rpartition(":")[2]
+    files = int(wanted) if wanted.isdigit() else UNLIMITED
+    if case.facts.files is not None:
+        files = min(files, case.facts.files)
     if files <= NOFILE_FATAL:
         text = f"only {files} open files: etcd does not start with {NOFILE_FATAL} or fewer; raise LimitNOFILE"
         yield case.says("limits", Result.FAIL, text)

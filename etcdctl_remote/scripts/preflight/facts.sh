@@ -92,9 +92,7 @@ section dropins; for d in /usr/lib /run /etc; do
   cat "$d/systemd/system/${unitfile##*/}.d"/*.conf 2>/dev/null | grep -E "^($walls) *="
 done
 section memory; grep -E '^(MemTotal|MemAvailable):' /proc/meminfo
-section limits; grep -E '^Max open files' /proc/1/limits
-sed -n 's/^CapEff:[[:space:]]*/CapEff /p' /proc/1/status
-echo "userns $(cat /proc/1/uid_map)"
+section files; sed -n 's/^Max open files  *[^ ]*  *\([^ ]*\).*/\1/p' /proc/1/limits
 section addresses; if command -v ip >/dev/null; then
   ip -o addr show | while read -r _ name family address _; do case $family in inet*) echo "$name $address" ;; esac; done
 else

@@ -38,7 +38,7 @@ def test_a_running_member_is_read() -> None:
     assert ("eth0", "10.226.82.11/24") in seen.addresses
     assert seen.names["localhost"] == ("::1", "127.0.0.1")
     assert seen.memory["MemTotal"] > seen.memory["MemAvailable"] > 1 << 30
-    assert seen.limits == facts.Limits(files=20000, resource=False)
+    assert seen.files == 20000
 
 
 def test_our_own_ports_are_no_strangers() -> None:
@@ -82,6 +82,8 @@ def test_the_script_runs_in_a_plain_shell_and_reads_only() -> None:
     assert seen.data == "absent"
     assert seen.marker is None
     assert seen.clock > 0
+    (limit,) = re.findall(r"Max open files +\S+ +(\S+)", Path("/proc/1/limits").read_text())
+    assert str(seen.files or "unlimited") == limit
     assert {"/nowhere/a/b", "/opt/etcd"} <= set(seen.places)
     assert any(ip_address(text.partition("/")[0]).is_loopback for _, text in seen.addresses)
 
@@ -106,12 +108,6 @@ def test_an_old_systemd_names_its_release_in_many_ways() -> None:
     """`systemd 239 (239-82.el8)` is 239."""
     seen = facts.read(cluster(), "n1", "@@init\nsystemd\nsystemd 239 (239-82.el8)\n")
     assert seen.systemd == 239
-
-
-def test_a_user_namespace_is_not_privileged_whatever_it_shows() -> None:
-    """An unprivileged container shows all capabilities, of its own namespace only."""
-    output = "@@limits\nMax open files 1024 4096 files\nCapEff 000001ffffffffff\nuserns 0 100000 65536\n"
-    assert facts.read(cluster(), "n1", output).limits == facts.Limits(files=4096, resource=False)
 
 
 def test_files_in_our_places_are_told_from_ours(tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.preflight import judge
 from etcdctl_remote.preflight.case import size
-from etcdctl_remote.preflight.facts import Facts, Limits, Occupied, Place, Process, Sent
+from etcdctl_remote.preflight.facts import Facts, Occupied, Place, Process, Sent
 from etcdctl_remote.preflight.packages import Package
 from etcdctl_remote.preflight.sockets import End, Socket
 from etcdctl_remote.remote.recording import recording
@@ -256,9 +256,9 @@ CASES: list[tuple[str, Change, Result, str]] = [
         "64 MiB",
     ),
     ("memory", lambda f: replace(f, memory={}), Result.WARN, "cannot be told"),
-    ("limits", lambda f: replace(f, limits=Limits(1024, False)), Result.WARN, "1024"),
-    ("limits", lambda f: replace(f, limits=Limits(128, False)), Result.FAIL, "128"),
-    ("limits", lambda f: replace(f, limits=Limits(1024, True)), Result.PASS, "65536"),
+    ("limits", lambda f: replace(f, files=1024), Result.WARN, "1024"),
+    ("limits", lambda f: replace(f, files=128), Result.FAIL, "128"),
+    ("limits", lambda f: replace(f, files=1 << 20), Result.PASS, "65536"),
     ("proxy", lambda f: replace(f, proxies=("HTTPS_PROXY",)), Result.PASS, "HTTPS_PROXY"),
     ("selinux", lambda f: replace(f, enforcing=True), Result.PASS, "ausearch"),
     ("firewall", lambda f: replace(f, firewalls=frozenset({"ufw"})), Result.PASS, "ufw is active"),
