@@ -148,16 +148,15 @@ def upload(
     sha256: str,
     *,
     sent: Callable[[int], None] | None = None,
-    durable: bool = True,
 ) -> None:
     """Stream a big file to `remote`, owned by root, 0644; the old one stays until the sum was verified.
 
-    Memory stays flat whatever the size. `sent` gets the number of bytes after each piece. A file
-    that need not outlive a power cut is spared the wait for the disk: `durable=False`.
+    Memory stays flat whatever the size. `sent` gets the number of bytes after each piece. The file
+    is not synced: an archive is unpacked and removed at once, and sent again after a power cut.
     """
     refuse_odd(remote)
     part = f"{remote}.part-{secrets.token_hex(6)}"
-    args = (remote, part, sha256, kib(local.stat().st_size), "durable" * durable)
+    args = (remote, part, sha256, kib(local.stat().st_size))
     command = Command(
         scripts.load("files/upload"), args, about=f"send {local.name} to {remote}", timeout=UPLOAD_TIMEOUT
     )

@@ -76,7 +76,7 @@ class InstallRelease:
             done += size
             progress(done, self.size)
 
-        files.upload(host, self.archive, archive, self.sha256, sent=sent, durable=False)
+        files.upload(host, self.archive, archive, self.sha256, sent=sent)
         try:
             host.run(
                 Command(

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Write standard input to a file of root's; the old file stays until the sum is verified.
-# Arguments: $1 the file, $2 a temporary name beside it, $3 the SHA-256, $4 KiB to come, $5 `durable` or nothing.
+# Arguments: $1 the file, $2 a temporary name beside it, $3 the SHA-256, $4 KiB to come.
 # Writes: that file.
 #
 # Exit 28: no room. Exit 65: what arrived is not what was sent.
@@ -19,7 +19,5 @@ cat >"$2" || { rm -f -- "$2"; require_room "$4" "${1%/*}/"; exit 1; }
 got=$(sha256sum <"$2")
 [ "${got%% *}" = "$3" ] || { echo "what arrived is not what was sent: sha256 ${got%% *}" >&2; exit 65; }
 chmod -- 0644 "$2"
-[ -z "$5" ] || sync -- "$2"
 mv -fT -- "$2" "$1"
-[ -z "$5" ] || sync -- "${1%/*}/"
 ! command -v restorecon >/dev/null || restorecon -- "$1"
