@@ -46,11 +46,3 @@ class Case:
 
 
 Check = Callable[[Case], Iterable[Finding]]
-
-
-def size(number: float) -> str:
-    """Write bytes as a person reads them."""
-    for unit, name in ((GIB, "GiB"), (MIB, "MiB")):
-        if number >= unit:
-            return f"{number / unit:.3g} {name}" if number < 1000 * unit else f"{number / unit:.0f} {name}"
-    return f"{number / 1024:.0f} KiB"

@@ -9,7 +9,6 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 
 from .. import scripts
 from ..desired.inventory.model import ClusterSpec
@@ -27,27 +26,16 @@ GOOD = 10.0
 """Milliseconds at the 99th percentile, etcd's own goal (op-guide, "disk_wal_fsync_duration")."""
 
 
-@dataclass(frozen=True)
-class Latency:
-    """Milliseconds that each write took, sorted."""
-
-    writes: tuple[float, ...]
-
-    def percentile(self, share: float) -> float:
-        """The nearest-rank percentile: a time that at least this share of all writes stayed within."""
-        return self.writes[max(0, math.ceil(share * len(self.writes)) - 1)]
-
-
 def command(path: str) -> Command:
     """Build the probe for the file system of `path`. It writes, and removes what it wrote."""
     args = (path, str(WRITES), str(SIZE), str(int(SECONDS * 1e9)))
     return Command(scripts.load("preflight/fsync"), args, about=f"measure fdatasync at {path}", timeout=30)
 
 
-def read(output: str) -> Latency:
-    """Read the times from dd's `2300 bytes (2.3 kB, 2.2 KiB) copied, 0.000123 s, 18 MB/s`."""
+def read(output: str) -> list[float]:
+    """Read milliseconds from dd's `2300 bytes (2.3 kB, 2.2 KiB) copied, 0.000123 s, 18 MB/s`."""
     took = re.findall(r"copied, ([0-9.e-]+) s", output)
-    return Latency(tuple(sorted(float(seconds) * 1000 for seconds in took)))
+    return sorted(float(seconds) * 1000 for seconds in took)
 
 
 def measure(cluster: ClusterSpec, fleet: Fleet, done: Callable[[], None] = lambda: None) -> list[Finding]:
@@ -56,7 +44,7 @@ def measure(cluster: ClusterSpec, fleet: Fleet, done: Callable[[], None] = lambd
 
     def one(host: Host) -> Finding:
         try:
-            return judge(host.name, path, read(host.run(command(path)).text).writes)
+            return judge(host.name, path, read(host.run(command(path)).text))
         except (CommandFailed, TimedOut) as problem:
             return Finding(host.name, "fsync", Result.WARN, f"cannot be measured: {problem.message}")
         finally:
@@ -77,7 +65,7 @@ def judge(node: str, path: str, writes: Sequence[float]) -> Finding:
     """Hold the 99th percentile against what etcd needs; a slow disk forbids nothing."""
     if not writes:
         return Finding(node, "fsync", Result.WARN, f"cannot be measured: no write to {path} ended in time")
-    slow = Latency(tuple(writes)).percentile(0.99)
+    slow = sorted(writes)[math.ceil(0.99 * len(writes)) - 1]  # by nearest rank: one of the writes
     seen = f"99 % of {len(writes)} fdatasync writes at {path} took at most {slow:.3g} ms"
     if slow <= GOOD:
         return Finding(node, "fsync", Result.PASS, f"{seen} (etcd wants {GOOD:g})")

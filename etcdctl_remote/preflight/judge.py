@@ -13,7 +13,8 @@ from ..observed.findings import Finding, Result
 from ..observed.foreign import STAYS
 from ..pki.generation import Generation
 from ..pki.profiles import Kind
-from .case import GIB, MIB, Case, Check, size
+from ..quantities import size
+from .case import GIB, MIB, Case, Check
 from .facts import Facts
 from .question import ports
 from .sockets import as_address
@@ -254,7 +255,7 @@ def memory(case: Case) -> Iterator[Finding]:
 
 def limits(case: Case) -> Iterator[Finding]:
     """How many files etcd may open. systemd raises its own limit as far as it may, and gives no more than that."""
-    wanted = _last(case.cluster.service, "LimitNOFILE").rpartition(":")[2]
+    wanted = (case.cluster.service.get("LimitNOFILE") or ("",))[-1].rpartition(":")[2]
     files = int(wanted) if wanted.isdigit() else UNLIMITED
     if case.facts.files is not None:
         files = min(files, case.facts.files)
@@ -267,10 +268,6 @@ def limits(case: Case) -> Iterator[Finding]:
     else:
         seen = "any number of" if files == UNLIMITED else f"{files}"
         yield case.says("limits", Result.PASS, f"{seen} open files")
-
-
-def _last(wanted: Mapping[str, tuple[str, ...]], key: str) -> str:
-    return (wanted.get(key) or ("",))[-1]
 
 
 def surroundings(case: Case) -> Iterator[Finding]:

@@ -10,7 +10,8 @@ from ..observed.data_loss import HOLDS, NOT_OURS
 from ..observed.findings import Finding, Result
 from ..observed.foreign import STAYS
 from ..observed.state import Data
-from .case import GIB, MIB, Case, size
+from ..quantities import size
+from .case import GIB, MIB, Case
 from .facts import Place, Sent
 from .question import walled, written
 

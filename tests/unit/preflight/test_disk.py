@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.observed.findings import Result
-from etcdctl_remote.preflight.disk import SIZE, WRITES, Latency, command, judge, read
+from etcdctl_remote.preflight.disk import SIZE, WRITES, command, judge, read
 from tests.shells import runs, sh
 
 ONE = "1+0 records in\n1+0 records out\n2300 bytes (2.3 kB, 2.2 KiB) copied, {} s, 6.9 MB/s\n"
@@ -17,13 +17,13 @@ ONE = "1+0 records in\n1+0 records out\n2300 bytes (2.3 kB, 2.2 KiB) copied, {} 
 def test_times_are_read_from_dd() -> None:
     """Milliseconds, sorted, scientific notation too."""
     text = "".join(ONE.format(seconds) for seconds in ("0.000331021", "0.0021", "9.9e-05"))
-    assert read(text).writes == pytest.approx((0.099, 0.331021, 2.1))
+    assert read(text) == pytest.approx((0.099, 0.331021, 2.1))
 
 
 def test_the_percentile_is_one_of_the_writes() -> None:
     """Nearest rank: of a hundred writes the 99th, of ten the slowest."""
-    assert Latency(tuple(float(n) for n in range(1, 101))).percentile(0.99) == 99
-    assert Latency(tuple(float(n) for n in range(1, 11))).percentile(0.99) == 10
+    assert "at most 99 ms" in judge("n1", "/d", range(1, 101)).message
+    assert "at most 10 ms" in judge("n1", "/d", range(1, 11)).message
 
 
 @pytest.mark.parametrize(("slow", "result"), [(1.0, Result.PASS), (11.0, Result.WARN), (600.0, Result.WARN)])
@@ -47,7 +47,7 @@ def test_the_probe_writes_measures_and_removes(tmp_path: Path) -> None:
     done = subprocess.run(
         sh(probe.script, *probe.args), capture_output=True, check=True, env={"PATH": "/usr/bin:/bin"}
     )
-    writes = read(done.stdout.decode()).writes
+    writes = read(done.stdout.decode())
     assert 0 < len(writes) <= WRITES
     assert f"{SIZE} bytes".encode() in done.stdout
     assert list(tmp_path.iterdir()) == []

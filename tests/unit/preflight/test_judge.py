@@ -13,7 +13,6 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, PathsSpec, Ports
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.preflight import judge
-from etcdctl_remote.preflight.case import size
 from etcdctl_remote.preflight.facts import Facts, Occupied, Place, Process, Sent
 from etcdctl_remote.preflight.packages import Package
 from etcdctl_remote.preflight.sockets import End, Socket
@@ -376,8 +375,3 @@ def findings_of(hosts: Mapping[str, Facts], node: str, check: str) -> list[Findi
     """Judge these hosts; what one check says of one."""
     found = judge.judge(cluster(), certificates(), hosts)
     return [each for each in found if (each.node, each.check) == (node, check)]
-
-
-def test_sizes_are_written_as_a_person_reads_them() -> None:
-    """Three digits are enough."""
-    assert [size(n) for n in (25276514304, 512 * MIB, 2048)] == ["23.5 GiB", "512 MiB", "2 KiB"]
