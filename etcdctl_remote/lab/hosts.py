@@ -21,6 +21,7 @@ from . import image
 from .engine import connect
 from .machine import open_files
 from .model import Node, Shape, each
+from .scripts import script
 
 if TYPE_CHECKING:
     from docker import APIClient, DockerClient
@@ -33,16 +34,6 @@ BOOT_SECONDS = 60.0
 NETWORK_TRIES = 5
 CAPABILITIES = ["SYS_ADMIN", "NET_ADMIN", "NET_RAW", "SYS_NICE", "SYS_PTRACE", "IPC_LOCK"]
 """What systemd, iptables and etcd need; no SYS_TIME, for a node's clock is the machine's."""
-READY = """n=0
-until ss -Hltn 'sport = :22' | grep -q . && test -s /etc/ssh/ssh_host_ed25519_key.pub; do
-    n=$((n+1)); test $n -lt 200 || exit 1; sleep 0.1
-done
-for i in $(seq 200); do
-    state=$(systemctl is-system-running 2>/dev/null)
-    case $state in running|degraded) cat /etc/ssh/ssh_host_*_key.pub; exit 0;; esac
-    sleep 0.1
-done
-echo "systemd: $state" >&2; exit 1"""
 
 
 def start_all(name: str, shape: Shape, folder: Path, tag: str) -> None:
@@ -180,7 +171,7 @@ def await_boot(node: Node) -> str:
     seen = ""
     while time.monotonic() < deadline:
         try:
-            return execute(node, READY)
+            return execute(node, script("ready"))
         except Failed as error:
             seen = error.message
             _still_on(node)

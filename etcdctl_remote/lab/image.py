@@ -13,6 +13,7 @@ from pathlib import Path
 from ..errors import Failed, UsageError
 from .engine import connect
 from .machine import Say, debian_mirror, need, quiet, sh
+from .scripts import script
 
 SUITES = {"debian12": "bookworm", "debian13": "trixie"}
 REPOSITORY = "etcdctl-remote-lab"
@@ -33,58 +34,6 @@ PACKAGES = (
 ONLY = {"trixie": ("sudo-rs",)}
 """Packages that not every suite has."""
 OPS_UID, ADMIN_UID = 1000, 1001
-
-CUSTOMISE = rf"""set -eu
-useradd -m -u {OPS_UID} -s /bin/bash ops
-useradd -m -u {ADMIN_UID} -s /bin/bash -G sudo admin
-printf 'ops ALL=(ALL:ALL) NOPASSWD: ALL\n' >/etc/sudoers.d/ops
-chmod 0440 /etc/sudoers.d/ops
-for home in /root /home/ops /home/admin; do
-    mkdir -p $home/.ssh && chmod 0700 $home/.ssh && chown "$(stat -c %u:%g $home)" $home/.ssh
-done
-localedef -i de_DE -f UTF-8 de_DE.UTF-8
-mkdir -p /var/log/journal
-rm -f /etc/ssh/ssh_host_*_key* /etc/machine-id /var/lib/dbus/machine-id /etc/apt/apt.conf.d/99mmdebstrap
-: >/etc/machine-id
-cat >/etc/systemd/system/lab-host-keys.service <<'UNIT'
-[Unit]
-Description=Make this node's own SSH host keys at its first boot
-Before=ssh.service
-ConditionPathExists=!/etc/ssh/ssh_host_ed25519_key
-[Service]
-Type=oneshot
-ExecStart=/usr/bin/ssh-keygen -q -t ecdsa -N '' -f /etc/ssh/ssh_host_ecdsa_key
-ExecStart=/usr/bin/ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key
-[Install]
-WantedBy=multi-user.target
-UNIT
-cat >/etc/systemd/system/lab-alone.service <<'UNIT'
-[Unit]
-Description=Answer nobody but this network: other machines may have a way to it through the engine's machine
-Before=ssh.service
-[Service]
-Type=oneshot
-RemainAfterExit=yes
-ExecStart=/usr/sbin/ip -4 route flush default
-ExecStart=/bin/sh -c '[ ! -e /proc/net/if_inet6 ] || exec ip -6 route flush default'
-[Install]
-RequiredBy=ssh.service
-UNIT
-systemctl enable lab-host-keys.service lab-alone.service ssh.service
-systemctl mask systemd-udevd.service systemd-udevd-kernel.socket systemd-udevd-control.socket \
-    getty.target console-getty.service getty@.service \
-    apt-daily.timer apt-daily-upgrade.timer dpkg-db-backup.timer e2scrub_all.timer fstrim.timer
-mkdir -p /etc/systemd/system-generators
-for generator in /usr/lib/systemd/system-generators/*; do
-    ln -s /dev/null "/etc/systemd/system-generators/$(basename "$generator")"
-done
-"""
-"""Run as root inside the new root file system. Host keys and machine id are each node's own, and so is the way out:
-there is none, for an `internal` network of engine 20.10 lets other machines in by IPv6. `admin` gets a password later.
-
-No RSA key among them: to find one takes a busy machine as long as all else of a boot. And no generators: a
-container has no disks or consoles for them to make units of, and they take half of each reload.
-"""
 
 
 def ensure(os_name: str, say: Say = quiet) -> str:
@@ -111,7 +60,7 @@ def suite_of(os_name: str) -> str:
 
 def recipe_digest(suite: str) -> str:
     """Name all that goes into an image."""
-    recipe = "\n".join([suite, *_packages(suite), CUSTOMISE])
+    recipe = "\n".join([suite, *_packages(suite), script("customise")])
     return hashlib.sha256(recipe.encode()).hexdigest()[:12]
 
 
@@ -121,8 +70,7 @@ def _packages(suite: str) -> tuple[str, ...]:
 
 def _make(suite: str, tag: str, say: Say) -> None:
     with tempfile.TemporaryDirectory(prefix="lab-image-") as work:
-        script = Path(work) / "customise.sh"
-        script.write_text(CUSTOMISE, encoding="utf-8")
+        (Path(work) / "customise.sh").write_text(script("customise"), encoding="utf-8")
         try:
             _bootstrap(suite, tag, Path(work), say)
         except Failed as error:

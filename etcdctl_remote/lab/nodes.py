@@ -19,6 +19,7 @@ from .engine import answering
 from .hosts import LABEL, STATE, await_boot, execute, remove_network, start_all
 from .machine import Say, make_room, quiet
 from .model import Lab, Node, Shape, each
+from .scripts import script
 
 if TYPE_CHECKING:
     from docker.models.containers import Container
@@ -26,11 +27,6 @@ if TYPE_CHECKING:
 __all__ = ["Lab", "Node", "Shape", "down", "find", "list_labs", "me", "sweep", "up"]
 
 DEFAULT_STATE = Path(".lab")
-KEEP = """mkdir -p -m 0700 /.lab && cd / &&
-tar -cpf /.lab/base.tar --one-file-system --exclude=etc/hosts --exclude=etc/hostname \
-    --exclude=etc/resolv.conf etc home root usr/local 2>/dev/null
-find /etc /home /root /usr/local /opt /var/lib /srv /mnt -xdev | LC_ALL=C sort >/.lab/base.list"""
-"""Remember the fresh node, so that `faults.reset` can bring it back without a new container."""
 
 
 def up(
@@ -197,7 +193,7 @@ def _settle(lab: Lab, version: str) -> None:
     """Wait for all nodes, keep their real host keys, write the inventory."""
     keys = dict(zip(lab.hosts, each(lab.hosts, await_boot), strict=True))
     access.give_password(lab)
-    each(lab.hosts, lambda node: execute(node, KEEP))
+    each(lab.hosts, lambda node: execute(node, script("keep")))
     access.write_known_hosts(lab, keys)
     access.write_inventory(lab, version)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from .hosts import execute
 from .model import Node
+from .scripts import script
 
 
 def login_shell(node: Node, shell: str, user: str = "ops") -> None:
@@ -15,10 +16,7 @@ def umask_077(node: Node) -> None:
     """Make 077 the umask of every login, as hardened hosts have it."""
     execute(
         node,
-        """sed -i 's/^UMASK.*/UMASK 077/' /etc/login.defs
-        printf 'session optional pam_umask.so umask=0077\\n' >>/etc/pam.d/sshd
-        printf 'Defaults umask=0077, umask_override\\n' >/etc/sudoers.d/lab-umask
-        printf 'umask 077\\n' | tee -a /etc/profile /etc/bash.bashrc /etc/csh.cshrc >/dev/null""",
+        script("umask_077"),
     )
 
 
@@ -38,8 +36,7 @@ def proxies(node: Node) -> None:
     """Set proxy variables for every login, as firms' images do; nothing listens there."""
     execute(
         node,
-        """for name in http_proxy https_proxy HTTP_PROXY HTTPS_PROXY all_proxy ALL_PROXY; do
-            printf '%s=http://127.0.0.1:9\\n' "$name"; done >>/etc/environment""",
+        script("proxies"),
     )
 
 
@@ -47,7 +44,6 @@ def architecture(node: Node, machine: str) -> None:
     """Have a node say that it is of another architecture, `aarch64`: see `machine.emulate`."""
     execute(
         node,
-        r"""printf '#!/bin/sh\n[ "$*" = -m ] && exec echo %s\nexec /usr/bin/uname "$@"\n' "$1" >/usr/local/bin/uname
-        chmod 755 /usr/local/bin/uname""",
+        script("architecture"),
         machine,
     )

@@ -118,7 +118,8 @@ def test_no_argument_is_a_program_for_a_shell() -> None:
 def test_no_python_string_is_a_shell_program() -> None:
     """Messages may quote one line for an operator."""
     shell = re.compile(r'"\$[@1-9{(]|; (do|then)$|^ *(done|fi|esac)$|2>/dev/null', re.M)
-    for path, tree in sources().items():
+    for path in PACKAGE.rglob("*.py"):
+        tree = ast.parse(path.read_text("utf-8"))
         documents = {id(node.value) for node in ast.walk(tree) if isinstance(node, ast.Expr)}
         for node in ast.walk(tree):
             if isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in documents:

@@ -1,0 +1,10 @@
+"""Shell programs that set up and disturb lab nodes, past SSH. No task sends them to a host of an inventory."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+
+def script(name: str) -> str:
+    """Return a script without its header: errors quote its first line, and an image is named after its text."""
+    return (Path(__file__).parent / f"{name}.sh").read_text(encoding="utf-8").partition("\n\n")[2]
