@@ -1,4 +1,4 @@
-"""What a data directory holds: a member, nothing, or etcd's files without a log. Pure, but for the shell that looks.
+"""What a data directory holds: a member, nothing, or etcd's files without a log. Pure.
 
 A member is known by a record in its log: votes and acknowledged writes go there first. etcd makes its
 database, then the head of its log, then records. So a first start that was cut off leaves no record,

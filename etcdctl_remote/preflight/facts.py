@@ -11,7 +11,7 @@ from .. import untrusted
 from ..desired.host.hostspec import INSTALL_ROOT
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.data_directory import holding, whose
-from ..observed.observe import sections
+from ..observed.host_answer import sections
 from ..observed.state import Data, PathState
 from ..remote.host import Host
 from ..remote.recording import Recording, recording

@@ -10,7 +10,8 @@ import pytest
 from etcdctl_remote.desired.inventory.model import PathsSpec, PortsSpec
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.foreign import Foreign
-from etcdctl_remote.observed.observe import Question, command, parse
+from etcdctl_remote.observed.host_answer import parse
+from etcdctl_remote.observed.observe import Question, command
 from tests.conftest import Release
 from tests.unit.operations.here import Local, cluster
 

@@ -18,7 +18,8 @@ from ...errors import Failed
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...remote.host import Command, Host
-from ..observe import END, sections
+from ..host_answer import sections
+from ..observe import END
 from ..state import Served, Wire
 from . import wire
 

@@ -13,7 +13,8 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec
 from ...errors import NotOurs, Problem, gather
 from ...installed import page
-from ...observed.observe import Question, command, parse
+from ...observed.host_answer import parse
+from ...observed.observe import Question, command
 from ...observed.state import HostState
 from ...pki.generation import Generation
 from ...remote.host import Host

@@ -12,7 +12,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.observed import auth
-from etcdctl_remote.observed.observe import parse
+from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, HostState, Member
 from etcdctl_remote.pki.profiles import Kind, node_profiles

@@ -11,7 +11,8 @@ from etcdctl_remote.desired.host.identity import Marker
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PathsSpec, Version
 from etcdctl_remote.observed import wal
 from etcdctl_remote.observed.data_loss import lacking
-from etcdctl_remote.observed.observe import Question, command, parse
+from etcdctl_remote.observed.host_answer import parse
+from etcdctl_remote.observed.observe import Question, command
 from etcdctl_remote.observed.state import Astray, Data, HostState
 from tests.shells import runs, sh
 from tests.unit.observed.test_observe_script import NODE, SYSTEMCTL

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote import scripts
 from etcdctl_remote.observed.host_activity import Around, around
-from etcdctl_remote.observed.observe import parse
+from etcdctl_remote.observed.host_answer import parse
 from tests.shells import runs, sh
 
 pytestmark = runs()

@@ -20,7 +20,7 @@ from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.on_node import File
 from etcdctl_remote.observed.gateway import Gateway
 from etcdctl_remote.observed.host_activity import around
-from etcdctl_remote.observed.observe import parse
+from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.state import Data, Member, PathState, Served, UnitState, Wire
 from etcdctl_remote.pki.profiles import Kind
 from tests.unit import hostile

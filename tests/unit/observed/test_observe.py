@@ -19,7 +19,8 @@ from hypothesis import strategies as st
 from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, PortsSpec, Version
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.observed.observe import ETCDCTL_TIMEOUT, Question, command, observe, parse
+from etcdctl_remote.observed.host_answer import parse
+from etcdctl_remote.observed.observe import ETCDCTL_TIMEOUT, Question, command, observe
 from etcdctl_remote.observed.state import (
     Data,
     Endpoint,

@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version
-from etcdctl_remote.observed.observe import Question, command, parse
+from etcdctl_remote.observed.host_answer import parse
+from etcdctl_remote.observed.observe import Question, command
 from etcdctl_remote.observed.state import Data, HostState, Marker
 from tests.shells import runs, sh
 from tests.unit.memory import in_memory

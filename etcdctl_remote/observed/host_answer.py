@@ -1,0 +1,290 @@
+"""Read what `scripts/observe/host.sh` prints into a `HostState`. Pure.
+
+All of it is a host's word: it is checked here, and what cannot be read is unknown.
+"""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import re
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
+from itertools import dropwhile
+from typing import TypeVar
+
+from .. import untrusted
+from ..desired.host import identity
+from ..desired.inventory import words
+from . import etcdctl
+from .data_directory import holding, whose
+from .data_location import Place, former, found, places
+from .disk import disk, mounts
+from .foreign import foreign
+from .host_activity import around, since
+from .state import HostState, Marker, PathState, Told, UnitState
+
+T = TypeVar("T")
+
+
+def parse(node: str, output: str) -> HostState:
+    """Turn the script's sections into a `HostState`.
+
+    Never raises: what is missing or cannot be read is unknown, which is not the same as absent.
+    """
+    said = sections(output)
+    host = said.get("host", [])
+    data, wal = holding(said.get("data", []))
+    written_by, marker = whose(said.get("data", [])), _marker("\n".join(said.get("marker", [])))
+    by = next((line[3:] for line in said.get("told", []) if line.startswith("by=")), "")
+    marked = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
+    put, astray = found(places(said), marked, by)
+    if put:
+        (data, wal), written_by = put.holds, put.ids
+    near = around(said.get("around", []))
+    state = HostState(
+        node=node,
+        arch=_arch(host[0]) if host else "",
+        clock=untrusted.seconds(host[1]) or 0.0 if len(host) > 1 else 0.0,
+        user_exists=bool(said.get("user")),
+        releases=_releases(said.get("releases", [])),
+        paths=_paths(said),
+        unit=_unit(said),
+        told=_told(said.get("told", []), put),
+        dropins_hash=_dropins(said.get("dropins", [])),
+        dropins=tuple(sorted({untrusted.clean(line.partition("  ")[2]) for line in said.get("dropins", [])})),
+        missing=(*map(untrusted.clean, said.get("missing", [])), *((str(astray),) if astray else ())),
+        astray=astray,
+        disk=disk(said.get("disk", [])),
+        unmounted=mounts(said.get("unmounted", [])),
+        former=former(places(said), marked),
+        emptied=tuple(_emptied(line) for line in said.get("emptied", [])),
+        data=data,
+        wal=wal,
+        foreign=foreign(said.get("foreign", [])),
+        taken_in=max(map(_size, said.get("takes", [])), default=0),
+        marker=marker,
+        written_by=written_by,
+        booted=near.booted,
+        halting=near.halting,
+        packaging=near.packaging,
+        up=near.up,
+        systemd=near.systemd,
+    )
+    return _answers(state, said)
+
+
+def sections(output: str) -> dict[str, list[str]]:
+    """Split a script's answer into its `@@` sections; empty lines fall out.
+
+    Of two that have one name the first counts: the script says each once.
+    """
+    said: dict[str, list[str]] = {}
+    lines: list[str] = []
+    for line in output.split("\n"):
+        if line.startswith("@@"):
+            lines = []
+            said.setdefault(line[2:], lines)
+        elif line:
+            lines.append(line)
+    return said
+
+
+def _number(text: str) -> int:
+    return int(text) if re.fullmatch(r"\d{1,9}", text, re.ASCII) else 0
+
+
+def _size(text: str) -> int:
+    return int(text) if re.fullmatch(r"[0-9]{1,18}", text) else 0
+
+
+def _releases(lines: Iterable[str]) -> frozenset[str]:
+    """Name the releases that are there; a directory that was never moved to its place has another name."""
+    found = (re.fullmatch(r"/opt/etcd/v([0-9]{1,4}(?:\.[0-9]{1,4}){2})/\.complete", line) for line in lines)
+    return frozenset(match[1] for match in found if match)
+
+
+_MACHINE = re.compile(r"[a-z0-9_]{1,32}")
+"""What `uname -m` says."""
+
+
+def _arch(machine: str) -> str:
+    """Name it as archives do: it becomes part of a file's name on this computer."""
+    known = {"x86_64": "amd64", "aarch64": "arm64"}
+    return known.get(machine) or untrusted.matching(_MACHINE, machine)
+
+
+def _unit(said: Mapping[str, list[str]]) -> UnitState:
+    show = _fields(said.get("unit", []))
+    process = said.get("process", [])
+    return UnitState(
+        active=show.get("ActiveState", "inactive"),
+        sub=show.get("SubState", "dead"),
+        enabled=show.get("UnitFileState", ""),
+        fragment=show.get("FragmentPath", ""),
+        needs_reload=show.get("NeedDaemonReload") == "yes",
+        result=show.get("Result", ""),
+        pid=_number(show.get("MainPID", "")),
+        job=_number(show.get("Job", "")),
+        fell=_number(show.get("NRestarts", "")),
+        age=since(said.get("around", []), show.get("ExecMainStartTimestampMonotonic", "")),
+        program=untrusted.clean(process[0]) if process else None,
+        digest=untrusted.matching(untrusted.SHA256, process[1]) or None if len(process) > 1 else None,
+        flags=None if said.get("commanded") else _flags(said.get("flags", [])),
+    )
+
+
+def _fields(lines: Iterable[str]) -> dict[str, str]:
+    """Read lines of `KEY=value`, each a short word or a path."""
+    pairs = (line.partition("=") for line in lines)
+    return {key: untrusted.clean(value) for key, equals, value in pairs if equals}
+
+
+def _flags(line: list[str]) -> tuple[str, ...] | None:
+    """Return what a command line gives etcd; before it stands the program, and an emulator that runs it.
+
+    An emulator's first words are its own path, then the program's once or twice (`binfmt_misc`'s flag `P`).
+    A process may write there what it likes: a word with a control character is none that we gave it.
+    """
+    start = next((i for i, word in enumerate(line) if word.startswith("/") and word.endswith("/etcd")), 0)
+    given = dropwhile(lambda word: word.startswith("/"), line[start + 1 :])
+    return tuple(untrusted.CONTROL.sub("?", word) for word in given) or None
+
+
+def _told(lines: list[str], put: Place | None) -> Told | None:
+    """Read what an installed unit says. One whose paths no inventory could give is none of ours."""
+    fields = dict(line.split("=", 1) for line in lines if "=" in line)
+    if not fields:
+        return None
+    if put:
+        fields |= {"data": put.data, "wal": put.wal}
+    try:
+        data, wal, config, etcdctl = (
+            (text := fields.get(name, "")) and words.remote_path(untrusted.clean(text))
+            for name in ("data", "wal", "config", "etcdctl")
+        )
+    except ValueError:
+        return None
+    endpoint = untrusted.url(fields.get("endpoint"))
+    token = untrusted.matching(untrusted.MEMBER, fields.get("token"))
+    return Told(data, wal, config, etcdctl, endpoint, token, _listed(fields.get("members", "")))
+
+
+def _listed(members: str) -> tuple[str, ...]:
+    """Read `--initial-cluster`, which may be quoted; how many there are counts, so a strange one stays, without a name."""
+    pairs = [pair.partition("=") for pair in members.removesuffix('"').split(",") if pair]
+    return tuple(
+        f"{untrusted.matching(untrusted.MEMBER, name) or 'unknown'}={untrusted.url(peer)}"
+        for name, _, peer in pairs
+    )
+
+
+def _emptied(line: str) -> str:
+    path, _, key = untrusted.clean(line).rpartition(":")
+    return f"{path}:{''.join(key.split())}"
+
+
+def _dropins(lines: Iterable[str]) -> str:
+    listing = "\n".join(sorted(set(lines)))
+    return hashlib.sha256(listing.encode()).hexdigest() if listing else ""
+
+
+def _marker(text: str) -> Marker | None:
+    if not text:
+        return None
+    try:
+        found = identity.Marker.decode(text.encode("utf-8", "replace"))
+    except ValueError:
+        # A marker we cannot read still says: a member lived here.
+        return Marker(cluster="", cluster_id=0, member_id=0, name="")
+    return Marker(found.cluster, int(found.cluster_id, 16), int(found.member_id, 16), found.name)
+
+
+def _paths(said: Mapping[str, list[str]]) -> dict[str, PathState]:
+    sums = {path: digest for digest, _, path in (line.partition("  ") for line in said.get("sums", []))}
+    texts = _pairs(said.get("texts", []))
+    links = _pairs(said.get("links", []))
+    lists = _pairs(said.get("lists", []))
+    others = _pairs(said.get("others", []))
+    found: dict[str, PathState] = {}
+    for line in said.get("stat", []):
+        fields = line.rsplit("|", 4)
+        if len(fields) != 5 or not re.fullmatch(r"[0-7]{1,5}", fields[2]):
+            continue
+        path, kind, mode, owner, group = map(untrusted.clean, fields)
+        found[path] = PathState(
+            kind=_kind(kind),
+            mode=int(mode, 8),
+            owner=owner,
+            group=group,
+            sha256=untrusted.matching(untrusted.SHA256, sums.get(path)) or None,
+            text=_text(texts.get(path)),
+            target=untrusted.clean(links[path]) if path in links else None,
+            content=_content(lists.get(path)),
+            others=(untrusted.clean(others[path]),) if path in others else (),
+        )
+    return found
+
+
+def _pairs(lines: Iterable[str]) -> dict[str, str]:
+    return {path: value for path, bar, value in (line.partition("|") for line in lines) if bar}
+
+
+def _text(encoded: str | None) -> str | None:
+    content = _content(encoded)
+    return None if content is None else content.decode("utf-8", "replace")
+
+
+def _content(encoded: str | None) -> bytes | None:
+    try:
+        return None if encoded is None else base64.b64decode(encoded, validate=True)
+    except ValueError:
+        return None
+
+
+def _kind(described: str) -> str:
+    if described.startswith("regular"):
+        return "file"
+    return {"directory": "directory", "symbolic link": "link"}.get(described, "other")
+
+
+def _answers(state: HostState, said: Mapping[str, list[str]]) -> HostState:
+    status, members = said.get("status"), said.get("members")
+    if status:
+        found, error = _read(etcdctl.endpoint, status)
+        state = replace(state, endpoint=found, endpoint_error=error)
+    if not members:
+        return state
+    if _lists_from_memory(state):
+        read, error = _read(etcdctl.healthy, said.get("read") or [""])
+        if not read:
+            return replace(state, members_error=error)
+    listed, error = _read(etcdctl.members, members)
+    source, _ = _read(etcdctl.listed_by, members)
+    return replace(state, members=listed, members_error=error, listed_by=source if listed else None)
+
+
+def _lists_from_memory(state: HostState) -> bool:
+    """Whether the member list proves no quorum: 3.4 gives it without one. Unknown counts as that."""
+    program = re.match(r"/opt/etcd/v([^/]+)/", state.unit.program or "")
+    version = state.endpoint.version if state.endpoint else program[1] if program else ""
+    return version.startswith("3.4.") or not version
+
+
+def _read(reader: Callable[[str], T | None], lines: list[str]) -> tuple[T | None, str]:
+    """Read one call's answer, or say why there is none: exit code first, then what it printed."""
+    try:
+        found = reader(_json(lines)) if lines[0] == "0" else None
+    except ValueError:
+        found = None
+    if found:
+        return found, ""
+    return None, etcdctl.error_line("\n".join(lines[1:])) or "no answer"
+
+
+def _json(lines: list[str]) -> str:
+    """Return the one JSON answer among the lines: warnings and logs of etcdctl come before it."""
+    for line in reversed(lines[1:]):
+        if line.startswith("[") or line.startswith('{"header"'):
+            return line
+    return ""
