@@ -15,8 +15,8 @@ from tests.cluster import drive
 pytestmark = pytest.mark.cluster
 
 COUNTED = (sys.executable, "-m", "tests.cluster.counted")
-COMMANDS = 15
-"""Lock 1, preflight 4, whether keys may be sent 3, user 1, release 2, files 1, unit 1, start 2."""
+COMMANDS = 16
+"""Lock 1, note of a restore 1, preflight 4, whether keys may be sent 3, user 1, release 2, files 1, unit 1, start 2."""
 OBSERVATIONS = 4
 """For the plan, for the gate of the start, until all serve, and to verify."""
 
