@@ -171,7 +171,7 @@ def _deploy_killed_after_start(lab: Lab) -> None:
     """Kill the tool once all are asked to start; they become ready without it."""
     killed_once_all_did(lab, "start etcd")
     events = [entry["event"] for entry in last_run(lab)]
-    assert events.count("stage") == 2, "killed too late to prove anything"
+    assert "end" not in events, "killed too late to prove anything"
     assert not (lab.state / "certs" / lab.name / "formed").exists(), "the tool has seen it serve"
     ready = "until [ -L /etc/etcd/member ] && systemctl is-active -q etcd; do sleep 0.1; done"
     each(lab.nodes, lambda node: execute(node, f'timeout 60 sh -c "{ready}"'))
