@@ -46,6 +46,7 @@ def awaited(look: Callable[[], ClusterState], gate: Gate, deadline: float, what:
             raise TimedOut(
                 f"{what}, but within {deadline:g} s: {reason}",
                 "`health` says whether all can reach each other; then run the task again: it goes on from here",
+                rerun=True,
             )
         time.sleep(INTERVAL)
 

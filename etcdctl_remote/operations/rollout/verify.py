@@ -74,7 +74,10 @@ def prove(want: Wish, session: Session, agreed: Collection[Risk] = ()) -> Cluste
     if left:
         steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
         raise Failed(
-            "the deploy ran, but not everything is as wanted", "run it again; it goes on from here", steps
+            "the deploy ran, but not everything is as wanted",
+            "run it again; it goes on from here",
+            steps,
+            rerun=True,
         )
     return now
 
