@@ -23,7 +23,7 @@ from ..rollout.canary import watched
 from ..rollout.desired_state import Wish
 from ..rollout.plan_notes import with_unsigned
 from ..session import Session, resolved
-from .moved_aside import backed_up
+from .former_backups import backed_up
 
 
 def deploy(session: Session, consent: Consent) -> Plan:

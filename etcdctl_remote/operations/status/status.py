@@ -20,7 +20,7 @@ from ...pki.rotation import waits
 from ...plan import bearing
 from ...preflight import checks
 from ...remote.host import Host
-from ..deploy import moved_aside
+from ..deploy.former_backups import backed_up
 from ..ownership import kept_path
 from ..rollout import lost_certificates, pending_change, restore_state
 from ..rollout.membership_checks import misnamed
@@ -42,15 +42,12 @@ def status(session: Session) -> Status:
     found = report(cluster, now, days, _served(session, now))
     if found.tolerates is not None:
         found = replace(found, tolerates=bearing.bears(now))
-    beside = _beside(session, now) if now.has_quorum else ()
     advice = () if restore_state.unfinished(cluster, now) else found.advice
     if theirs := [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]:
         # with nothing of ours there yet, what brings a cluster up would come in the place of theirs
         advice = advice if now.formed else tuple(" ".join(line.split()) for line in theirs)
     advice = (*pending_change.advice(cluster, now).values(), *advice)
-    return replace(
-        found, advice=(*_first(session, now), *_apart(session, now), *advice, *beside, *_waiting(session))
-    )
+    return replace(found, advice=(*_first(session, now), *_apart(session, now), *advice, *_waiting(session)))
 
 
 def _waiting(session: Session) -> tuple[str, ...]:
@@ -92,24 +89,8 @@ def _first(session: Session, now: ClusterState) -> Iterator[str]:
         yield f"the certificates of {session.cluster.name} are gone from this computer: {way}"
     if now.has_quorum and lost_certificates.keyless(session):
         yield f"nothing can be signed, for the keys of the CAs are lost: {lost_certificates.NEW_KEYS}"
-    if now.hosts and len(bare(now)) == len(now.hosts) and (backups := moved_aside.backed_up(session.cluster)):
+    if now.hosts and len(bare(now)) == len(now.hosts) and (backups := backed_up(session.cluster)):
         yield backups
-
-
-def _beside(session: Session, now: ClusterState) -> Iterator[str]:
-    """Say what nobody uses of what lies in the data directories; a host that does not tell has nothing.
-
-    For a cluster that serves only: else it may be all that is left.
-    """
-
-    def look(host: Host) -> dict[str, int]:
-        told = now.hosts[host.name].told if host.name in now.hosts else None
-        try:
-            return moved_aside.look(host, tuple(filter(None, (told.data, told.wal)))) if told else {}
-        except Problem:
-            return {}
-
-    yield from moved_aside.advise(session.fleet.each(look, doing="look for what was moved aside"))
 
 
 def _served(session: Session, now: ClusterState) -> str:

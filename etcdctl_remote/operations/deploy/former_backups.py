@@ -1,0 +1,27 @@
+"""Backups of a cluster whose hosts are blank: `deploy` and `status` name them before anything new begins."""
+
+from __future__ import annotations
+
+from ...desired.inventory.model import ClusterSpec
+from ...desired.inventory.places import is_address
+from ...errors import Problem
+
+
+def backed_up(cluster: ClusterSpec) -> str:
+    """Say that there are backups on this computer of a cluster that is nowhere; empty where there are none."""
+    from ...backups.listing import look as list_backups
+    from ...backups.open import store_of
+
+    for place in cluster.backup.to:
+        if is_address(place):
+            continue
+        try:
+            found = list_backups(store_of(place, cluster.source), cluster.name).manifests
+        except Problem:
+            continue
+        if found:
+            return (
+                f"{place} has backups of {cluster.name}, the newest of {found[0].taken_at:%Y-%m-%d %H:%M} UTC: "
+                "`restore --from latest` brings one back (`backup.list` shows them), `deploy` begins with nothing"
+            )
+    return ""

@@ -1,0 +1,23 @@
+"""Backups of a cluster whose hosts are blank are named before `deploy` is advised."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+from etcdctl_remote.backups.folder import Folder
+from etcdctl_remote.desired.inventory.model import BackupSpec
+from etcdctl_remote.operations.status.status import status
+from tests.unit.backups.stored import manifest, store
+from tests.unit.operations.here import Canned, cluster, said, session
+
+
+def test_blank_hosts_of_a_cluster_with_backups(tmp_path: Path) -> None:
+    """`deploy` is not the first thing that is advised; no store elsewhere is asked, and a silent one is passed over."""
+    blank = Canned("n1", {"observe": said("\n@@data\nabsent\n@@end\n")})
+    places = ("s3://bucket/etcd", str(tmp_path / "not mounted/backups"), str(tmp_path / "backups"))
+    spec = replace(cluster(1), backup=BackupSpec(to=places))
+    assert not any("restore" in line for line in status(session(blank, spec=spec)).advice)
+    store(Folder(tmp_path / "backups"), manifest())
+    first = status(session(blank, spec=spec)).advice[0]
+    assert f"{tmp_path}/backups has backups of demo, the newest of 2026-12-20 10:15 UTC: `restore" in first
