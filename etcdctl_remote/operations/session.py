@@ -13,7 +13,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ..desired.etcd.logs import only_files
 from ..desired.inventory.model import ClusterSpec, url
 from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, UsageError, bare, gather
 from ..observed.clusters import inventorys
@@ -266,13 +265,10 @@ class Session:
 
     def explain(self, now: ClusterState, reason: str) -> Problem:
         """Read the journals of members that do not serve, and say what stands there."""
-        from ..plan.explain import explain, journal_command, journal_lines, log_command, log_lines
+        from ..plan.explain import explain, journal_command, journal_lines
 
         def said(host: Host) -> list[str]:
-            lines = journal_lines(host.run(journal_command(), check=False).text)
-            for path in only_files(self.cluster.node(host.name).settings):
-                lines += log_lines(host.run(log_command(path), check=False).text)
-            return lines
+            return journal_lines(host.run(journal_command(), check=False).text)
 
         silent = [name for name, host in now.hosts.items() if not host.serving]
         try:

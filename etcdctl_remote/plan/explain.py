@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import json
-import posixpath
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from .. import scripts
 from ..errors import Failed, Problem, TimedOut
 from ..observed.disk import full
 from ..observed.state import ClusterState
@@ -22,10 +20,6 @@ LINES = 400
 SHOWN = 2
 """Decisive lines shown for each node."""
 GRAVE = ("fatal", "panic", "dpanic", "error")
-LONGEST = 4 << 20
-"""Bytes of a log that are read at most."""
-BEGINS = ('"msg":"Running: "', '"msg":"configuring peer listeners"')
-"""What each start says among its first lines: since 3.5, and before."""
 ENDING = re.compile("use of closed network connection|http: Server closed|context canceled")
 """What etcd calls an error whenever it is stopped."""
 
@@ -57,20 +51,6 @@ def journal_command() -> Command:
 def journal_lines(output: str) -> list[str]:
     """Split what `journal_command` printed; each line is one entry as JSON."""
     return [line for line in output.splitlines() if line.startswith("{")]
-
-
-def log_command(path: str) -> Command:
-    """Read the end of a file that etcd logs to instead."""
-    values = (posixpath.dirname(path), path, str(LINES), str(LONGEST))
-    return Command(scripts.load("observe/log_file"), values, about=f"read {path}", writes=False, timeout=20.0)
-
-
-def log_lines(output: str) -> list[str]:
-    """Give what the last start wrote to its file as entries of a journal."""
-    lines = [line for line in output.splitlines() if line.startswith("{")]
-    begins = [[at for at, line in enumerate(lines) if mark in line] for mark in BEGINS]
-    last = next((found[-1] for found in begins if found), 0)
-    return [json.dumps({"MESSAGE": line}) for line in lines[last:]]
 
 
 def explain(now: ClusterState, reason: str, journals: Mapping[str, Sequence[str]]) -> Problem:

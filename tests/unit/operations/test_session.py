@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 from dataclasses import replace
 from pathlib import Path
@@ -57,32 +56,6 @@ def test_a_bug_is_not_an_unreachable_host() -> None:
         session(Canned("n1", {"observe": KeyError("x")})).observe()
 
 
-def test_why_a_start_failed_is_read_where_etcd_logs_to() -> None:
-    """The last start's lines in the file, where the journal has only systemd's."""
-    lines = [
-        {
-            "level": "fatal",
-            "msg": "discovery failed",
-            "error": "listen tcp 10.0.0.1:2380: bind: permission denied",
-        },
-        {"level": "info", "msg": "Running: "},
-        {
-            "level": "fatal",
-            "msg": "discovery failed",
-            "error": "listen tcp 10.0.0.1:2380: bind: address already in use",
-        },
-    ]
-    file = "\n".join(json.dumps(line, separators=(",", ":")) for line in lines)
-    host = Canned(
-        "n1", {"read the journal": said(entry("Starting etcd...", systemd=True)), "read /var": said(file)}
-    )
-    (node,) = cluster(1).nodes
-    spec = replace(cluster(1), nodes=(replace(node, settings={"log-outputs": "/var/log/etcd/etcd.log"}),))
-    problem = session(host, spec=spec).explain(ClusterState({"n1": HostState("n1")}), "n1 is down")
-    assert "another process listens on 10.0.0.1:2380" in problem.hosts["n1"]
-    assert not any(command.writes for command in host.asked)
-
-
 def test_cache_dir(monkeypatch: pytest.MonkeyPatch) -> None:
     """Where the operator keeps caches."""
     monkeypatch.setitem(os.environ, "XDG_CACHE_HOME", "/caches")
@@ -98,3 +71,14 @@ def test_resolved() -> None:
     nodes = (replace(known.nodes[0], address=None, interface="wg0"), known.nodes[1])
     with pytest.raises(Failed, match="the addresses of n1 are not known"):
         resolved(replace(known, nodes=nodes))
+
+
+def test_why_a_start_failed_is_read_from_the_journal_only() -> None:
+    """Where etcd logs to a file alone, the error leads to `logs`, which names that file."""
+    host = Canned("n1", {"read the journal": said(entry("Starting etcd...", systemd=True))})
+    (node,) = cluster(1).nodes
+    spec = replace(cluster(1), nodes=(replace(node, settings={"log-outputs": "/var/log/etcd/etcd.log"}),))
+    problem = session(host, spec=spec).explain(ClusterState({"n1": HostState("n1")}), "n1 is down")
+    assert problem.hosts["n1"].startswith("etcd is inactive")
+    assert "`logs`" in problem.hint
+    assert len(host.asked) == 1

@@ -15,7 +15,6 @@ import pytest
 from etcdctl_remote.desired.host.spec import DirSpec
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed import database_copies
-from etcdctl_remote.plan.explain import log_command
 from etcdctl_remote.plan.steps.node import MoveAside, Remove
 from etcdctl_remote.plan.steps.upkeep import RemoveCopies
 from etcdctl_remote.preflight import disk
@@ -128,18 +127,6 @@ def test_copies_that_are_left_over(data: Path) -> None:
     assert database_copies.look(host, str(data)).left == 2  # type: ignore[arg-type]
     RemoveCopies("n1", str(data), 2).run(host, quiet)  # type: ignore[arg-type]
     assert list(snap.iterdir()) == []
-
-
-@runs("observe/log_file")
-def test_a_log_that_is_a_link(data: Path) -> None:
-    """Only what he may read himself is read; for a pipe nobody waits."""
-    host: Any = Local("n1")
-    (data / "log").write_text("one\ntwo\n")
-    assert host.run(log_command(f"{data}/log")).text == "one\ntwo\n"
-    (data / "link").symlink_to(data.parent / "secret")
-    os.mkfifo(data / "pipe", 0o666)
-    for name in ("link", "pipe"):
-        assert host.run(log_command(f"{data}/{name}"), check=False).text == ""
 
 
 @runs("files/write")
