@@ -1,8 +1,13 @@
-"""Links between members that stand although a member's metrics deny them: a new connection from its host tells.
+"""Check the links that members report in their metrics, by new connections from their hosts.
 
-etcd calls a peer inactive when a message to it fails, and active when it connects to it. A message from before a short
-cut may fail after both have connected again. Then `etcd_network_active_peers` stays 0, however well the link works,
-until it breaks the next time.
+`etcd_network_active_peers` can be wrong in both directions, and the gate counts on it:
+
+- It stays 0 for a link that works, if a message from before a short cut fails after both have reconnected.
+  Such a link counts once the peer accepts a TLS connection with the member's certificate.
+- It stays 1 for a minute and longer after a firewall begins to drop packets. Such a link stops counting once
+  a plain connection is refused. Certificates are not tried here: `check_links` does that before a restart.
+
+Where sshd forbids forwarding, or a host gives no clear answer, the metrics are believed.
 """
 
 from __future__ import annotations
@@ -10,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from itertools import permutations
 from urllib.parse import urlsplit
 
 from ..errors import Problem
@@ -24,78 +30,120 @@ from .state import ClusterState, HostState, clock
 CONNECTED = 5.0
 """Seconds after its start in which a member connects to all peers that it reaches: it tries ten times a second."""
 AGAIN = 5.0
-"""Seconds until a link that was not proven is tried again: a port that drops packets costs a look more than a second."""
+"""Seconds until a link is tried again: a port that drops packets delays an observation by more than a second."""
+MOST = 9
+"""Members among which all reported links are tried: their number grows with the square, and etcd advises seven."""
+ATTEMPTS = 2
+"""Connections that have to time out: a busy host or one lost packet looks like a firewall."""
 
 
 @dataclass(frozen=True)
 class Link:
-    """The way from one member to another, as etcd goes it."""
+    """The connection from one member to another."""
 
     node: str
     id: int
-    """Whom it leads to."""
+    """Of the member that it leads to."""
     urls: tuple[str, ...]
     """The peer URLs of that member, as the members list them."""
-
-
-def denied(now: ClusterState) -> Iterator[Link]:
-    """Find the links of which members do not tell, and would have by now."""
-    urls = {member.id: member.peer_urls for member in now.members}
-    grown = {
-        name: host for name, host in now.hosts.items() if host.serving and (host.unit.age or 0) > CONNECTED
-    }
-    for name, host in grown.items():
-        if host.wire is None or host.wire.links is None:
-            continue
-        others = {other.member_id for peer, other in grown.items() if peer != name}
-        yield from (Link(name, id, urls[id]) for id in urls if id in others - host.wire.links)
+    reported: bool
+    """Whether the metrics of `node` say that it is up."""
 
 
 @dataclass(frozen=True)
-class Prover:
-    """Tries denied links, each now and then."""
+class Trial:
+    """Whether a link was found up, and when, by `clock`."""
+
+    at: float
+    up: bool
+
+
+def questionable(now: ClusterState) -> Iterator[Link]:
+    """List the links between serving members that are worth a try: a missing one once both had time to connect."""
+    urls = {member.id: member.peer_urls for member in now.members}
+    serving = [host for host in now.hosts.values() if host.serving and host.member_id in urls]
+    for host, other in permutations(serving, 2):
+        if host.wire is None or host.wire.links is None or other.member_id is None:
+            continue
+        reported = other.member_id in host.wire.links
+        had_time = all((each.unit.age or 0) > CONNECTED for each in (host, other))
+        if len(serving) <= MOST if reported else had_time:
+            yield Link(host.node, other.member_id, urls[other.member_id], reported)
+
+
+@dataclass(frozen=True)
+class LinkProbe:
+    """Tries links, and keeps each result for `AGAIN` seconds."""
 
     fleet: Fleet
-    failed: dict[Link, float] = field(default_factory=dict)
-    """When a link was last tried in vain, by `clock`."""
+    trials: dict[Link, Trial] = field(default_factory=dict)
 
-    def proven(self, held: Generation, now: ClusterState) -> ClusterState:
-        """Count a denied link as standing where a connection such as etcd makes is let in."""
-        links = {
-            f"{link.node} to {link.id:x}": link
-            for link in denied(now)
-            if own(held, (link.node, Kind.PEER)) and clock() - self.failed.get(link, -AGAIN) >= AGAIN
-        }
-        found: dict[str, set[int]] = {}
-        answers = self.fleet.spread(links, lambda link: _let_in(self.fleet.hosts[link.node], link, held))
+    def corrected(self, held: Generation, now: ClusterState) -> ClusterState:
+        """Return the observation with its links as new connections find them."""
+        links = [link for link in questionable(now) if self._can_try(link, held)]
+        due = {f"{link.node} to {link.id:x}": link for link in links if self._due(link)}
+        answers = self.fleet.spread(due, lambda link: _up(self.fleet.hosts[link.node], link, held))
         for name, answer in answers.items():
             if isinstance(answer, Exception):
                 raise answer
-            if answer:
-                found.setdefault(links[name].node, set()).add(links[name].id)
-            else:
-                self.failed[links[name]] = clock()
-        return replace(
-            now, hosts={name: _linked(host, found.get(name, set())) for name, host in now.hosts.items()}
-        )
+            self.trials[due[name]] = Trial(clock(), answer)
+        hosts = dict(now.hosts)
+        for link in links:
+            hosts[link.node] = _with_link(hosts[link.node], link.id, up=self.trials[link].up)
+        return replace(now, hosts=hosts)
+
+    def _can_try(self, link: Link, held: Generation) -> bool:
+        return link.node in self.fleet.hosts and (link.reported or bool(own(held, (link.node, Kind.PEER))))
+
+    def _due(self, link: Link) -> bool:
+        """Whether to try it now. A link that counts against the metrics is proven anew each time."""
+        last = self.trials.get(link)
+        return last is None or clock() - last.at >= AGAIN or (last.up and not link.reported)
 
 
-def _let_in(host: Host, link: Link, held: Generation) -> bool:
-    """Whether a peer takes the host's certificate, and shows a good one. Where sshd forbids forwarding nobody can tell."""
-    for url in map(urlsplit, link.urls):
-        with suppress(Problem, OSError, EOFError):
-            address = url.hostname or ""
-            tunnel = host.dial(address, url.port or 2380, LINK_SECONDS)
-            try:
-                call(tunnel, peer(held, link.node), address, LINK_SECONDS)
-                return True
-            finally:
-                with suppress(OSError, EOFError):
-                    tunnel.close()
+def _up(host: Host, link: Link, held: Generation) -> bool:
+    if link.reported:
+        return not link.urls or not all(_closed(host, url) for url in link.urls)
+    return any(_accepted(host, url, held) for url in link.urls)
+
+
+def _accepted(host: Host, url: str, held: Generation) -> bool:
+    """Whether the peer takes the host's certificate, and shows a good one."""
+    parts = urlsplit(url)
+    with suppress(Problem, OSError, EOFError):
+        tunnel = host.dial(parts.hostname or "", parts.port or 2380, LINK_SECONDS)
+        try:
+            call(tunnel, peer(held, host.name), parts.hostname or "", LINK_SECONDS)
+            return True
+        finally:
+            with suppress(OSError, EOFError):
+                tunnel.close()
     return False
 
 
-def _linked(host: HostState, more: set[int]) -> HostState:
-    if not more or host.wire is None or host.wire.links is None:
+def _closed(host: Host, url: str) -> bool:
+    """Whether it is certain that the host does not reach this address."""
+    parts = urlsplit(url)
+    for _ in range(ATTEMPTS):
+        began = clock()
+        try:
+            tunnel = host.dial(parts.hostname or "", parts.port or 2380, LINK_SECONDS)
+        except (Problem, PermissionError, EOFError):
+            return False
+        except TimeoutError:
+            if clock() - began <= LINK_SECONDS * 0.9:  # so early it is another channel's answer
+                return False
+        except OSError:
+            return True
+        else:
+            with suppress(OSError, EOFError):
+                tunnel.close()
+            return False
+    return True
+
+
+def _with_link(host: HostState, id: int, *, up: bool) -> HostState:
+    if host.wire is None or host.wire.links is None:
         return host
-    return replace(host, wire=replace(host.wire, links=host.wire.links | more))
+    links = host.wire.links | {id} if up else host.wire.links - {id}
+    return replace(host, wire=replace(host.wire, links=links))

@@ -31,8 +31,7 @@ if TYPE_CHECKING:
     from ssl import SSLContext
 
     from ..observed.answers import Lines
-    from ..observed.closed_links import Tried
-    from ..observed.links import Link
+    from ..observed.links import Link, Trial
     from ..pki.generation import Due, Generation
     from ..pki.keyring import Keyring
     from ..pki.store import Store
@@ -74,10 +73,8 @@ class Session:
     """Each host as it was last seen: its member may listen elsewhere than is wanted."""
     lines: Lines | None = None
     """Connections to the members themselves; without them `etcdctl` is asked on every host."""
-    unproven: dict[Link, float] = field(default_factory=dict)
-    """When a link that metrics deny was last tried in vain."""
-    reached: dict[Link, Tried] = field(default_factory=dict)
-    """How a link that metrics affirm was found."""
+    link_trials: dict[Link, Trial] = field(default_factory=dict)
+    """How each link between members was last found by a new connection."""
 
     said: set[str] = field(default_factory=set)
     """What was told, and is not to be told again in this run."""
@@ -210,7 +207,7 @@ class Session:
         ways = {name: problem.hint for name, problem in silent.items() if isinstance(problem, known)}
         hosts = {name: answer for name, answer in answers.items() if isinstance(answer, HostState)}
         now = self._recognised(ClusterState(hosts, lost, began, ways, theirs))
-        return now if held is None else self._proven(held, now)
+        return now if held is None else self._links_tried(held, now)
 
     def _recognised(self, now: ClusterState) -> ClusterState:
         if len(now.cluster_ids) > 1:
@@ -221,12 +218,11 @@ class Session:
 
         return recognised(self.cluster, now, self.held())
 
-    def _proven(self, held: Generation, now: ClusterState) -> ClusterState:
+    def _links_tried(self, held: Generation, now: ClusterState) -> ClusterState:
         """Have links tried: those that metrics deny, and those whose port may be closed by now."""
-        from ..observed.closed_links import Doubter
-        from ..observed.links import Prover
+        from ..observed.links import LinkProbe
 
-        return Doubter(self.fleet, self.reached).doubted(Prover(self.fleet, self.unproven).proven(held, now))
+        return LinkProbe(self.fleet, self.link_trials).corrected(held, now)
 
     def _look(self, question: Question, host: Host) -> HostState:
         """Look at a host, and ask its member meanwhile; `etcdctl` there is asked where that serves and says nothing.

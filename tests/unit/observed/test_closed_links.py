@@ -5,13 +5,13 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdctl_remote.errors import TimedOut
-from etcdctl_remote.observed import closed_links
-from etcdctl_remote.observed.closed_links import MOST, Doubter, claimed
-from etcdctl_remote.observed.links import AGAIN
+from etcdctl_remote.observed import links
+from etcdctl_remote.observed.links import AGAIN, MOST, LinkProbe, questionable
 from etcdctl_remote.plan.may import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.plan.clusters import Voter
 
+from .certificates.test_wire import OURS
 from .test_links import ALL, N2, N3, seen
 
 
@@ -36,6 +36,10 @@ class Dials:
         return Tunnel()
 
 
+def claimed(now):
+    return [link for link in questionable(now) if link.reported]
+
+
 def linked(now, name):
     return now.hosts[name].wire.links
 
@@ -54,7 +58,7 @@ def linked(now, name):
 def test_what_a_new_connection_tells(answer, stands):
     """Only who is surely turned away has no link; a timeout that comes at once is another's."""
     host = Dials("n1", {N2: answer})
-    now = Doubter(Fleet({"n1": host})).doubted(seen({}))
+    now = LinkProbe(Fleet({"n1": host})).corrected(OURS, seen({}))
     assert linked(now, "n1") == ({2, 3} if stands else {3})
     assert sorted(host.dialled) == [N2, N3]
 
@@ -73,20 +77,20 @@ class Passing(Dials):
 def test_packets_that_are_dropped(monkeypatch):
     """That takes two tries, and then is not tried again for some seconds; until then the answer holds."""
     host = Passing("n1", {N2: TimeoutError()})
-    monkeypatch.setattr(closed_links, "clock", lambda: host.now)
-    doubter, now = Doubter(Fleet({"n1": host})), seen({"n1": frozenset((2,))})
+    monkeypatch.setattr(links, "clock", lambda: host.now)
+    probe, now = LinkProbe(Fleet({"n1": host})), seen({"n1": frozenset((2,))}, Voter(), Voter())
     for _ in range(2):
-        assert linked(doubter.doubted(now), "n1") == set()
+        assert linked(probe.corrected(OURS, now), "n1") == set()
         assert host.dialled == [N2, N2]
     host.now += AGAIN
     host.answers.clear()
-    assert linked(doubter.doubted(now), "n1") == {2}
+    assert linked(probe.corrected(OURS, now), "n1") == {2}
 
 
 def test_one_lost_packet_closes_nothing(monkeypatch):
     """Nor does a busy host."""
     host = Passing("n1", {N2: TimeoutError()})
-    monkeypatch.setattr(closed_links, "clock", lambda: host.now)
+    monkeypatch.setattr(links, "clock", lambda: host.now)
     dial = host.dial
 
     def once(*words):
@@ -96,7 +100,9 @@ def test_one_lost_packet_closes_nothing(monkeypatch):
             host.answers.clear()
 
     host.dial = once
-    assert linked(Doubter(Fleet({"n1": host})).doubted(seen({"n1": frozenset((2,))})), "n1") == {2}
+    assert linked(
+        LinkProbe(Fleet({"n1": host})).corrected(OURS, seen({"n1": frozenset((2,))}, Voter(), Voter())), "n1"
+    ) == {2}
 
 
 def test_the_gate_counts_it():
@@ -104,13 +110,13 @@ def test_the_gate_counts_it():
     hosts = {"n2": Dials("n2", {N3: ConnectionRefusedError()}), "n3": Dials("n3")}
     now = seen({})
     assert not may([Intent(Act.RESTART, "n1")], now).refusals
-    now = Doubter(Fleet(hosts)).doubted(now)
+    now = LinkProbe(Fleet(hosts)).corrected(OURS, now)
     assert "n2 has no link to n3" in may([Intent(Act.RESTART, "n1")], now).refusals[0]
 
 
 def test_who_is_asked():
     """Members that serve and tell of their links, as long as they are few."""
-    assert len(list(claimed(seen({})))) == 6
+    assert len(claimed(seen({}))) == 6
     assert len(list(claimed(seen({"n1": None})))) == 4
     assert len(list(claimed(seen({}, Voter(), Voter(alive=False), Voter())))) == 2
     many = seen({}, *([Voter()] * (MOST + 1)))

@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 import pytest
 
 from etcdctl_remote.observed.certificates.tls import contexts
-from etcdctl_remote.observed.links import AGAIN, CONNECTED, Prover, denied
+from etcdctl_remote.observed.links import AGAIN, CONNECTED, LinkProbe, questionable
 from etcdctl_remote.observed.state import Served, Wire
 from etcdctl_remote.plan.may import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
@@ -41,7 +41,7 @@ def seen(links, *members, age=60.0):
 
 
 def links(now):
-    return {(link.node, link.id) for link in denied(now)}
+    return {(link.node, link.id) for link in questionable(now) if not link.reported}
 
 
 @pytest.mark.parametrize(
@@ -77,7 +77,7 @@ def test_a_new_connection_tells():
     with serving(peer_port("n2"), said("{}")) as two, serving(peer_port("n1"), said("{}")) as another:
         for doors, links in (({N2: two}, {2}), ({N3: another}, set())):
             host = Door("n1", doors=doors)
-            now = Prover(Fleet({"n1": host})).proven(OURS, seen({"n1": frozenset()}))
+            now = LinkProbe(Fleet({"n1": host})).corrected(OURS, seen({"n1": frozenset()}))
             assert now.hosts["n1"].wire.links == links
             assert sorted(address for address, _ in host.dialled) == [N2, N3]
 
@@ -85,17 +85,18 @@ def test_a_new_connection_tells():
 def test_what_was_tried_in_vain_is_tried_again_later(monkeypatch):
     """Each try may take most of the two seconds that a gate's look has."""
     host = Door("n1")
-    prover, now = Prover(Fleet({"n1": host})), seen({"n1": frozenset((3,))})
+    probe, now = LinkProbe(Fleet({"n1": host})), seen({"n1": frozenset()}, Voter(), Voter())
     for later, tries in ((0, 1), (AGAIN / 2, 1), (AGAIN, 2)):
         monkeypatch.setattr("etcdctl_remote.observed.links.clock", lambda later=later: 1000 + later)
-        assert prover.proven(OURS, now) == now
+        assert probe.corrected(OURS, now) == now
         assert len(host.dialled) == tries
 
 
 def test_without_certificates_nothing_is_proven():
     """A laptop that holds no peer certificate of n1 does not dial."""
-    now = seen({"n1": frozenset()})
-    assert Prover(Fleet({})).proven(replace(OURS, leaves={}), now) == now
+    host, now = Door("n1"), seen({"n1": frozenset()})
+    assert LinkProbe(Fleet({"n1": host})).corrected(replace(OURS, leaves={}), now) == now
+    assert not host.dialled
 
 
 def test_the_gate_believes_it():
@@ -103,6 +104,10 @@ def test_the_gate_believes_it():
     now = seen({"n1": frozenset((2,)), "n3": frozenset((2,))})
     restart = [Intent(Act.RESTART, "n2")]
     assert "n1 has no link to n3" in may(restart, now).refusals[0]
-    with serving(peer_port("n3"), said("{}")) as three, serving(peer_port("n1"), said("{}")) as one:
-        hosts = {"n1": Door("n1", doors={N3: three}), "n3": Door("n3", doors={N1: one})}
-        assert not may(restart, Prover(Fleet(hosts)).proven(OURS, now)).refusals
+    with (
+        serving(peer_port("n1"), said("{}")) as one,
+        serving(peer_port("n2"), said("{}")) as two,
+        serving(peer_port("n3"), said("{}")) as three,
+    ):
+        hosts = {name: Door(name, doors={N1: one, N2: two, N3: three}) for name in ("n1", "n3")}
+        assert not may(restart, LinkProbe(Fleet(hosts)).corrected(OURS, now)).refusals
