@@ -35,7 +35,7 @@ from ..rollout.canary import watched
 from ..rollout.check_links import refuse_cutting_off
 from ..rollout.desired_state import Wish
 from ..rollout.lost_certificates import kept, refuse_lacking
-from ..rollout.plan_notes import DIGEST, with_unsigned
+from ..rollout.plan_notes import with_unsigned
 from ..rollout.safety_checks import refuse_unsafe
 from ..session import Session, resolved
 from . import expired_ca
@@ -208,7 +208,7 @@ def _without_digest_diff(step: Step) -> Step:
     if not isinstance(step, InstallUnit):
         return step
     lines = [line for line in step.diff.splitlines() if line[:1] in "+-" and line[:3] not in ("+++", "---")]
-    return replace(step, diff="") if all(DIGEST in line for line in lines) else step
+    return replace(step, diff="") if all("ETCDCTL_REMOTE_DIGEST=" in line for line in lines) else step
 
 
 def _notes(states: tuple[Generation, ...]) -> Iterator[str]:

@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ...desired.host.hostspec import UNIT_PATH
 from ...desired.host.spec import HostSpec
 from ...observed.data_loss import silence, silent
 from ...observed.disk import crowded_out
-from ...observed.state import ClusterState, HostState, PathState
+from ...observed.state import ClusterState
 from ...pki import rotation
 from ...pki.generation import Generation
 from ...pki.resealing import protection_warnings
@@ -18,8 +17,6 @@ from ...plan.step import Plan
 from . import switch_certificates
 from .desired_state import Wish
 
-_ABSENT = PathState("absent")
-DIGEST = "ETCDCTL_REMOTE_DIGEST="
 SEALED = "the key of the CA is sealed: it is opened to sign when this is carried out"
 
 
@@ -39,12 +36,8 @@ def notes(want: Wish, restart: Sequence[HostSpec], now: ClusterState) -> tuple[s
             "Then put the newer one here. If a run of `rotate-certs --back` was cut off, this finishes it"
         )
     for spec in restart:
-        host = now.hosts[spec.node]
-        if _for_dropins(spec, host):
-            left = ", ".join(host.dropins) or "none is left"
-            lines.append(
-                f"{spec.node} restarts because its drop-ins changed since deploy last saw them: {left}"
-            )
+        if dropins := ", ".join(now.hosts[spec.node].dropins):
+            lines.append(f"{spec.node} has drop-ins, and restarts whenever they change: {dropins}")
     return tuple(lines)
 
 
@@ -82,24 +75,3 @@ def with_unsigned(todo: Plan, want: Wish, *later: Generation) -> Plan:
     if len(outside) < len(pending):
         lines.append(SEALED)
     return replace(todo, notes=(*todo.notes, *lines))
-
-
-def _for_dropins(spec: HostSpec, host: HostState) -> bool:
-    """Whether only the operator's drop-ins can be why a member restarts.
-
-    The unit's digest covers all that etcd reads at start. What of that is not in the unit
-    itself is a CA bundle or a drop-in. Bundles of another set may lie there from before.
-    """
-    files = {file.path: file for file in spec.files}
-    wanted, has = files[UNIT_PATH].data.decode(), host.paths.get(UNIT_PATH, _ABSENT).text or ""
-    bundles = [file for path, file in files.items() if path.endswith("ca.crt")]
-    return (
-        has != wanted
-        and _but_digest(has) == _but_digest(wanted)
-        and all(host.paths.get(link.path, _ABSENT).target == link.target for link in spec.links)
-        and all(host.paths.get(file.path, _ABSENT).sha256 == file.sha256 for file in bundles)
-    )
-
-
-def _but_digest(unit: str) -> list[str]:
-    return [line for line in unit.splitlines() if DIGEST not in line]

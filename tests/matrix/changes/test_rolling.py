@@ -175,7 +175,7 @@ def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
     with traffic(lab3, lab3.nodes[2]):
         done = drive.deploy(lab3)
     for name in ("n1", "n2"):
-        drive.tells(done, f"{name} restarts because its drop-ins changed", DROPIN)
+        drive.tells(done, f"{name} has drop-ins, and restarts whenever they change", DROPIN)
     after = drive.pids(lab3)
     assert (after["n1"] != before["n1"], after["n2"] != before["n2"]) == (True, True)
     assert after["n3"] == before["n3"], "a member without the drop-in was restarted"

@@ -399,9 +399,9 @@ def test_a_changed_dropin_is_taken_into_account(tmp_path: Path) -> None:
     now = replace(now, hosts={**now.hosts, "n1": n1})
     todo = plan(want, now)
     assert restarts(todo) == ["n1"]
-    assert todo.notes == (f"n1 restarts because its drop-ins changed since deploy last saw them: {mine}",)
+    assert todo.notes == (f"n1 has drop-ins, and restarts whenever they change: {mine}",)
     changed = replace(want, cluster=wish(tmp_path, settings="heartbeat-interval: 200").cluster)
-    assert plan(changed, now).notes == (), "a restart for the inventory's sake is none for a drop-in"
+    assert plan(changed, now).notes == todo.notes, "n2 and n3 restart too, and have no drop-ins"
 
 
 def test_a_closed_gate_refuses(tmp_path: Path) -> None:
