@@ -23,7 +23,7 @@ def files(want: HostSpec, now: HostState) -> list[Step]:
     steps: list[Step] = [*writing(want.node, now, plain, want.dirs, want.links)]
     if unit:
         diff = _diffs(unit, (), (), now)
-        return [*steps, InstallUnit(want.node, unit[0], diff, _former(want, now), lint=not want.stock)]
+        return [*steps, InstallUnit(want.node, unit[0], diff, lint=not want.stock)]
     if now.unit.needs_reload or now.unit.enabled != "enabled":
         steps.append(LoadUnit(want.node))
     return steps
@@ -58,13 +58,6 @@ def timer_step(node: str, units: tuple[FileSpec, ...], now: HostState) -> Instal
 def unit_step(node: str, unit: FileSpec, now: HostState) -> InstallUnit:
     """Return the step that writes a unit as it is given, and has systemd read it."""
     return InstallUnit(node, unit, _diffs((unit,), (), (), now))
-
-
-def _former(want: HostSpec, now: HostState) -> str:
-    """Name the directory of links that is given up; empty if none is."""
-    was = now.told.etcdctl if now.told else ""
-    wanted = [spec.path for spec in want.links if spec.path.endswith("/etcdctl")]
-    return "" if was in ("", *wanted) else was.removesuffix("/etcdctl")
 
 
 def _paths(specs: Sequence[FileSpec] | Sequence[LinkSpec] | Sequence[DirSpec]) -> list[str]:

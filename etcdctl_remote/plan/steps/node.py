@@ -122,14 +122,11 @@ class InstallUnit:
     host: str
     unit: FileSpec
     diff: str = ""
-    former: str = ""
-    """The former `paths.bin`, whose links others may use by now: they stay, and it is said."""
     lint: bool = True
     """False for a unit that has only our defaults."""
 
     def __str__(self) -> str:
-        stays = f"; our links and etcdctl.sh in {self.former} stay, for you to remove" if self.former else ""
-        return f"write {self.unit.path}{stays}"
+        return f"write {self.unit.path}"
 
     def run(self, host: Host, progress: Progress) -> None:
         by = units.replace_unit(service.LINES, lint=self.lint)
