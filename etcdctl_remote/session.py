@@ -42,7 +42,7 @@ def session(
     `read`: the connections refuse every command that could change a host. `command`: they do
     not, and the journal is kept. `change`: moreover the lock is taken on every host.
 
-    Hosts that are somebody else's are refused in each of them: see `rollout.ownership_checks`.
+    Hosts that are somebody else's are refused in each of them: see `connect.ownership_checks`.
 
     `partial` goes on when some hosts are unreachable, are somebody else's, lack the interface they are named by, or
     cannot be locked, and names them in the session; otherwise one of them ends the task. To
@@ -58,8 +58,8 @@ def session(
         if journal:
             journal.start(task, cluster.name, dict(arguments or {}))
         from .observed.answers import Lines
-        from .operations.rollout import unreachable_hosts
-        from .operations.rollout.ownership_checks import refuse_others
+        from .operations.connect import unreachable_hosts
+        from .operations.connect.ownership_checks import refuse_others
         from .remote.fleet import Fleet
 
         fleet, unreachable = Fleet.connect(

@@ -9,7 +9,8 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import HostKeyRefused, Problem, Unreachable
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.rollout import lost_certificates, unreachable_hosts
+from etcdctl_remote.operations.connect import unreachable_hosts
+from etcdctl_remote.operations.rollout import lost_certificates
 from tests.unit.observed.test_replacement import BLANK, inventory, without
 from tests.unit.operations.here import Canned, session
 

@@ -19,8 +19,8 @@ from ...observed.state import HostState
 from ...pki.generation import Generation
 from ...remote.host import Host
 from ..ownership import anothers, foreign, identity_path, installed_by_others, named, proven, token_of
+from ..rollout import lost_certificates
 from ..session import Session
-from . import lost_certificates
 
 SECONDS = 10.0
 """A host has so long to say whose it is. One that is half dead is left to the task: it may be there to mend that."""

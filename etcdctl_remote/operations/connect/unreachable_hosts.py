@@ -10,8 +10,8 @@ from ...errors import HostKeyRefused, LoginFailed, Problem, Unreachable, gather
 from ...observed.matching import member_of
 from ...observed.replacement import places
 from ...observed.state import ClusterState
+from ..rollout import lost_certificates
 from ..session import Session
-from . import lost_certificates
 
 
 def problem(session: Session) -> Problem:

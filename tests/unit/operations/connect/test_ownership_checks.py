@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.desired.host.identity import Marker
 from etcdctl_remote.errors import NotOurs, TimedOut
-from etcdctl_remote.operations.rollout.ownership_checks import refuse_others
+from etcdctl_remote.operations.connect.ownership_checks import refuse_others
 from etcdctl_remote.pki.store import Store
 from tests.unit.operations.here import Answer, Canned, cluster, said, session
 
