@@ -142,7 +142,7 @@ def test_who_is_not_seen_is_in_no_advisory() -> None:
     found = looked_up(town.session())
     assert found.running == {}
     assert {name for hit in found.hits for name in hit.nodes} == {"n1", "n3"}
-    assert [node.error for node in found.nodes] == ["", "n2: no route to host", ""]
+    assert [node.error for node in found.nodes] == ["", "no route to host", ""]
     assert found.way == (), "n2 may run"
     stopped = Town(cluster(3), World({name: Machine(name, "") for name in ("n1", "n2", "n3")}))
     assert looked_up(stopped.session()).way == (f"{CLEAN}nothing runs: put 3.7.1 into the inventory",)
