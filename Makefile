@@ -9,7 +9,7 @@ PYTEST := $(BIN)/pytest -n $(WORKERS)
 # The gate is changed word by word only where it is not what those trials have seen.
 MUTANTS := $(shell sha256sum --check --status tests/matrix/gate/noticed.sha256 2>/dev/null || echo tests/matrix/gate)
 # Those of lib/ are checked where they are included.
-SCRIPTS := $(filter-out etcdctl_remote/scripts/lib/%,$(wildcard etcdctl_remote/scripts/*/*.sh etcdctl_remote/lab/scripts/*.sh))
+SCRIPTS := $(filter-out etcdctl_remote/scripts/lib/%,$(wildcard etcdctl_remote/scripts/*/*.sh etcdctl_remote/lab/scripts/*.sh tests/lab/scripts/*.sh))
 PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
 PART ?= $(PARTS)
 ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab import access, faults, releases, writer
+from etcdctl_remote.lab import access, releases
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.observed.state import HostState
@@ -22,6 +22,7 @@ from etcdctl_remote.operations.rollout import switch_certificates
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.board import JUST_BOOTED
+from tests.lab import faults, writer
 
 from .floor import Floor, pack
 from .padded import padded

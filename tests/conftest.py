@@ -21,11 +21,12 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab import access, faults, releases
+from etcdctl_remote.lab import access, releases
 from etcdctl_remote.lab import nodes as labs
 from tests import shells
 from tests.cluster import matrix, secrets, stock
 from tests.cluster.pairs import PAIRS
+from tests.lab import faults
 
 # An example may take long, to make and to run, on a machine that nodes and other tests share.
 settings.register_profile("unhurried", deadline=None, suppress_health_check=[HealthCheck.too_slow])

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from etcdctl_remote.lab.writer import Client, Seen, equip, trust, writing
+from tests.lab.writer import Client, Seen, equip, trust, writing
 from tests.waiting import PATIENCE
 
 __all__ = ["accepted", "equip", "lost", "told", "trust", "writing", "writing_on"]

@@ -10,10 +10,10 @@ import shutil
 import time
 from contextlib import suppress
 
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, each
 from tests.conftest import NEWEST
+from tests.lab import faults
 from tests.waiting import PATIENCE
 
 from . import drive, stock

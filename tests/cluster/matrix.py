@@ -17,10 +17,10 @@ from itertools import product
 from pathlib import Path
 from typing import Any
 
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, each
 from etcdctl_remote.plan.journal import beside, read
+from tests.lab import faults
 
 from . import clients, drive
 from .killing import CUT, KILLED, last_run

@@ -13,7 +13,7 @@ from typing import Any
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, each
-from etcdctl_remote.lab.writer import Seen
+from tests.lab.writer import Seen
 from tests.waiting import PATIENCE
 
 from . import clients

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from etcdctl_remote.lab.writer import Seen
+from tests.lab.writer import Seen
 
 from . import clients, drive
 

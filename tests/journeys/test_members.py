@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from tests.cluster import clients, drive, proof
+from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 

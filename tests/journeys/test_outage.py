@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from tests.cluster import drive
 from tests.cluster.matrix_tasks import healthy
+from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 

@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from tests.cluster import clients, drive, proof
+from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 

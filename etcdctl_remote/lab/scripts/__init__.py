@@ -1,4 +1,4 @@
-"""Shell programs that set up and disturb lab nodes, past SSH. No task sends them to a host of an inventory."""
+"""Shell programs that set up lab nodes, past SSH. No task sends them to a host of an inventory."""
 
 from __future__ import annotations
 

@@ -10,10 +10,10 @@ from collections.abc import Callable
 
 import pytest
 
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from tests.cluster import drive, kept, obedient
+from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 

@@ -23,7 +23,6 @@ from etcdctl_remote.backups.spool import spool
 from etcdctl_remote.console.history import runs
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Failed, Refused
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, each
 from etcdctl_remote.operations.backups.fetch import Fetcher
@@ -33,6 +32,7 @@ from tests.cluster.killing import CUT, KILLED, Cut, at_each, cuts, last_run
 from tests.cluster.matrix import PACE, STOPPED
 from tests.conftest import TOLD
 from tests.contract.clouds import KEYS, moto
+from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 

@@ -9,11 +9,11 @@ from contextlib import contextmanager
 import pytest
 
 from etcdctl_remote.backups.manifest import Manifest
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Shape, each
 from tests.cluster import drive, kept
 from tests.conftest import NEWEST, Release
+from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 

@@ -27,7 +27,6 @@ import pytest
 
 from etcdctl_remote.console.history import runs
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Shape, each
 from etcdctl_remote.plan.journal import beside, read
@@ -36,6 +35,7 @@ from tests.cluster.killing import KILLED
 from tests.cluster.matrix import SERVES
 from tests.cluster.matrix_tasks import healthy, learner
 from tests.conftest import NEWEST, TOLD, Release
+from tests.lab import faults
 from tests.matrix.certificates.test_rotation import Tell
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]

@@ -13,13 +13,13 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, Shape, each
 from etcdctl_remote.pki.store import Store
 from tests.cluster import drive
 from tests.cluster.killing import last_plan, restarts_in
 from tests.conftest import NEWEST, Release
+from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 

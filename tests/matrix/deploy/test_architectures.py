@@ -7,11 +7,12 @@ import sys
 import pytest
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab import machine, releases, variants
+from etcdctl_remote.lab import machine, releases
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from tests.cluster import drive
 from tests.conftest import NEWEST
+from tests.lab import variants
 
 pytestmark = [pytest.mark.alone, pytest.mark.cluster]
 

@@ -9,10 +9,10 @@ import time
 
 import pytest
 
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from tests.cluster import drive, kept, terminal
+from tests.lab import faults
 
 pytestmark = pytest.mark.cluster
 

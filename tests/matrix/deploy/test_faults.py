@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, Node, each
 from tests.cluster import drive
 from tests.conftest import NEWEST, LabFactory, Release
+from tests.lab import faults
 
 pytestmark = pytest.mark.cluster
 

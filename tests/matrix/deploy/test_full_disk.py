@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import drive, kept
 from tests.cluster.obedient import obey
 from tests.conftest import LabFactory
+from tests.lab import faults
 from tests.matrix.deploy.test_lost_sight import DATA, advice, ids, until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]

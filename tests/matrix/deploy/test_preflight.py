@@ -14,7 +14,6 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.observed.findings import Finding, Result
@@ -24,6 +23,7 @@ from etcdctl_remote.preflight import checks, ways
 from etcdctl_remote.remote.fleet import Fleet
 from tests.cluster import kept
 from tests.cluster.drive import run
+from tests.lab import faults
 
 pytestmark = pytest.mark.cluster
 

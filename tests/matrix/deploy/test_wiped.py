@@ -8,12 +8,12 @@ import time
 import pytest
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, each
 from tests.cluster import drive, kept
 from tests.cluster.killing import killed_once_all_did, last_run
 from tests.conftest import LabFactory
+from tests.lab import faults
 
 pytestmark = pytest.mark.cluster
 

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab import variants
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, each
 from tests.cluster import drive, terminal
 from tests.conftest import LabFactory
+from tests.lab import variants
 
 pytestmark = pytest.mark.cluster
 

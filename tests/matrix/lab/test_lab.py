@@ -12,9 +12,10 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Failed, Refused, UsageError
-from etcdctl_remote.lab import access, faults, image, nodes, variants
+from etcdctl_remote.lab import access, image, nodes
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.machine import sh
+from tests.lab import faults, variants
 
 pytestmark = pytest.mark.cluster
 

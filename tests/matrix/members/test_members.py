@@ -17,7 +17,6 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node
@@ -25,6 +24,7 @@ from tests.cluster import clients, drive, proof
 from tests.cluster.killing import CUT, KILLED
 from tests.cluster.matrix import PACE
 from tests.conftest import NEWEST, TOLD, Release
+from tests.lab import faults
 from tests.matrix.certificates.test_revoke import members
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.lab import faults
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, Shape
 from tests.cluster import drive, filling, full, obedient, proof
 from tests.conftest import NEWEST, Release
+from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 

@@ -6,10 +6,10 @@ import contextlib
 import time
 from collections.abc import Callable, Iterator, Sequence
 
-from ..errors import TimedOut
-from .hosts import await_boot, execute
-from .model import Lab, Node, each
-from .scripts import script
+from etcdctl_remote.errors import TimedOut
+from etcdctl_remote.lab.hosts import await_boot, execute
+from etcdctl_remote.lab.model import Lab, Node, each
+from tests.lab.scripts import script
 
 BALLAST = "lab-ballast"
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from .hosts import execute
-from .model import Node
-from .scripts import script
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import Node
+from tests.lab.scripts import script
 
 
 def login_shell(node: Node, shell: str, user: str = "ops") -> None:

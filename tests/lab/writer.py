@@ -1,6 +1,6 @@
 """Applications that write all the time over TLS, and count every single request.
 
-`python -m etcdctl_remote.lab.writer FOLDER fresh|kept PAUSE WAIT URL…` writes until FOLDER/stop appears, then puts
+`python tests/lab/writer.py FOLDER fresh|kept PAUSE WAIT URL…` writes until FOLDER/stop appears, then puts
 what it has seen into FOLDER/MODE.json. `fresh` makes a new TLS connection for every write, `kept` keeps one
 to each member. Each wait in a request has WAIT seconds. With FOLDER/retry there, one that fails is tried at the next
 member for up to fifteen times as long, with a pause once all were tried, as client libraries do; it is counted.
@@ -25,7 +25,7 @@ from pathlib import Path
 from typing import Any, Literal
 from urllib.parse import urlsplit
 
-from .model import Lab
+from etcdctl_remote.lab.model import Lab
 
 TIMEOUT = 0.2
 """Seconds for each wait in a request: to connect, to shake hands, for the answer."""
@@ -176,9 +176,9 @@ def writing(
     urls = [f"https://{node.address}:2379" for node in lab.nodes]
     if retry:
         (folder / "retry").touch()
-    run = ("nice", "-n", "-15", sys.executable, "-m", __name__, str(folder))
+    run = ("nice", "-n", "-15", sys.executable, __file__, str(folder))
     given = [[*run, mode, str(pause), str(wait), *urls] for mode in MODES]
-    running = [subprocess.Popen(words, stdout=subprocess.PIPE) for words in given]  # noqa: S603 (our own program)
+    running = [subprocess.Popen(words, stdout=subprocess.PIPE) for words in given]
     found: dict[str, Seen] = {}
     try:
         for process in running:

@@ -1,0 +1,10 @@
+"""Shell programs that disturb, vary and reset lab nodes, past SSH."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+
+def script(name: str) -> str:
+    """Return a script without its header: errors quote its first line."""
+    return (Path(__file__).parent / f"{name}.sh").read_text(encoding="utf-8").partition("\n\n")[2]
