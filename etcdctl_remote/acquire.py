@@ -1,23 +1,22 @@
 """Get the etcd archive onto this computer, its checksum verified every time.
 
 The sum is the inventory's own, or `SHA256SUMS` beside the archive: over https, or lying beside
-a local file. A download can be cut off anywhere and goes on where it stopped; what lies in the
-cache is hashed again before each use, because a cache is only a place where bytes may rot.
+a local file. A download that breaks leaves nothing behind; what lies in the cache is hashed
+again before each use, because a cached file may be damaged.
 """
 
 from __future__ import annotations
 
-import fcntl
 import hashlib
 import http.client
 import os
+import tempfile
 import time
 import urllib.error
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import BinaryIO
+from typing import IO
 
 from . import mirror
 from .desired.etcd import release as names
@@ -28,14 +27,11 @@ from .secret import Login
 
 CHUNK = 1 << 20
 TIMEOUT = 30.0
-"""Seconds without a single byte before a download is given up (and resumed)."""
+"""Seconds without a single byte before a download is given up."""
 NEWS = 2.0
 """Seconds between two lines that say how far a download is."""
 QUICK = 5.0
 """Seconds to wait for the sums of an archive that we have."""
-STALLED = 180.0
-"""Seconds that another run's download may stand still before we wait no longer: it tries for 120."""
-ATTEMPTS = 4
 BY_HAND = (
     "or fetch the archive and SHA256SUMS by hand into one folder, and name it in the inventory: "
     "`release: {archive: FOLDER/etcd-v{version}-linux-{arch}.tar.gz}`"
@@ -71,10 +67,6 @@ class _Source:
     path: Path
     sha256: str
     login: Login | None = None
-
-    @property
-    def part(self) -> Path:
-        return self.path.with_name(self.path.name + ".part")
 
 
 def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> Archive:
@@ -122,7 +114,7 @@ def look(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Sa
         return f"{path} is there, with the right sum"
     url = names.archive_url(release, version, arch)
     try:
-        _open(url, 0, release.login).close()
+        _open(url, release.login).close()
     except (OSError, http.client.HTTPException) as error:
         raise _unreachable(url, error) from error
     if pin:
@@ -211,7 +203,7 @@ def _fetched_sum(release: ReleaseSpec, version: Version, path: Path, timeout: fl
         hint = f"use https, or pin the sum: `release.sha256: {{{path.name}: …}}`"
         raise UsageError(f"{url}: a checksum over plain http can be forged", hint)
     try:
-        with _open(url, 0, release.login, timeout) as answer:
+        with _open(url, release.login, timeout) as answer:
             text, last = answer.read(CHUNK).decode("utf-8", "replace"), answer.geturl()
     except (OSError, http.client.HTTPException) as error:
         raise _unreachable(url, error) from error
@@ -228,111 +220,50 @@ def _fetched_sum(release: ReleaseSpec, version: Version, path: Path, timeout: fl
 
 
 def _download(source: _Source, say: Say) -> Archive:
-    """Fetch into a `.part` file, one process at a time, and rename it once the sum is right."""
-    with source.part.open("ab+") as part:
-        _lock(source, part, say)
-        if source.path.exists():  # somebody else was faster while we waited
-            found = _hashed(source.path)
-            if found.sha256 == source.sha256:
-                source.part.unlink(missing_ok=True)
-                return found
-        say(f"fetching {source.url}")
-        resumed = part.seek(0, os.SEEK_END) > 0
-        found = _filled(source, part, say)
-        if found.sha256 != source.sha256 and resumed:
-            say("the piece from an earlier download does not fit; starting over")
-            part.truncate(0)
-            found = _filled(source, part, say)
+    """Fetch into a temporary file, and rename it once the sum is right: two runs at once do not meet."""
+    say(f"fetching {source.url}")
+    with tempfile.TemporaryDirectory(prefix=".fetching-", dir=source.path.parent) as folder:
+        part = Path(folder) / source.path.name
+        try:
+            with part.open("wb") as file:
+                _copy(source, file, say)
+        except (OSError, http.client.HTTPException) as error:
+            raise _unreachable(source.url, error) from error
+        found = _hashed(part)
         if found.sha256 != source.sha256:
-            part.truncate(0)
             told = "the inventory's or SHA256SUMS'"
             raise Failed(f"{source.url}: wrong checksum\n{_compare(source.sha256, told, found)}", WRONG_SUM)
-        os.fsync(part.fileno())
-        source.part.replace(source.path)
-    return found
+        part.replace(source.path)
+    return Archive(source.path, found.sha256, found.size)
 
 
-def _lock(source: _Source, part: BinaryIO, say: Say) -> None:
-    """Wait while another run fetches the same archive, as long as it gets on."""
-    size, moved, told = -1, time.monotonic(), False
-    while True:
-        with suppress(BlockingIOError):
-            fcntl.flock(part, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            return
-        if not told:
-            say(f"{source.path.name} is being fetched by another run; waiting for it")
-            told = True
-        now = os.fstat(part.fileno()).st_size
-        size, moved = (size, moved) if now == size else (now, time.monotonic())
-        if time.monotonic() - moved > STALLED:
-            hint = f"end the other run (`fuser {source.part}` names it), then run again; {BY_HAND}"
-            raise Failed(f"{source.part}: another run has fetched nothing for {STALLED:g} s", hint)
-        time.sleep(0.1)
-
-
-def _filled(source: _Source, part: BinaryIO, say: Say) -> Archive:
-    """Read to the end, going on where the link broke; hash what comes as it comes."""
-    total = hashlib.sha256()
-    part.seek(0)
-    while piece := part.read(CHUNK):
-        total.update(piece)
-    for attempt in range(1, ATTEMPTS + 1):
-        try:
-            total = _read(source, part, total, say)
-            return Archive(source.path, total.hexdigest(), part.tell())
-        except (OSError, http.client.HTTPException) as error:
-            final = isinstance(error, urllib.error.HTTPError) and error.code < 500
-            if final or attempt == ATTEMPTS:
-                raise _unreachable(source.url, error, part.tell()) from error
-            say(f"the download broke at {part.tell()} bytes ({error}); going on from there")
-    raise AssertionError("unreachable")
-
-
-def _read(source: _Source, part: BinaryIO, total: hashlib._Hash, say: Say) -> hashlib._Hash:
-    have = part.seek(0, os.SEEK_END)
-    try:
-        answer = _open(source.url, have, source.login)
-    except urllib.error.HTTPError as error:
-        if error.code != 416 or not have:
-            raise
-        # Nothing lies beyond what we have: it was complete, or is another file's.
-        return total
-    with answer:
-        if have and answer.status != 206:
-            part.truncate(0)
-            have, total = 0, hashlib.sha256()
-        length = answer.headers.get("Content-Length")
-        size = have + int(length) if length else None
-        told = time.monotonic()
+def _copy(source: _Source, file: IO[bytes], say: Say) -> None:
+    """Write the mirror's answer into a file, and say every few seconds how far it is."""
+    with _open(source.url, source.login) as answer:
+        size, told = answer.length, time.monotonic()
         while piece := answer.read1(CHUNK):
-            part.write(piece)
-            total.update(piece)
+            file.write(piece)
             if time.monotonic() - told > NEWS:
                 told = time.monotonic()
-                say(f"{source.path.name}: {_mib(part.tell())}{f' of {_mib(size)}' if size else ''}")
-        if size is not None and part.tell() < size:
-            raise http.client.IncompleteRead(b"", size - part.tell())
-    return total
+                say(f"{source.path.name}: {_mib(file.tell())}{f' of {_mib(size)}' if size else ''}")
+        if size is not None and file.tell() < size:
+            raise http.client.IncompleteRead(b"", size - file.tell())
 
 
 def _mib(size: int) -> str:
     return f"{size / 2**20:.1f} MiB"
 
 
-def _open(
-    url: str, start: int, login: Login | None = None, timeout: float = TIMEOUT
-) -> http.client.HTTPResponse:
-    """Ask for a file from byte `start` on; only http and https ever get here."""
-    headers = {"User-Agent": "etcdctl-remote", **({"Range": f"bytes={start}-"} if start else {})}
+def _open(url: str, login: Login | None, timeout: float = TIMEOUT) -> http.client.HTTPResponse:
+    """Ask for a file; only http and https ever get here."""
     try:
-        return mirror.ask(url, login, headers, timeout)
+        return mirror.ask(url, login, timeout)
     except ValueError:  # of a proxy's address; what it says has the password in it
         raise http.client.InvalidURL("the proxy's address") from None
 
 
-def _unreachable(url: str, error: Exception, have: int = 0) -> Problem:
+def _unreachable(url: str, error: Exception) -> Problem:
     """Say why nothing came: what is not there was asked for wrongly, all else is a failure that may pass."""
-    kept = f"; {have} bytes are kept" if have else ""
     if isinstance(error, urllib.error.HTTPError):
         seen = f"{url}: the server answered {error.code} {error.reason}"
         hint = f"is that release published there? Check `version` and `release.url`, {BY_HAND}"
@@ -340,7 +271,7 @@ def _unreachable(url: str, error: Exception, have: int = 0) -> Problem:
             return UsageError(f"{seen}; nothing was changed", hint)
         if error.code in UNKNOWN:
             return UsageError(f"{seen}; nothing was changed", WHO)
-        return Failed(f"{seen}{kept}", hint)
+        return Failed(seen, f"run again; {hint}")
     if isinstance(error, http.client.IncompleteRead):
         seen = f"the archive ended {error.expected} bytes early"
     else:
@@ -351,10 +282,7 @@ def _unreachable(url: str, error: Exception, have: int = 0) -> Problem:
             return UsageError(f"{url}: the address in $https_proxy or $http_proxy cannot be read", PROXY)
         if "failed: 407" in seen:
             return UsageError(f"{url}: {seen}; nothing was changed", WHO)
-    return Failed(
-        f"{url}{mirror.by_way(url)}: {seen}{kept}",
-        f"run again{', it goes on from there' if have else ''}, {BY_HAND}",
-    )
+    return Failed(f"{url}{mirror.by_way(url)}: {seen}", f"run again, {BY_HAND}")
 
 
 def _hashed(path: Path) -> Archive:

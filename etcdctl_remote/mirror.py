@@ -6,7 +6,6 @@ import http.client
 import netrc
 import urllib.request
 from base64 import b64encode
-from collections.abc import Mapping
 from contextlib import suppress
 from typing import IO, Any
 from urllib.parse import urlsplit
@@ -15,11 +14,9 @@ from .errors import UsageError
 from .secret import Login, Secret
 
 
-def ask(
-    url: str, login: Login | None, headers: Mapping[str, str], timeout: float
-) -> http.client.HTTPResponse:
+def ask(url: str, login: Login | None, timeout: float) -> http.client.HTTPResponse:
     """Open an address of http or https; HTTPError if the answer is no file."""
-    request = urllib.request.Request(url, headers=dict(headers))  # noqa: S310 (see `words.release_url`)
+    request = urllib.request.Request(url, headers={"User-Agent": "etcdctl-remote"})  # noqa: S310 (see `words.release_url`)
     opener = urllib.request.build_opener(_Introduced(url, login))
     answer: http.client.HTTPResponse = opener.open(request, timeout=timeout)
     return answer

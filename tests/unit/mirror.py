@@ -1,8 +1,7 @@
-"""A mirror of releases on the loopback that cuts answers short, sends elsewhere, or knows no ranges."""
+"""A mirror of releases on the loopback that cuts answers short, sends elsewhere, or wants a login."""
 
 from __future__ import annotations
 
-import re
 import ssl
 import threading
 from base64 import b64encode
@@ -15,10 +14,9 @@ class Mirror:
     """What the server gives, and what it was asked for."""
 
     files: dict[str, bytes] = field(default_factory=dict)
-    asked: list[tuple[str, str | None]] = field(default_factory=list)
+    asked: list[str] = field(default_factory=list)
     cut_at: list[int] = field(default_factory=list)
     """Break the next answers of the archive after so many bytes."""
-    ranges: bool = True
     status: int = 0
     redirect: dict[str, str] = field(default_factory=dict)
     url: str = ""
@@ -38,8 +36,7 @@ class Mirror:
         if not self._let_in(request):
             request.send_error(407 if self.proxy else self.denial)
             return
-        wanted = request.headers.get("Range")
-        self.asked.append((request.path.rpartition("/")[2], wanted))
+        self.asked.append(request.path.rpartition("/")[2])
         if request.path in self.redirect:
             request.send_response(302)
             request.send_header("Location", self.redirect[request.path])
@@ -50,15 +47,11 @@ class Mirror:
         if content is None or self.status:
             request.send_error(self.status or 404)
             return
-        start = int(re.findall(r"\d+", wanted)[0]) if wanted and self.ranges else 0
-        if wanted and self.ranges and start >= len(content):
-            request.send_error(416)
-            return
-        request.send_response(206 if start else 200)
-        request.send_header("Content-Length", str(len(content) - start))
+        request.send_response(200)
+        request.send_header("Content-Length", str(len(content)))
         request.end_headers()
         cut = self.cut_at.pop(0) if self.cut_at and request.path.endswith(".gz") else None
-        request.wfile.write(content[start:cut])
+        request.wfile.write(content[:cut])
         request.close_connection = True
 
 

@@ -1,9 +1,8 @@
-"""Archives over a loopback server: resumed, cut short, damaged, cached, and never unverified."""
+"""Archives over a loopback server: cut short, damaged, cached, and never unverified."""
 
 from __future__ import annotations
 
 import datetime
-import fcntl
 import hashlib
 import ipaddress
 import ssl
@@ -94,13 +93,6 @@ def pinned(mirror: Mirror, sum: str = SUM) -> ReleaseSpec:
     return ReleaseSpec(mirror.url, sha256={NAME: sum})
 
 
-def part_of(mirror: Mirror, tmp_path: Path) -> Path:
-    origin = hashlib.sha256(mirror.url.encode()).hexdigest()[:8]
-    folder = tmp_path / "cache" / origin / "v3.6.14"
-    folder.mkdir(parents=True, exist_ok=True)
-    return folder / f"{NAME}.part"
-
-
 def look(release: ReleaseSpec, tmp_path: Path) -> str:
     return module.look(release, VERSION, "amd64", tmp_path / "cache", lambda line: None)
 
@@ -109,7 +101,7 @@ def test_a_look_fetches_the_sums_only(secure: Mirror, get: Get, tmp_path: Path) 
     """That the archive could be had is known by the answer's head; once it is there, by its sum."""
     release = ReleaseSpec(secure.url)
     assert look(release, tmp_path) == f"{secure.url}/v3.6.14/{NAME} can be fetched"
-    assert [name for name, _ in secure.asked] == ["SHA256SUMS", NAME]
+    assert secure.asked == ["SHA256SUMS", NAME]
     assert list(tmp_path.rglob("*.gz*")) == []
     path = get(release).path
     assert look(release, tmp_path) == f"{path} is there, with the right sum"
@@ -167,7 +159,7 @@ def test_a_download_is_cached_and_verified_again(mirror: Mirror, get: Get) -> No
     """The second time nothing is fetched; the archive is the same, and was hashed."""
     first = get(pinned(mirror))
     assert (first.path.read_bytes(), first.sha256, first.size) == (CONTENT, SUM, len(CONTENT))
-    assert not first.path.with_name(f"{NAME}.part").exists()
+    assert list(first.path.parent.iterdir()) == [first.path]
     assert get(pinned(mirror)) == first
     assert len(mirror.asked) == 1
 
@@ -180,40 +172,6 @@ def test_a_rotten_cache_is_not_trusted(mirror: Mirror, get: Get) -> None:
     assert len(mirror.asked) == 2
 
 
-def test_a_broken_link_is_picked_up_where_it_broke(mirror: Mirror, get: Get) -> None:
-    """Twice cut short: only the rest is asked for each time."""
-    mirror.cut_at = [300_000, 700_000]
-    assert get(pinned(mirror)).sha256 == SUM
-    assert mirror.asked == [(NAME, None), (NAME, "bytes=300000-"), (NAME, "bytes=700000-")]
-
-
-def test_a_killed_download_goes_on_the_next_time(mirror: Mirror, get: Get, tmp_path: Path) -> None:
-    """What lay in the part file is kept and hashed, the rest is fetched."""
-    part_of(mirror, tmp_path).write_bytes(CONTENT[:1_000_000])
-    assert get(pinned(mirror)).path.read_bytes() == CONTENT
-    assert mirror.asked == [(NAME, "bytes=1000000-")]
-
-
-def test_a_part_that_was_complete_already(mirror: Mirror, get: Get, tmp_path: Path) -> None:
-    """Killed just before the rename: the server has nothing beyond, and the sum decides."""
-    part_of(mirror, tmp_path).write_bytes(CONTENT)
-    assert get(pinned(mirror)).sha256 == SUM
-
-
-def test_a_part_of_something_else_is_thrown_away(mirror: Mirror, get: Get, tmp_path: Path) -> None:
-    """A piece that does not fit costs one more download, not an error."""
-    part_of(mirror, tmp_path).write_bytes(b"z" * 500_000)
-    assert get(pinned(mirror)).path.read_bytes() == CONTENT
-    assert mirror.asked[-1] == (NAME, None)
-
-
-def test_a_server_without_ranges_starts_over(mirror: Mirror, get: Get, tmp_path: Path) -> None:
-    """200 instead of 206: the old piece is dropped, not doubled."""
-    mirror.ranges = False
-    part_of(mirror, tmp_path).write_bytes(CONTENT[:1000])
-    assert get(pinned(mirror)).path.read_bytes() == CONTENT
-
-
 def test_a_wrong_sum_is_said_with_both_sums_and_the_size(mirror: Mirror, get: Get) -> None:
     """Nothing lands in the cache; the next run starts from nothing."""
     with pytest.raises(Failed) as caught:
@@ -223,33 +181,25 @@ def test_a_wrong_sum_is_said_with_both_sums_and_the_size(mirror: Mirror, get: Ge
     assert get(pinned(mirror)).sha256 == SUM
 
 
-def test_an_archive_that_always_ends_early(
-    mirror: Mirror, get: Get, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """After some attempts it gives up, says how much is missing, and keeps what it has."""
-    monkeypatch.setattr(module, "ATTEMPTS", 2)
-    mirror.cut_at = [100, 200]
-    with pytest.raises(Failed, match=rf"ended {len(CONTENT) - 200} bytes early; 200 bytes are kept"):
+def test_an_archive_that_ends_early(mirror: Mirror, get: Get, tmp_path: Path) -> None:
+    """The error says how much is missing; nothing is kept, and the next run fetches all of it."""
+    mirror.cut_at = [200]
+    with pytest.raises(Failed, match=f"ended {len(CONTENT) - 200} bytes early") as caught:
         get(pinned(mirror))
-    assert part_of(mirror, tmp_path).read_bytes() == CONTENT[:200]
+    assert caught.value.hint.startswith("run again")
+    assert list(tmp_path.glob("cache/*/*/*")) == []
+    assert get(pinned(mirror)).path.read_bytes() == CONTENT
 
 
-@pytest.mark.parametrize(
-    ("status", "attempts", "code"), [(404, 1, 2), (410, 1, 2), (403, 1, 1), (500, 4, 1), (503, 4, 1)]
-)
-def test_what_the_server_answered_is_said(
-    mirror: Mirror, get: Get, status: int, attempts: int, code: int
-) -> None:
-    """A refusal is final, a server in trouble is asked again; the way out is to fetch by hand.
-
-    A release that is not there is bad input, exit 2; all else may pass, exit 1.
-    """
+@pytest.mark.parametrize(("status", "code"), [(404, 2), (410, 2), (403, 1), (500, 1), (503, 1)])
+def test_what_the_server_answered_is_said(mirror: Mirror, get: Get, status: int, code: int) -> None:
+    """The server is asked once. A release that is not there is bad input, exit 2; all else may pass, exit 1."""
     mirror.status = status
     with pytest.raises(Problem, match=f"the server answered {status}") as caught:
         get(pinned(mirror))
     assert caught.value.exit_code == code
     assert ("nothing was changed" in caught.value.message) == (code == 2)
-    assert len(mirror.asked) == attempts
+    assert len(mirror.asked) == 1
     assert "release: {archive: " in caught.value.hint
 
 
@@ -282,9 +232,9 @@ def test_sums_over_https(secure: Mirror, get: Get) -> None:
     """Without a pinned sum SHA256SUMS decides; it is asked for anew each time."""
     release = ReleaseSpec(secure.url)
     assert get(release).sha256 == SUM
-    assert [name for name, _ in secure.asked] == ["SHA256SUMS", NAME]
+    assert secure.asked == ["SHA256SUMS", NAME]
     assert get(release).sha256 == SUM
-    assert [name for name, _ in secure.asked] == ["SHA256SUMS", NAME, "SHA256SUMS"]
+    assert secure.asked == ["SHA256SUMS", NAME, "SHA256SUMS"]
 
 
 def test_a_cache_that_was_changed_with_its_sums(secure: Mirror, get: Get) -> None:
@@ -306,20 +256,6 @@ def test_a_cache_without_a_network(secure: Mirror, get: Get) -> None:
     path.unlink()
     with pytest.raises(Failed, match="503"):
         get(release)
-
-
-def test_a_stalled_download_of_another_run(
-    mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Said at once, and not waited for without end."""
-    monkeypatch.setattr(module, "STALLED", 0.2)
-    part = part_of(mirror, tmp_path)
-    said: list[str] = []
-    with part.open("ab") as other:
-        fcntl.flock(other, fcntl.LOCK_EX)
-        with pytest.raises(Failed, match=r"another run has fetched nothing for 0\.2 s"):
-            acquire(pinned(mirror), VERSION, "amd64", tmp_path / "cache", said.append)
-    assert said == [f"{NAME} is being fetched by another run; waiting for it"]
 
 
 def test_a_release_that_was_published_again(secure: Mirror, get: Get) -> None:
@@ -354,8 +290,8 @@ def test_sums_without_our_archive(secure: Mirror, get: Get) -> None:
         get(ReleaseSpec(secure.url))
 
 
-def test_two_runs_at_once_fetch_once(mirror: Mirror, tmp_path: Path) -> None:
-    """The second waits for the first and takes its archive."""
+def test_two_runs_at_once(mirror: Mirror, tmp_path: Path) -> None:
+    """Each ends with the whole archive."""
     found: list[Archive] = []
 
     def run() -> None:
@@ -369,7 +305,6 @@ def test_two_runs_at_once_fetch_once(mirror: Mirror, tmp_path: Path) -> None:
     assert len(found) == 4
     assert all(archive == found[0] for archive in found)
     assert found[0].path.read_bytes() == CONTENT
-    assert len(mirror.asked) == 1
 
 
 def test_progress_is_told(mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

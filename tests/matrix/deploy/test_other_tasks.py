@@ -43,7 +43,7 @@ def test_membership_and_version_are_other_tasks(lab3: Lab, release: Callable[[st
         assert done.code == 0, done
         drive.tells(done, f"fetching {mirror.url}/v3.6.14/{archive.name}")
         assert "nothing to do" in drive.run(lab3, "deploy", "-y", env=cache).out
-        assert [name for name, _ in mirror.asked] == [archive.name]
+        assert mirror.asked == [archive.name]
     finally:
         server.shutdown()
         server.server_close()
