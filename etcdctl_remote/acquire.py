@@ -108,8 +108,7 @@ def look(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Sa
     if release.archive:
         return f"{_local(release, version, arch).path} is there, with the right sum"
     path = _place(release, version, arch, cache)
-    pin = names.pinned(release, version, arch)
-    expected = pin or _told_sum(release, version, path, say)
+    expected = names.pinned(release, version, arch) or _told_sum(release, version, path, say)
     if path.exists() and _hashed(path).sha256 == expected:
         return f"{path} is there, with the right sum"
     url = names.archive_url(release, version, arch)
@@ -117,21 +116,7 @@ def look(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Sa
         _open(url, release.login).close()
     except (OSError, http.client.HTTPException) as error:
         raise _unreachable(url, error) from error
-    if pin:
-        _hold_against_sums(release, version, _Source(url, path, pin))
     return f"{url} can be fetched"
-
-
-def _hold_against_sums(release: ReleaseSpec, version: Version, source: _Source) -> None:
-    """Refuse a pinned sum other than the mirror's own, if that can be read."""
-    try:
-        told = _fetched_sum(release, version, source.path, QUICK)
-    except (Failed, UsageError):
-        return
-    if told != source.sha256:
-        sums = names.sums_url(release, version)
-        seen = f"  expected {source.sha256} (release.sha256)\n  seen     {told} ({sums})"
-        raise Failed(f"{source.url}: wrong checksum\n{seen}", WRONG_SUM)
 
 
 def _place(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Path:

@@ -123,16 +123,10 @@ def test_a_look_says_what_a_deploy_would(mirror: Mirror, secure: Mirror, get: Ge
         assert str(looks.value) == str(deploys.value)
 
 
-def test_a_look_holds_a_pinned_sum_against_the_mirrors(
-    mirror: Mirror, secure: Mirror, tmp_path: Path
-) -> None:
-    """Another one is told with both; where the mirror has none, the pin is believed until the download."""
-    with pytest.raises(Failed, match="wrong checksum") as caught:
-        look(pinned(secure, "0" * 64), tmp_path)
-    assert f"expected {'0' * 64} (release.sha256)" in caught.value.message
-    assert f"seen     {SUM} ({secure.url}/v3.6.14/SHA256SUMS)" in caught.value.message
+def test_a_look_leaves_a_pinned_sum_to_the_download(secure: Mirror, tmp_path: Path) -> None:
+    """The mirror's own sums are not asked for."""
     assert look(pinned(secure), tmp_path).endswith("can be fetched")
-    assert look(pinned(mirror, "0" * 64), tmp_path).endswith("can be fetched")
+    assert secure.asked == [NAME]
 
 
 def test_names_of_the_official_layout() -> None:
