@@ -7,11 +7,8 @@ followed through the four chains that it passes. Rules of a host decide what is 
 from __future__ import annotations
 
 import re
-import shlex
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from ipaddress import ip_address, ip_network
 from typing import Literal
 
 from .. import scripts
@@ -23,6 +20,9 @@ Side = Literal["INPUT", "OUTPUT"]
 LOOK = Command(scripts.load("preflight/firewall"), about="look at the firewall", writes=False, timeout=10)
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,63}")
+_TARGET = re.compile(r" -[jg] (\S+)")
+_PASSING = frozenset(("", "ACCEPT", "RETURN", "LOG", "NFLOG", "MARK", "CONNMARK"))
+"""Targets that are no chain: a later rule may still drop the packet."""
 _SERVICES = frozenset(("ufw", "firewalld"))
 """Those that keep their rules in chains of their own."""
 
@@ -87,7 +87,7 @@ def read(lines: Iterable[str]) -> Rules:
 
 
 def opening(source: End, target: End, port: int) -> Iterator[tuple[str, str]]:
-    """Yield node and command for each chain that keeps `source` from that port of `target`."""
+    """Yield node and command for each chain that may keep `source` from that port of `target`."""
     first = Packet(source.address, target.address, port)
     back = Packet(target.address, source.address, port, answer=True)
     passed: tuple[tuple[End, Side, Packet], ...] = (
@@ -119,90 +119,19 @@ def _inserted(end: End, side: Side, packet: Packet) -> Iterator[str]:
 
 
 def closed(end: End, side: Side, packet: Packet) -> bool:
-    """Whether the rules of iptables drop a packet, as far as can be told; chains of a service are the service's."""
-    policy = False
-    for line in end.rules.tables.get(packet.tables, ()):
-        words = _split(line)
-        if words[:1] == [f":{side}"]:
-            policy = words[1:2] == ["DROP"]
-        if words[:2] != ["-A", side] or (fits := _fits(words[2:], packet)) is False:
+    """Whether a chain of iptables may drop a packet; the chains of ufw and firewalld are left to them.
+
+    The conditions of a rule are not evaluated: one ACCEPT too many opens only what etcd needs anyway.
+    """
+    rules = end.rules.tables.get(packet.tables, ())
+    for rule in (rule for rule in rules if rule.startswith(f"-A {side} ")):
+        target = found[1] if (found := _TARGET.search(rule)) else ""
+        if packet.answer and "--dport" in rule:
             continue
-        target = _after(words, "-j") or _after(words, "-g")
         if target in ("DROP", "REJECT"):
             return True
-        if fits and target in ("ACCEPT", "RETURN"):
-            return policy and target == "RETURN"
+        if packet.answer and target == "ACCEPT" and "ESTABLISHED" in rule:
+            return False
         if target not in _PASSING and end.services & _SERVICES:
             return False
-    return policy
-
-
-_PASSING = frozenset(("", "ACCEPT", "RETURN", "LOG", "NFLOG", "MARK", "CONNMARK"))
-"""Targets after which the next rule is read, at least for packets of which it is not certain that they fit."""
-
-
-def _split(line: str) -> list[str]:
-    try:
-        return shlex.split(line)
-    except ValueError:
-        return []
-
-
-def _after(words: Sequence[str], option: str) -> str:
-    return words[words.index(option) + 1] if option in words[:-1] else ""
-
-
-def _fits(words: Sequence[str], packet: Packet) -> bool | None:
-    """Whether a rule is about such a packet; None: perhaps, it asks for more than is known here."""
-    certain, turned = True, False
-    rest = iter(words)
-    for option in rest:
-        if option == "!":
-            turned = True
-            continue
-        if option in ("-j", "-g"):
-            break
-        if not option.startswith("-"):
-            continue
-        found = _one(option, next(rest, ""), packet)
-        if found is not None and found == turned:
-            return False
-        certain, turned = certain and found is not None, False
-    return certain or None
-
-
-def _one(option: str, value: str, packet: Packet) -> bool | None:
-    """Whether one condition holds; None where that cannot be told."""
-    with suppress(ValueError):
-        match option:
-            case "-m" | "--comment":
-                return True
-            case "-s":
-                return ip_address(packet.source) in ip_network(value, strict=False)
-            case "-d":
-                return ip_address(packet.target) in ip_network(value, strict=False)
-            case "-p":
-                return value in ("tcp", "all")
-            case "-i" | "-o" if value == "lo":
-                return False
-            case "--dport" | "--dports":
-                return _holds(value, _CHOSEN if packet.answer else packet.port)
-            case "--sport" | "--sports":
-                return _holds(value, packet.port if packet.answer else _CHOSEN)
-            case "--ctstate" | "--state":
-                return ("ESTABLISHED" if packet.answer else "NEW") in value.split(",")
-            case "--tcp-flags" if value == "FIN,SYN,RST,ACK":
-                return not packet.answer
-    return None
-
-
-_CHOSEN = 40_000
-"""Stands for the port that a kernel chooses for whoever dials."""
-
-
-def _holds(ports: str, port: int) -> bool:
-    """Whether a port is among `2380`, `2379:2380` or `22,2380`."""
-    return any(
-        int(first) <= port <= int(last or first)
-        for first, _, last in (each.partition(":") for each in ports.split(","))
-    )
+    return any(rule.startswith(f":{side} DROP") for rule in rules)

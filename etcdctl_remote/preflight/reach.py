@@ -98,12 +98,15 @@ def _ways_in(
     if not (nodes := _commands(cluster, facts, ways)):
         target, sources = ways[0].target, [cluster.node(way.source) for way in ways]
         return {target: open_port(facts.get(target), sources, ways[0].port)}
-    saved = "then save the rules as that host does, or a reboot brings back the old ones"
+    saved = (
+        "then save the rules as that host does, or a reboot brings back the old ones. "
+        "If the port stays closed, open it in the firewall between the hosts"
+    )
     return {node: f"On {node}: `{'; '.join(commands[node])}`; {saved}" for node in nodes}
 
 
 def _commands(cluster: ClusterSpec, facts: Mapping[str, Facts], ways: Iterable[Way]) -> dict[str, list[str]]:
-    """List by host what opens these ways, against the very rules that close them."""
+    """List by host what opens these ways, in each chain that may close them."""
     found: dict[str, dict[str, None]] = {}
     for way in ways:
         source, target = _end(cluster, facts, way.source), _end(cluster, facts, way.target)
