@@ -63,4 +63,9 @@ def test_the_same_in_a_checkout(tmp_path: Path) -> None:
 def test_a_mistyped_word_in_a_checkout() -> None:
     """As the installed program says it; Invoke's exit code stays."""
     done = subprocess.run([*CHECKOUT, "deply"], cwd=ROOT, capture_output=True, text=True, env=environment())
-    assert (done.returncode, done.stderr) == (1, "No idea what 'deply' is!\ndid you mean `deploy`?\n")
+    assert done.returncode == 1
+    assert done.stderr.splitlines() == [
+        "No idea what 'deply' is!",
+        "did you mean `deploy`?",
+        "usage: `invoke TASK FLAGS`; `invoke --list` lists the tasks",
+    ]
