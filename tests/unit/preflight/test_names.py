@@ -75,14 +75,11 @@ def test_another_hosts_name_that_leads_home_fails() -> None:
     assert "this host itself: n1 is not found; put 10.226.82.11 in its place" in one.message
 
 
-def test_a_name_that_one_host_takes_for_another_address_is_named_there() -> None:
-    """A stale line: who is right is told by the member's own address, else by the most."""
-    (one,) = odd({"n3": {"n1.example": ("10.0.0.9",)}}, lines=((7, "10.0.0.9 n1.example"),))
-    assert (one.node, one.result) == ("n3", Result.WARN)
-    assert (
-        "is 10.0.0.9 here (line 7 of /etc/hosts: `10.0.0.9 n1.example`), and 10.226.82.11 on others"
-        in one.message
-    )
+def test_a_name_that_one_host_takes_for_another_address_is_shown() -> None:
+    """The network probe judges it: it dials the name."""
+    found = judged({"n3": {"n1.example": ("10.0.0.9",)}})[-1]
+    assert (found.node, found.result) == ("n3", Result.PASS)
+    assert "n1.example is 10.0.0.9" in found.message
 
 
 def test_behind_nat_a_host_may_know_its_own_address_and_others_the_outer_one() -> None:
