@@ -1,7 +1,0 @@
-#!/bin/sh
-# Print the addresses of names.
-# Arguments: the names.
-# Writes: nothing.
-
-for name do getent ahosts "$name"; done
-exit 0
