@@ -21,7 +21,7 @@ NEEDED = (
 )
 """What deploy runs on a host, here and in the floors above and below."""
 OPTIONAL = "bash ip systemd-socket-activate"
-FIREWALLS = ("ufw", "firewalld", "nftables")
+FIREWALLS = ("ufw", "firewalld")
 
 
 def host_names(cluster: ClusterSpec) -> tuple[str, ...]:

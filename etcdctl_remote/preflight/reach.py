@@ -123,7 +123,7 @@ def _end(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> End:
 
 
 def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> str:
-    """Say how the usual firewalls are told to let it in; only the active one's if we know it."""
+    """Say how ufw or firewalld is told to let it in, if one of them is active."""
     froms = [node.bind for node in sources]
     active = target.firewalls if target else frozenset()
     rich = "firewall-cmd --permanent --add-rich-rule='rule family={} source address={} port port={} protocol=tcp accept'"
@@ -133,19 +133,14 @@ def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> s
             *(rich.format("ipv6" if ":" in one else "ipv4", one, port) for one in froms),
             "firewall-cmd --reload",
         ],
-        "nftables": [
-            f"nft add rule inet filter input {'ip6' if ':' in one else 'ip'} saddr {one} tcp dport {port} accept"
-            for one in froms
-        ],
     }
     chosen = [name for name in commands if name in active]
     where = target.node if target else "the target"
     if chosen:
         return f"On {where}: " + "; ".join(commands[chosen[0]])
-    shown = " | ".join(lines[0] for lines in commands.values())
     return (
-        f"No firewall service is active on {where} itself: look at `nft list ruleset`, `iptables -S`, "
-        f"and at what lies between; e.g. {shown}"
+        f"No rule that closes it was found on {where}: open it in the firewall between the hosts, "
+        "or look at `nft list ruleset` and `iptables -S` there"
     )
 
 

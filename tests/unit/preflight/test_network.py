@@ -145,9 +145,8 @@ def test_the_fix_is_in_the_words_of_the_active_firewall() -> None:
     assert "ufw allow from 10.0.0.1 to any port 2380 proto tcp; ufw allow from fd00::1" in ufw
     assert "firewall-cmd" not in ufw
     assert "family=ipv6" in open_port(replace(fresh(), firewalls=frozenset({"firewalld"})), nodes, 2380)
-    assert "ip6 saddr fd00::1" in open_port(replace(fresh(), firewalls=frozenset({"nftables"})), nodes, 2380)
     unknown = open_port(None, nodes, 2380)
-    assert all(name in unknown for name in ("ufw", "firewall-cmd", "nft"))
+    assert "open it in the firewall between the hosts" in unknown
 
 
 def test_a_strange_source_fails_with_the_address_the_names_and_the_fix() -> None:
