@@ -16,15 +16,14 @@ import socket
 import subprocess
 import tarfile
 import tempfile
-import urllib.error
 import urllib.parse
-import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from ..acquire import acquire
 from ..desired.inventory.model import ReleaseSpec, Version
-from ..errors import Failed
+from ..errors import Failed, Problem
 from .machine import Say, arch, debian_mirror, need, quiet, sh
 
 BUILT_WITH_GO = ("3.5.33", "3.6.14", "3.7.1")
@@ -45,6 +44,10 @@ def cache() -> Path:
 def archive_name(version: str, machine: str = "") -> str:
     """The official name of the archive for an architecture, this machine's by default."""
     return f"etcd-v{version}-linux-{machine or arch()}.tar.gz"
+
+
+def _machine_of(name: str) -> str:
+    return name.removesuffix(".tar.gz").rpartition("-")[2]
 
 
 def pattern(dest: Path | None = None) -> str:
@@ -102,8 +105,8 @@ def _obtain(version: str, archive: Path, say: Say) -> None:
         with tempfile.TemporaryDirectory(prefix=".making-", dir=archive.parent) as work:
             try:
                 source(version, archive.name, Path(work), say)
-            except (Failed, OSError) as error:
-                reasons[name] = error.message if isinstance(error, Failed) else str(error)
+            except (Problem, OSError) as error:
+                reasons[name] = error.message if isinstance(error, Problem) else str(error)
                 continue
             _publish(Path(work), archive)
             say(f"etcd {version} is ready, from: {name}")
@@ -131,17 +134,9 @@ def _publish(work: Path, archive: Path) -> None:
 
 def _official(version: str, name: str, work: Path, say: Say) -> None:
     """Download, given that the address answers at all: where there is no route, say so fast."""
-    base = ReleaseSpec().url
-    host = urllib.parse.urlsplit(base).hostname or ""
-    _answers(host)
-    say(f"downloading {name}")
-    sums = _get(f"{base}/v{version}/SHA256SUMS").decode("ascii")
-    wanted = next((line.split()[0] for line in sums.splitlines() if line.endswith(name)), None)
-    if wanted is None:
-        raise Failed(f"SHA256SUMS of {version} has no {name}")
-    (work / name).write_bytes(_get(f"{base}/v{version}/{name}"))
-    if _sha256(work / name) != wanted:
-        raise Failed(f"{name} is not what SHA256SUMS says")
+    official = ReleaseSpec()
+    _answers(urllib.parse.urlsplit(official.url).hostname or "")
+    acquire(official, Version.parse(version), _machine_of(name), work, say).path.replace(work / name)
 
 
 def _answers(host: str) -> None:
@@ -149,15 +144,6 @@ def _answers(host: str) -> None:
         socket.create_connection((host, 443), OFFICIAL_SECONDS).close()
     except OSError as error:
         raise Failed(f"{host} does not answer: {error}") from error
-
-
-def _get(url: str) -> bytes:
-    try:
-        with urllib.request.urlopen(url, timeout=30) as answer:  # noqa: S310 - always https
-            body: bytes = answer.read()
-            return body
-    except urllib.error.URLError as error:
-        raise Failed(f"{url}: {error.reason}") from error
 
 
 # -- Go modules ----------------------------------------------------------------------------
@@ -172,7 +158,7 @@ def _go(version: str, name: str, work: Path, say: Say) -> None:
     if Version.parse(version) < Version(3, 5, 0):
         raise Failed("there are no modules by path before 3.5")
     go = need_go()
-    machine = name.removesuffix(".tar.gz").rpartition("-")[2]
+    machine = _machine_of(name)
     say(f"building etcd {version} for {machine} from Go modules (minutes, once)")
     source = work / "source"
     source.mkdir()
