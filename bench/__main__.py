@@ -12,6 +12,7 @@ from pathlib import Path
 from etcdctl_remote.errors import Problem
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab import releases
+from tests.lab import owners
 
 from . import table
 from .program import CHECKOUT, Program
@@ -42,9 +43,9 @@ def measure(wanted: argparse.Namespace, folder: Path) -> table.Samples:
             print(f"· {line}", file=sys.stderr, flush=True)
 
     archive = releases.ensure(VERSION, say=say)
-    labs.sweep(say)
+    owners.sweep(say)
     try:
-        lab = labs.up(NAME, labs.Shape(owner=labs.me()), folder, VERSION, say)
+        lab = labs.up(NAME, labs.Shape(owner=owners.me()), folder, VERSION, say)
         watch = Stopwatch(lab, folder)
         program = Program(tuple(shlex.split(wanted.program)) or CHECKOUT, lab.inventory)
         bench = Bench(watch, program, floor_of(watch, archive), say)

@@ -26,7 +26,7 @@ from etcdctl_remote.lab import nodes as labs
 from tests import shells
 from tests.cluster import matrix, secrets, stock
 from tests.cluster.pairs import PAIRS
-from tests.lab import faults
+from tests.lab import faults, owners
 
 # An example may take long, to make and to run, on a machine that nodes and other tests share.
 settings.register_profile("unhurried", deadline=None, suppress_health_check=[HealthCheck.too_slow])
@@ -137,10 +137,10 @@ def lab_pool(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Pool]:
     Each worker of a run that goes side by side has its own; the first one sweeps for all.
     """
     if os.environ.get("PYTEST_XDIST_WORKER", "gw0") == "gw0":
-        labs.sweep()
+        owners.sweep()
     made: dict[str, labs.Lab] = {}
     state = tmp_path_factory.mktemp("labs")
-    owner = labs.me()
+    owner = owners.me()
 
     def take(shape: labs.Shape, number: int) -> labs.Lab:
         key = f"{shape} {number}"

@@ -6,12 +6,11 @@ A lab belongs to the folder that holds its files: its name is known there, and a
 from __future__ import annotations
 
 import contextlib
-import os
 import re
 import shutil
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from ..errors import Failed, Refused, UsageError
 from . import access, image
@@ -24,7 +23,7 @@ from .scripts import script
 if TYPE_CHECKING:
     from docker.models.containers import Container
 
-__all__ = ["Lab", "Node", "Shape", "down", "find", "list_labs", "me", "sweep", "up"]
+__all__ = ["Lab", "Node", "Shape", "down", "find", "list_labs", "up"]
 
 DEFAULT_STATE = Path(".lab")
 
@@ -115,41 +114,6 @@ def _remove(container: Container) -> None:
 
     with contextlib.suppress(NotFound):
         container.remove(force=True, v=True)
-
-
-def me() -> str:
-    """Name this process so that another can tell whether it still runs: pid and start time."""
-    return f"{os.getpid()}:{_started(os.getpid())}"
-
-
-def sweep(say: Say = quiet) -> None:
-    """Remove the labs of test runs that have ended without doing so themselves."""
-    client = answering()
-    if client is None:
-        return
-    things = [
-        *client.containers.list(all=True, ignore_removed=True, filters={"label": f"{LABEL}.owner"}),
-        *client.networks.list(filters={"label": f"{LABEL}.owner"}),
-    ]
-    for name, folder, owner in sorted({_owner(thing) for thing in things}):
-        pid, _, started = owner.partition(":")
-        if owner and _started(int(pid)) != started:
-            down(name, say, state=Path(folder).parent)
-            say(f"lab {name} of a run that has ended is gone")
-
-
-def _owner(thing: Any) -> tuple[str, str, str]:
-    labels = thing.attrs.get("Labels") or thing.attrs["Config"]["Labels"]
-    return labels[LABEL], labels[STATE], labels[f"{LABEL}.owner"]
-
-
-def _started(pid: int) -> str:
-    """A process's start time in clock ticks since boot; empty if there is no such process."""
-    try:
-        stat = Path(f"/proc/{pid}/stat").read_text(encoding="utf-8", errors="replace")
-    except OSError:
-        return ""
-    return stat.rpartition(")")[2].split()[19]
 
 
 # -- starting ------------------------------------------------------------------------------

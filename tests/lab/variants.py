@@ -41,7 +41,7 @@ def proxies(node: Node) -> None:
 
 
 def architecture(node: Node, machine: str) -> None:
-    """Have a node say that it is of another architecture, `aarch64`: see `machine.emulate`."""
+    """Have a node say that it is of another architecture, `aarch64`: see `emulation.emulate`."""
     execute(
         node,
         script("architecture"),

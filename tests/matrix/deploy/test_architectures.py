@@ -12,7 +12,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from tests.cluster import drive
 from tests.conftest import NEWEST
-from tests.lab import variants
+from tests.lab import emulation, variants
 
 pytestmark = [pytest.mark.alone, pytest.mark.cluster]
 
@@ -32,7 +32,7 @@ def test_a_mixed_cluster(lab3: Lab) -> None:
     here = machine.arch()
     there = "arm64" if here == "amd64" else "amd64"
     try:
-        machine.emulate(there)
+        emulation.emulate(there)
         releases.ensure(NEWEST, machine=there)
     except Failed as error:
         pytest.skip(str(error))

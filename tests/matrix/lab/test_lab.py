@@ -15,7 +15,7 @@ from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.lab import access, image, nodes
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.machine import sh
-from tests.lab import faults, variants
+from tests.lab import faults, owners, variants
 
 pytestmark = pytest.mark.cluster
 
@@ -275,8 +275,8 @@ def test_up_is_idempotent_and_refuses_another_shape(
     tmp_path: Path, lab_pool: object, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A second `up` of the same lab gives it back, starts what was off; another shape is refused."""
-    name = f"again-{nodes.me().partition(':')[0]}"
-    shape = nodes.Shape(nodes=1, owner=nodes.me())
+    name = f"again-{owners.me().partition(':')[0]}"
+    shape = nodes.Shape(nodes=1, owner=owners.me())
     try:
         first = nodes.up(name, shape, tmp_path)
         files = {path.name: path.stat().st_mode & 0o777 for path in (first.state, first.key, first.password)}
@@ -288,7 +288,7 @@ def test_up_is_idempotent_and_refuses_another_shape(
         assert str(first.password) in said[-1]
         assert ssh(first, first.nodes[0], "true").returncode == 0
         with pytest.raises(Refused, match="stands already, with 1 debian12 nodes"):
-            nodes.up(name, nodes.Shape(nodes=2, owner=nodes.me()), tmp_path)
+            nodes.up(name, nodes.Shape(nodes=2, owner=owners.me()), tmp_path)
         assert name in {lab.name for lab in nodes.list_labs()}
         first.password.unlink()  # as a lab of a former release has it
         nodes.up(name, shape, tmp_path, say=said.append)
@@ -302,11 +302,11 @@ def test_up_is_idempotent_and_refuses_another_shape(
 
 def test_sweep_removes_only_labs_of_dead_runs(tmp_path: Path, lab_pool: object) -> None:
     """A lab whose test run has died is removed; one of a living run, or of nobody's, stays."""
-    mine, dead = (f"{kind}-{nodes.me().partition(':')[0]}" for kind in ("mine", "dead"))
+    mine, dead = (f"{kind}-{owners.me().partition(':')[0]}" for kind in ("mine", "dead"))
     try:
-        nodes.up(mine, nodes.Shape(nodes=1, owner=nodes.me()), tmp_path)
+        nodes.up(mine, nodes.Shape(nodes=1, owner=owners.me()), tmp_path)
         nodes.up(dead, nodes.Shape(nodes=1, owner="4194303:1"), tmp_path)
-        nodes.sweep()
+        owners.sweep()
         assert nodes.find(dead, tmp_path) is None
         assert nodes.find(mine, tmp_path) is not None
     finally:

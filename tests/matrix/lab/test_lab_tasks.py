@@ -10,6 +10,7 @@ import pytest
 
 from etcdctl_remote.lab import nodes
 from tests.cluster.drive import PROGRAM, ROOT
+from tests.lab import owners
 
 pytestmark = pytest.mark.cluster
 
@@ -27,7 +28,7 @@ def run(folder: Path, *words: str) -> str:
 
 def test_a_lab_by_its_tasks(tmp_path: Path, lab_pool: object) -> None:
     """up, list, a cluster on its inventory, down: as the README has it, in a folder of one's own."""
-    name = f"tasks-{nodes.me().partition(':')[0]}"
+    name = f"tasks-{owners.me().partition(':')[0]}"
     inventory = str(tmp_path / ".lab" / name / "inventory.yaml")
     try:
         assert f"`deploy -i {inventory}`" in run(tmp_path, "lab.up", "--nodes", "1", "--name", name)
@@ -46,7 +47,7 @@ def test_a_lab_by_its_tasks(tmp_path: Path, lab_pool: object) -> None:
 
 def test_a_lab_belongs_to_its_folder(tmp_path: Path, lab_pool: object) -> None:
     """Two checkouts have a lab of the same name each; neither sees, takes up or removes the other's."""
-    name = f"both-{nodes.me().partition(':')[0]}"
+    name = f"both-{owners.me().partition(':')[0]}"
     ours, theirs = tmp_path / "ours", tmp_path / "theirs"
     try:
         for folder in (ours, theirs):

@@ -1,6 +1,6 @@
 """Make this machine ready for the demo or the tests: engine, node images, etcd releases.
 
-`python -m etcdctl_remote.lab.prepare demo|test|matrix`; what is there already is only checked.
+`python -m tests.lab.prepare demo|test|matrix`; what is there already is only checked.
 """
 
 from __future__ import annotations
@@ -10,9 +10,10 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from ..errors import Failed, Problem
-from . import engine, image, releases
-from .machine import Say, arch, emulate, need
+from etcdctl_remote.errors import Failed, Problem
+from etcdctl_remote.lab import engine, image, releases
+from etcdctl_remote.lab.machine import Say, arch, need
+from tests.lab.emulation import emulate
 
 
 def demo(say: Say) -> None:
@@ -65,7 +66,7 @@ TARGETS: dict[str, Callable[[Say], None]] = {"demo": demo, "test": test, "matrix
 def main(argv: list[str]) -> int:
     """Run one target; its progress goes to stderr."""
     if len(argv) != 1 or argv[0] not in TARGETS:
-        sys.stderr.write(f"usage: python -m etcdctl_remote.lab.prepare {'|'.join(TARGETS)}\n")
+        sys.stderr.write(f"usage: python -m tests.lab.prepare {'|'.join(TARGETS)}\n")
         return 2
     try:
         TARGETS[argv[0]](lambda line: print(f"· {line}", file=sys.stderr, flush=True))

@@ -1,0 +1,47 @@
+"""Labs of test runs carry their run's process, so that a later run removes what a killed one left."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from typing import Any
+
+from etcdctl_remote.lab.engine import answering
+from etcdctl_remote.lab.hosts import LABEL, STATE
+from etcdctl_remote.lab.machine import Say, quiet
+from etcdctl_remote.lab.nodes import down
+
+
+def me() -> str:
+    """Name this process so that another can tell whether it still runs: pid and start time."""
+    return f"{os.getpid()}:{_started(os.getpid())}"
+
+
+def sweep(say: Say = quiet) -> None:
+    """Remove the labs of test runs that have ended without doing so themselves."""
+    client = answering()
+    if client is None:
+        return
+    things = [
+        *client.containers.list(all=True, ignore_removed=True, filters={"label": f"{LABEL}.owner"}),
+        *client.networks.list(filters={"label": f"{LABEL}.owner"}),
+    ]
+    for name, folder, owner in sorted({_owner(thing) for thing in things}):
+        pid, _, started = owner.partition(":")
+        if owner and _started(int(pid)) != started:
+            down(name, say, state=Path(folder).parent)
+            say(f"lab {name} of a run that has ended is gone")
+
+
+def _owner(thing: Any) -> tuple[str, str, str]:
+    labels = thing.attrs.get("Labels") or thing.attrs["Config"]["Labels"]
+    return labels[LABEL], labels[STATE], labels[f"{LABEL}.owner"]
+
+
+def _started(pid: int) -> str:
+    """A process's start time in clock ticks since boot; empty if there is no such process."""
+    try:
+        stat = Path(f"/proc/{pid}/stat").read_text(encoding="utf-8", errors="replace")
+    except OSError:
+        return ""
+    return stat.rpartition(")")[2].split()[19]
