@@ -34,8 +34,6 @@ class Place:
     """The file system a path of ours is on, or will be. Sizes in bytes."""
 
     path: str
-    near: str
-    """The nearest directory that exists, links resolved."""
     mount: str
     free: int
     inodes: int | None
@@ -306,15 +304,14 @@ def _places(cluster: ClusterSpec, said: Mapping[str, list[str]]) -> dict[str, Pl
         "/etc/systemd/system",
     )
     mounts = {line.split(" ", 2)[0]: line.split(" ", 2) for line in said.get("mounts", [])}
-    rows = zip(*(said.get(name, []) for name in ("near", "places", "inodes", "types")), strict=False)
+    rows = zip(*(said.get(name, []) for name in ("places", "inodes", "types")), strict=False)
     found: dict[str, Place] = {}
-    for path, (near, blocks, inodes, type_) in zip(wanted, rows, strict=False):
+    for path, (blocks, inodes, type_) in zip(wanted, rows, strict=False):
         fields, mount = blocks.split(), blocks.partition("% ")[2]
         _, kind, options = mounts.get(mount, ["", type_, ""])
         left = inodes.split()
         found[path] = Place(
             path=path,
-            near=near,
             mount=mount,
             free=untrusted.digits(fields[3]) * 1024,
             inodes=untrusted.digits(left[3]) if left[3] != "-" and left[1] != "0" else None,

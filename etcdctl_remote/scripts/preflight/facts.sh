@@ -78,7 +78,6 @@ for p do set -- "$@" "$(near "$p")"; done; shift 6
 df -Pk -- "$@" | sed 1d
 section inodes; df -Pi -- "$@" | sed 1d
 section types; stat -f -c %T -- "$@"
-section near; printf '%s\n' "$@"
 mounts=$(df -Pk -- "$@" | sed '1d;s/.*% //'); section mounts
 while read -r _ mount type options _; do
   case "

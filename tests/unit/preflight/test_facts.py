@@ -66,7 +66,6 @@ def test_places_name_the_file_system_under_each_path() -> None:
     assert (place.mount, place.type) == ("/", "overlay")
     assert "rw" in place.options
     assert place.free > 1 << 30
-    assert deployed().places["/opt/etcd"].near.startswith("/opt")
 
 
 @runs("preflight/facts")
