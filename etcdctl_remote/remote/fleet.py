@@ -24,12 +24,11 @@ from ..errors import Failed, Problem, gather
 from ..secret import Secret
 from .host import Host
 from .privilege import SudoPassword
-from .ssh_config import route
+from .ssh_config import KnownKey, route
 from .wire import Patience, Unanswered
 
 if TYPE_CHECKING:
     from .gateways import Gateways
-    from .host_keys import KnownKey
 
 T = TypeVar("T")
 U = TypeVar("U")

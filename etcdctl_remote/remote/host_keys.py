@@ -20,30 +20,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ..errors import HostKeyRefused
-from .ssh_config import Endpoint
+from .ssh_config import Endpoint, KnownKey
 
 _appending = threading.Lock()
-
-
-@dataclass(frozen=True)
-class KnownKey:
-    """One usable line of a known_hosts file."""
-
-    names: str
-    kind: str
-    blob: bytes
-    revoked: bool
-    file: Path
-    line: int
-
-    def covers(self, name: str) -> bool:
-        """Whether the line speaks about `name`, by pattern or by hash."""
-        if self.names.startswith("|1|"):
-            return matches_hash(self.names, name)
-        patterns = self.names.lower().split(",")
-        if any(matches(pattern[1:], name) for pattern in patterns if pattern.startswith("!")):
-            return False
-        return any(matches(pattern, name) for pattern in patterns if not pattern.startswith("!"))
 
 
 @dataclass(frozen=True)
@@ -62,6 +41,16 @@ class OfferedKey:
 def fingerprint(blob: bytes) -> str:
     """SHA256 fingerprint in OpenSSH's form."""
     return "SHA256:" + base64.b64encode(hashlib.sha256(blob).digest()).decode().rstrip("=")
+
+
+def covers(key: KnownKey, name: str) -> bool:
+    """Whether a line speaks about `name`, by pattern or by hash."""
+    if key.names.startswith("|1|"):
+        return matches_hash(key.names, name)
+    patterns = key.names.lower().split(",")
+    if any(matches(pattern[1:], name) for pattern in patterns if pattern.startswith("!")):
+        return False
+    return any(matches(pattern, name) for pattern in patterns if not pattern.startswith("!"))
 
 
 def matches(pattern: str, name: str) -> bool:
@@ -121,7 +110,7 @@ def whole(kind: str, blob: bytes) -> bool:
 
 def known_keys(server: Endpoint) -> list[KnownKey]:
     """Everything the files say about a server, in their order."""
-    found = [key for file in server.known_hosts for key in read(file) if key.covers(server.key_name)]
+    found = [key for file in server.known_hosts for key in read(file) if covers(key, server.key_name)]
     return found + [key for key in server.remembered or () if key.names == server.key_name]
 
 
@@ -175,7 +164,7 @@ def known_without_port(server: Endpoint, offered: OfferedKey) -> bool:
     if server.alias or server.port == 22:
         return False
     name = server.host.lower()
-    lines = [key for file in server.known_hosts for key in read(file) if key.covers(name)]
+    lines = [key for file in server.known_hosts for key in read(file) if covers(key, name)]
     same = [key for key in lines if key.blob == offered.blob]
     return bool(same) and not any(key.revoked for key in same)
 
@@ -193,7 +182,7 @@ def append(server: Endpoint, offered: OfferedKey, host: str) -> None:
         ) from error
     with os.fdopen(handle, "ab") as stream:
         fcntl.flock(stream, fcntl.LOCK_EX)
-        since = [key for key in read(file) if key.covers(server.key_name)]
+        since = [key for key in read(file) if covers(key, server.key_name)]
         if since and all(key.blob != offered.blob for key in since):
             raise changed(since, offered, server, host)
         if not since:

@@ -16,13 +16,9 @@ import subprocess
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from ..desired.inventory.model import SshSpec
 from ..errors import UsageError
-
-if TYPE_CHECKING:
-    from .host_keys import KnownKey
 
 DEFAULT_IDENTITIES = ("id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed25519_sk")
 """What `ssh -G` names by itself, in OpenSSH's order."""
@@ -32,6 +28,18 @@ NOWHERE = Path(os.devnull)
 """The known_hosts file of one who wants none."""
 DEPTH = 8
 """More hops than that is a loop in the configuration."""
+
+
+@dataclass(frozen=True)
+class KnownKey:
+    """One usable line of a known_hosts file."""
+
+    names: str
+    kind: str
+    blob: bytes
+    revoked: bool
+    file: Path
+    line: int
 
 
 @dataclass(frozen=True)

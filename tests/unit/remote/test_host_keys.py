@@ -10,7 +10,16 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from etcdctl_remote.errors import HostKeyRefused
-from etcdctl_remote.remote.host_keys import OfferedKey, fingerprint, matches, parse, read, verify, whole
+from etcdctl_remote.remote.host_keys import (
+    OfferedKey,
+    covers,
+    fingerprint,
+    matches,
+    parse,
+    read,
+    verify,
+    whole,
+)
 from etcdctl_remote.remote.ssh_config import Endpoint, Route
 
 BLOB = b"\0\0\0\x0bssh-ed25519\0\0\0\x04abcd"
@@ -38,8 +47,8 @@ def test_line() -> None:
     key = parse(f"a,b ssh-ed25519 {KEY} a comment", FILE, 7)
     assert key is not None
     assert (key.blob, key.line, key.revoked) == (BLOB, 7, False)
-    assert key.covers("b")
-    assert not key.covers("c")
+    assert covers(key, "b")
+    assert not covers(key, "c")
     revoked = parse(f"@revoked * ssh-ed25519 {KEY}", FILE, 8)
     assert revoked is not None
     assert revoked.revoked
