@@ -153,7 +153,7 @@ class SftpFolder:
 
     def _connected(self) -> Link:
         """Return the connection, or make one; it ends with the program."""
-        from ..remote.gateways import Gateways, open_route
+        from ..remote.jump_hosts import Gateways, open_route
         from ..remote.login import Keyring
         from ..remote.wire import Patience
 

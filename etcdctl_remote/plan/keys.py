@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ..errors import Refused
 from ..remote.fleet import Fleet
-from ..remote.recording import HARMLESS
+from ..remote.sudo_log import HARMLESS
 from .step import Plan
 from .steps.node import WriteFiles
 

@@ -16,17 +16,17 @@ from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
 from . import facts as look
 from . import firewall
+from .connections import Trial, Way, ways
 from .disk import measure
 from .facts import Facts
-from .judge import RECORDED, judge
+from .host_checks import RECORDED, judge
+from .latency import latency
 from .names import names
 from .network import probe
-from .pace import pace
-from .reach import CHECK as NETWORK
-from .reach import blocked, mistaken, reach
+from .network_checks import CHECK as NETWORK
+from .network_checks import blocked, mistaken, reach
 from .release import obtainable
 from .unit import lint
-from .ways import Trial, Way, ways
 
 Sent = Callable[[int], None]
 
@@ -73,7 +73,7 @@ def run(
         with scope.part("try the connections between them", len(list(ways(cluster, facts)))) as sent:
             probed = probe(cluster, generation, fleet, facts, counted(sent))
         facts = _ruled(fleet, facts, probed.trials)
-        found += [*reach(cluster, generation, facts, probed), *pace(cluster, probed.trips)]
+        found += [*reach(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
     if scope.disk:
         told_of = {name: host for name, host in fleet.hosts.items() if name in told.facts}
         with scope.part("measure their disks", len(told_of)) as sent:

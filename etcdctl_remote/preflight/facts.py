@@ -14,10 +14,10 @@ from ..observed.data_directory import holding, whose
 from ..observed.host_answer import sections
 from ..observed.state import Data, PathState
 from ..remote.host import Host
-from ..remote.recording import Recording, recording
+from ..remote.sudo_log import Recording, recording
+from .facts_command import FIREWALLS, command
 from .firewall import Rules
 from .packages import Package, beneath
-from .question import FIREWALLS, command
 from .sockets import Socket, as_address, parse
 
 

@@ -11,7 +11,7 @@ from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.findings import Finding, Result
 from ..pki.profiles import Address
 from .facts import Facts
-from .question import host_names
+from .facts_command import host_names
 from .sockets import as_address
 
 Found = frozenset[Address]

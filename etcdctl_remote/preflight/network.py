@@ -6,7 +6,7 @@ certificates etcd will use. While all are open, the kernels' tables say under wh
 each node is seen: etcd turns away a peer whose certificate does not name it.
 
 Each such handshake costs this computer 15 ms. So where there are many hosts, most ways are tried without TLS, by the
-hosts alone (see `ways.split`).
+hosts alone (see `connections.split`).
 """
 
 from __future__ import annotations
@@ -23,13 +23,13 @@ from ..observed.certificates.tls import Contexts, call, contexts
 from ..pki.generation import Generation
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
-from . import sources
-from .byhand import connected, dial, look_again
-from .doors import TLS_SECONDS, Doors, open_doors
+from . import source_addresses
+from .bash_dial import connected, dial, look_again
+from .connections import DIAL_SECONDS, Trial, Way, split, ways
 from .facts import Facts
-from .pace import Trips
-from .sources import Sources
-from .ways import DIAL_SECONDS, Trial, Way, split, ways
+from .latency import Trips
+from .listeners import TLS_SECONDS, Listeners, open_listeners
+from .source_addresses import Sources
 
 _OTHER_NAME = (62, 64)
 """OpenSSL's `X509_V_ERR_HOSTNAME_MISMATCH` and `X509_V_ERR_IP_ADDRESS_MISMATCH`."""
@@ -37,7 +37,7 @@ _OTHER_NAME = (62, 64)
 
 @dataclass(frozen=True)
 class Probe:
-    """Everything the probe saw; `reach` says what it means."""
+    """Everything the probe saw; `network_checks` says what it means."""
 
     trials: tuple[Trial, ...] = ()
     sources: Sources = field(default_factory=dict)
@@ -58,7 +58,7 @@ class Probe:
         )
 
 
-Attempt = Callable[[Sequence[Way], Mapping[str, Doors], ExitStack], list[Trial]]
+Attempt = Callable[[Sequence[Way], Mapping[str, Listeners], ExitStack], list[Trial]]
 """Tries these ways to open ports; what it connects stays open as long as the stack."""
 
 
@@ -76,12 +76,12 @@ def probe(
     hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
     roles = contexts(generation, hosts)
 
-    def shake_hands(todo: Sequence[Way], doors: Mapping[str, Doors], stack: ExitStack) -> list[Trial]:
-        trials = _try_all(fleet, todo, doors, roles, done)
+    def shake_hands(todo: Sequence[Way], listeners: Mapping[str, Listeners], stack: ExitStack) -> list[Trial]:
+        trials = _try_all(fleet, todo, listeners, roles, done)
         stack.callback(_close, trials)
         return look_again(fleet, hosts, trials, stack)
 
-    def connect(todo: Sequence[Way], _: Mapping[str, Doors], stack: ExitStack) -> list[Trial]:
+    def connect(todo: Sequence[Way], _: Mapping[str, Listeners], stack: ExitStack) -> list[Trial]:
         said = dial(fleet, hosts, todo, stack)
         for _way in todo:
             done()
@@ -117,36 +117,38 @@ class _Network:
     def look(self, todo: Sequence[Way], roles: Mapping[str, Contexts], attempt: Attempt) -> Probe:
         """Open all ports, try these ways, and read all tables while they are connected."""
         with ExitStack() as stack:
-            doors = self._open(roles, stack)
-            trials = attempt([way for way in todo if way.kind in doors[way.target].open], doors, stack)
+            listeners = self._open(roles, stack)
+            trials = attempt(
+                [way for way in todo if way.kind in listeners[way.target].open], listeners, stack
+            )
             seen = self._seen(trials)
-        unprobed = {(name, kind): why for name, found in doors.items() for kind, why in found.why.items()}
+        unprobed = {(name, kind): why for name, found in listeners.items() for kind, why in found.why.items()}
         return replace(seen, trials=tuple(trials), unprobed=unprobed)
 
-    def _open(self, roles: Mapping[str, Contexts], stack: ExitStack) -> dict[str, Doors]:
+    def _open(self, roles: Mapping[str, Contexts], stack: ExitStack) -> dict[str, Listeners]:
         ports = {"client": self.cluster.ports.client, "peer": self.cluster.ports.peer}
 
-        def open_one(host: Host) -> Doors:
+        def open_one(host: Host) -> Listeners:
             bind = self.cluster.node(host.name).bind
-            return open_doors(host, bind, ports, self.facts[host.name], roles.get(host.name))
+            return open_listeners(host, bind, ports, self.facts[host.name], roles.get(host.name))
 
         found = self.fleet.spread(self.hosts, open_one, HOSTS)
-        doors = {
-            name: Doors(name, why=dict.fromkeys(ports, reason(opened)))
+        listeners = {
+            name: Listeners(name, why=dict.fromkeys(ports, reason(opened)))
             if isinstance(opened, Exception)
             else opened
             for name, opened in found.items()
         }
-        stack.callback(lambda: self.fleet.spread(doors, lambda one: one.close(), HOSTS))
-        return doors
+        stack.callback(lambda: self.fleet.spread(listeners, lambda one: one.close(), HOSTS))
+        return listeners
 
     def _seen(self, trials: Sequence[Trial]) -> Probe:
         port = self.cluster.ports.peer
         closed = ("refused", "lost", "unknown")
         opened = [trial.way for trial in trials if trial.way.kind == "peer" and trial.outcome not in closed]
-        found = sources.tables(self.fleet, self.hosts, port) if opened else {}
+        found = source_addresses.tables(self.fleet, self.hosts, port) if opened else {}
         lines = {name: table for name, table in found.items() if not isinstance(table, Exception)}
-        seen, trips = sources.read(port, opened, lines, self.facts)
+        seen, trips = source_addresses.read(port, opened, lines, self.facts)
         untold = {name: reason(error) for name, error in found.items() if isinstance(error, Exception)}
         return Probe(sources=seen, untold=untold, trips=trips)
 
@@ -159,13 +161,13 @@ def reason(error: Exception) -> str:
 def _try_all(
     fleet: Fleet,
     todo: Sequence[Way],
-    doors: Mapping[str, Doors],
+    listeners: Mapping[str, Listeners],
     roles: Mapping[str, Contexts],
     done: Callable[[], None],
 ) -> list[Trial]:
     def one(way: Way) -> Trial:
         try:
-            return _try(way, fleet.hosts[way.source], doors[way.target].open[way.kind], roles[way.source])
+            return _try(way, fleet.hosts[way.source], listeners[way.target].open[way.kind], roles[way.source])
         finally:
             done()
 
@@ -176,7 +178,7 @@ def _try_all(
     ]
 
 
-def _try(way: Way, host: Host, door: str, role: Contexts) -> Trial:
+def _try(way: Way, host: Host, listener: str, role: Contexts) -> Trial:
     """Dial, then shake hands; the tunnel stays open for the tables to be read."""
     began = time.monotonic()
     try:
@@ -193,12 +195,12 @@ def _try(way: Way, host: Host, door: str, role: Contexts) -> Trial:
         )
     except OSError as error:
         return Trial(way, "refused", str(error.strerror or error))
-    if door == "plain":
+    if listener == "plain":
         return Trial(way, "tcp", "", tunnel)
     try:
         call(tunnel, role.dial[way.kind], way.host, TLS_SECONDS)
     except ssl.SSLCertVerificationError as error:
-        if door == "former" and error.verify_code in _OTHER_NAME:
+        if listener == "former" and error.verify_code in _OTHER_NAME:
             return Trial(way, "tls", "", tunnel)
         return Trial(way, "certificate", error.verify_message, tunnel)
     except ssl.SSLError as error:
@@ -206,7 +208,7 @@ def _try(way: Way, host: Host, door: str, role: Contexts) -> Trial:
     except TimeoutError:
         return Trial(
             way,
-            "waiting" if door in ("etcd", "former") else "broken",
+            "waiting" if listener in ("etcd", "former") else "broken",
             "no answer to the TLS handshake",
             tunnel,
         )

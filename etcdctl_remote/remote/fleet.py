@@ -28,7 +28,7 @@ from .ssh_config import KnownKey, route
 from .wire import Patience, Unanswered
 
 if TYPE_CHECKING:
-    from .gateways import Gateways
+    from .jump_hosts import Gateways
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -252,7 +252,7 @@ class _Way:
             self.unchecked.add(node.name)
         if self.read_only:
             way = way.remembering(self._seen)
-        from .gateways import open_route
+        from .jump_hosts import open_route
         from .ssh_host import SshHost
 
         patience = self.patience or Patience(connect=node.ssh.timeout)
@@ -270,7 +270,7 @@ class _Way:
 
     def gateways(self) -> Gateways:
         """The jump hosts, made with the first connection."""
-        from .gateways import Gateways
+        from .jump_hosts import Gateways
         from .login import Keyring, no_passphrase
 
         with self._lock:

@@ -32,7 +32,7 @@ class Command:
     secret: bool = False
     """Whether it is given keys or passwords: Refused where sudo would record them."""
     telling: bool = False
-    """Whether its script is to know if sudo records: see `recording`."""
+    """Whether its script is to know if sudo records: see `sudo_log`."""
 
 
 @dataclass(frozen=True)

@@ -16,8 +16,8 @@ from ..errors import CommandFailed, ConnectionLost, Failed, LoginFailed, Refused
 from .exchange import Channel, Feed, Late, feed, hang_up
 from .host import Command, Held, Listener, Result, Tunnel
 from .privilege import NO_MORE, Mode, SudoPassword, line, piece, refused, script, streaming
-from .recording import LOOK, recording
-from .talk import Talk
+from .running_command import RunningCommand
+from .sudo_log import LOOK, recording
 from .tunnels import SshListener, SshTunnel, relaying
 
 if TYPE_CHECKING:
@@ -54,33 +54,33 @@ class SshHost:
     ) -> Result:
         """Run to the end; see `Host.run`."""
         began = time.monotonic()
-        talk = self._begin(command, script(command), command.timeout)
-        feeding = feed(talk.channel, stdin, sent)
+        running = self._begin(command, script(command), command.timeout)
+        feeding = feed(running.channel, stdin, sent)
         try:
-            talk.until(lambda: False)
+            running.until(lambda: False)
             if feeding.error:
                 raise Failed(f"{self.name}: {command.about}: cannot read what to send: {feeding.error}")
-            return self._finish(talk, check, time.monotonic() - began)
+            return self._finish(running, check, time.monotonic() - began)
         except Late as late:
-            raise self._late(talk) from late
+            raise self._late(running) from late
         finally:
-            hang_up(talk.channel)
+            hang_up(running.channel)
             feeding.end()
 
     def lines(self, command: Command) -> Iterator[str]:
         """Yield lines as they come; see `Host.lines`."""
-        talk = self._begin(command, streaming(command), None)
+        running = self._begin(command, streaming(command), None)
         try:
             with suppress(OSError):  # the exit code will tell
-                talk.channel.sendall(NO_MORE)
-            talk.deadline = time.monotonic() + FOREVER
+                running.channel.sendall(NO_MORE)
+            running.deadline = time.monotonic() + FOREVER
             ended = False
             while not ended:
-                ended = not talk.until(lambda: talk.ready and b"\n" in talk.output.stdout)
-                yield from talk.take_lines(ended)
-            self._finish(talk, True, 0.0)
+                ended = not running.until(lambda: running.ready and b"\n" in running.output.stdout)
+                yield from running.take_lines(ended)
+            self._finish(running, True, 0.0)
         finally:
-            hang_up(talk.channel)
+            hang_up(running.channel)
 
     def stream(
         self,
@@ -93,36 +93,38 @@ class SshHost:
 
         The far end is killed when we go, and when a cut connection is noticed there.
         """
-        talk = self._begin(command, streaming(command), None)
+        running = self._begin(command, streaming(command), None)
         try:
-            talk.deadline = time.monotonic() + FOREVER
-            given = Feed(talk.channel, stdin or io.BytesIO(), piece=piece, last=NO_MORE)
+            running.deadline = time.monotonic() + FOREVER
+            given = Feed(running.channel, stdin or io.BytesIO(), piece=piece, last=NO_MORE)
             given.start()  # not waited for: a terminal's pipe may never end
             ended = False
             while not ended:
-                ended = not talk.until(lambda: talk.ready and bool(talk.output.stdout or talk.output.stderr))
-                if talk.ready:
-                    talk.hand_on(out, err)
-            return self._finish(talk, False, 0.0).exit
+                ended = not running.until(
+                    lambda: running.ready and bool(running.output.stdout or running.output.stderr)
+                )
+                if running.ready:
+                    running.hand_on(out, err)
+            return self._finish(running, False, 0.0).exit
         finally:
-            hang_up(talk.channel)
+            hang_up(running.channel)
 
     def hold(self, command: Command, stdin: bytes = b"") -> Held:
         """Start a command and keep it; see `Host.hold`."""
-        talk = self._begin(command, script(command), None)
+        running = self._begin(command, script(command), None)
         try:
             with suppress(OSError):
-                talk.channel.sendall(stdin)
-            if talk.until(lambda: talk.ready and b"\n" in talk.output.stdout):
-                first, _, _ = bytes(talk.output.stdout).partition(b"\n")
-                return SshHeld(first.decode("utf-8", "replace"), talk.channel, self.link)
-            self._finish(talk, True, 0.0)
+                running.channel.sendall(stdin)
+            if running.until(lambda: running.ready and b"\n" in running.output.stdout):
+                first, _, _ = bytes(running.output.stdout).partition(b"\n")
+                return SshHeld(first.decode("utf-8", "replace"), running.channel, self.link)
+            self._finish(running, True, 0.0)
             raise CommandFailed(self.name, command.about, 0, "it ended instead of staying")
         except Late as late:
-            hang_up(talk.channel)
-            raise self._late(talk) from late
+            hang_up(running.channel)
+            raise self._late(running) from late
         except BaseException:
-            hang_up(talk.channel)
+            hang_up(running.channel)
             raise
 
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
@@ -141,7 +143,7 @@ class SshHost:
         """Close the connection; what still runs on the host ends with it or by its own limit."""
         self.link.close()
 
-    def _begin(self, command: Command, text: bytes, limit: float | None) -> Talk:
+    def _begin(self, command: Command, text: bytes, limit: float | None) -> RunningCommand:
         """Start a command, as root if it wants that; learn by the way how this host's sudo works."""
         if self.read_only and command.writes:
             raise Refused(
@@ -154,8 +156,8 @@ class SshHost:
             self._refuse_recorded()
         if self._mode == "free":
             return self._start(command, text, "free", limit)
-        talk = None if self._mode == "password" else self._try_free(command, text, limit)
-        return talk or self._with_password(command, text, limit)
+        running = None if self._mode == "password" else self._try_free(command, text, limit)
+        return running or self._with_password(command, text, limit)
 
     def _refuse_recorded(self) -> None:
         """Send no secret through a sudo that keeps it; looked at once, before the first."""
@@ -166,26 +168,26 @@ class SshHost:
             raise Refused(f"{self.name}: {kept}", kept.way_out)
         self._unrecorded = True
 
-    def _start(self, command: Command, text: bytes, mode: Mode, limit: float | None) -> Talk:
+    def _start(self, command: Command, text: bytes, mode: Mode, limit: float | None) -> RunningCommand:
         nonce = secrets.token_hex(8)
         deadline = time.monotonic() + command.timeout + GRACE
         shown = line(mode, nonce, len(text), limit, telling=command.telling)
-        talk = Talk(self.name, command, self.link.session(shown), nonce, deadline)
+        running = RunningCommand(self.name, command, self.link.session(shown), nonce, deadline)
         if mode != "password":
             with suppress(OSError):  # the exit code will tell
-                talk.channel.sendall(text)
-        return talk
+                running.channel.sendall(text)
+        return running
 
-    def _try_free(self, command: Command, text: bytes, limit: float | None) -> Talk | None:
+    def _try_free(self, command: Command, text: bytes, limit: float | None) -> RunningCommand | None:
         """Start by `sudo -n`, which either works or runs nothing at all."""
-        talk = self._start(command, text, "free", limit)
-        if self._until(talk, lambda: talk.ready):
+        running = self._start(command, text, "free", limit)
+        if self._until(running, lambda: running.ready):
             self._mode = "free"
-            return talk
-        hang_up(talk.channel)
-        status = self._status(talk)
+            return running
+        hang_up(running.channel)
+        status = self._status(running)
         if status == 127:
-            raise refused(self.name, self.link.server.user, talk.said, missing=not self._has_sudo())
+            raise refused(self.name, self.link.server.user, running.said, missing=not self._has_sudo())
         return None
 
     def _has_sudo(self) -> bool:
@@ -193,96 +195,98 @@ class SshHost:
         look = Command(scripts.load("ssh/has_sudo"), about="look for sudo", root=False, writes=False)
         return self.run(look, check=False).exit == 0
 
-    def _with_password(self, command: Command, text: bytes, limit: float | None) -> Talk:
+    def _with_password(self, command: Command, text: bytes, limit: float | None) -> RunningCommand:
         """Start by `sudo -S`: the password goes out only after our own prompt was seen."""
-        talk = self._start(command, text, "password", limit)
+        running = self._start(command, text, "password", limit)
         try:
-            self._until(talk, lambda: talk.ready or talk.asked > 0)
-            if talk.asked and not talk.ready:
-                self._type_password(talk)
-            if not talk.ready:
-                self._status(talk)
-                raise refused(self.name, self.link.server.user, talk.said, missing=False)
+            self._until(running, lambda: running.ready or running.asked > 0)
+            if running.asked and not running.ready:
+                self._type_password(running)
+            if not running.ready:
+                self._status(running)
+                raise refused(self.name, self.link.server.user, running.said, missing=False)
         except BaseException:
-            hang_up(talk.channel)
+            hang_up(running.channel)
             raise
         self._mode = "password"
         with suppress(OSError):
-            talk.channel.sendall(text)
-        return talk
+            running.channel.sendall(text)
+        return running
 
-    def _type_password(self, talk: Talk) -> None:
+    def _type_password(self, running: RunningCommand) -> None:
         if self.password.accepted:
-            self._try_password(talk)
+            self._try_password(running)
             return
         with self.password.trial:
-            self._try_password(talk)
+            self._try_password(running)
 
-    def _try_password(self, talk: Talk) -> None:
+    def _try_password(self, running: RunningCommand) -> None:
         """Type the password once. A second prompt means that it was wrong."""
         try:
             secret = self.password.get()
         except LoginFailed as problem:
             raise SudoFailed(f"{self.name}: {problem.message}", problem.hint) from problem
-        talk.deadline = time.monotonic() + talk.command.timeout + GRACE
+        running.deadline = time.monotonic() + running.command.timeout + GRACE
         with suppress(OSError):
-            talk.channel.sendall(secret.reveal + b"\n")
-        self._until(talk, lambda: talk.ready or talk.asked > 1)
-        if talk.ready:
+            running.channel.sendall(secret.reveal + b"\n")
+        self._until(running, lambda: running.ready or running.asked > 1)
+        if running.ready:
             self.password.accept()
             return
         user = self.link.server.user
         wrong = self.password.reject(self.name, f"sudo does not take the password of {user}")
-        if talk.asked == 1:
-            self._status(talk)
-            raise refused(self.name, user, talk.said, missing=False)
+        if running.asked == 1:
+            self._status(running)
+            raise refused(self.name, user, running.said, missing=False)
         raise wrong
 
-    def _until(self, talk: Talk, condition: Callable[[], bool]) -> bool:
+    def _until(self, running: RunningCommand, condition: Callable[[], bool]) -> bool:
         try:
-            return talk.until(condition)
+            return running.until(condition)
         except BaseException as error:
-            hang_up(talk.channel)
+            hang_up(running.channel)
             if isinstance(error, Late):
-                raise self._late(talk) from error
+                raise self._late(running) from error
             raise
 
-    def _finish(self, talk: Talk, check: bool, took: float) -> Result:
+    def _finish(self, running: RunningCommand, check: bool, took: float) -> Result:
         """Turn the end of a command into a result or into the error that it is."""
-        status = self._status(talk)
-        if not talk.ready:
+        status = self._status(running)
+        if not running.ready:
             raise LoginFailed(
-                f"{self.name}: {self.link.server.user} logs in but runs nothing: exit {status}: {talk.said}",
+                f"{self.name}: {self.link.server.user} logs in but runs nothing: exit {status}: {running.said}",
                 "see the user's login shell and ForceCommand in sshd_config",
             )
-        if status in (124, KILLED) and took >= talk.command.timeout:
-            raise self._late(talk)
-        result = Result(status, bytes(talk.output.stdout), talk.stderr)
+        if status in (124, KILLED) and took >= running.command.timeout:
+            raise self._late(running)
+        result = Result(status, bytes(running.output.stdout), running.stderr)
         if check and status:
-            raise CommandFailed(self.name, talk.command.about or "a command", status, talk.said)
+            raise CommandFailed(self.name, running.command.about or "a command", status, running.said)
         return result
 
-    def _status(self, talk: Talk) -> int:
+    def _status(self, running: RunningCommand) -> int:
         """The exit code; ConnectionLost if the connection ended before the command did."""
-        status = talk.channel.recv_exit_status() if talk.channel.status_event.is_set() else -1
+        status = running.channel.recv_exit_status() if running.channel.status_event.is_set() else -1
         if status == -1:
-            self._alive_or_lost(talk)
+            self._alive_or_lost(running)
             return KILLED
         return status
 
-    def _alive_or_lost(self, talk: Talk) -> None:
+    def _alive_or_lost(self, running: RunningCommand) -> None:
         """A killed process still closes its output in order; a broken connection does not."""
-        if not self.link.alive or not talk.channel.eof_received:
-            raise self._lost(talk)
+        if not self.link.alive or not running.channel.eof_received:
+            raise self._lost(running)
 
-    def _lost(self, talk: Talk) -> ConnectionLost:
+    def _lost(self, running: RunningCommand) -> ConnectionLost:
         problem = self.link.broken("")
-        return ConnectionLost(f"{problem.message}, during: {talk.command.about or 'a command'}", problem.hint)
+        return ConnectionLost(
+            f"{problem.message}, during: {running.command.about or 'a command'}", problem.hint
+        )
 
-    def _late(self, talk: Talk) -> TimedOut:
-        said = talk.stderr.decode("utf-8", "replace").strip()
+    def _late(self, running: RunningCommand) -> TimedOut:
+        said = running.stderr.decode("utf-8", "replace").strip()
         return TimedOut(
-            f"{self.name}: {talk.command.about or 'a command'}: not done after {talk.command.timeout:g} s"
+            f"{self.name}: {running.command.about or 'a command'}: not done after {running.command.timeout:g} s"
             + (f": {said[-500:]}" if said else ""),
             "see what the host is busy with: `uptime`, `dmesg`; then run the task again",
         )

@@ -8,9 +8,9 @@ from contextlib import ExitStack
 
 import pytest
 
-from etcdctl_remote.preflight import byhand
-from etcdctl_remote.preflight.byhand import connected, dial
-from etcdctl_remote.preflight.ways import Trial, Way
+from etcdctl_remote.preflight import bash_dial
+from etcdctl_remote.preflight.bash_dial import connected, dial
+from etcdctl_remote.preflight.connections import Trial, Way
 from tests.ports import free_port
 
 from .conftest import Connect
@@ -51,7 +51,7 @@ def test_what_has_answered_is_told_by_a_busy_host(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its time was up before it could read: no firewall is blamed for that."""
-    monkeypatch.setattr(byhand, "DIAL_SECONDS", -1.0)
+    monkeypatch.setattr(bash_dial, "DIAL_SECONDS", -1.0)
     fleet = connect(server, "n1")
     with socket.create_server(("127.0.0.1", 0)) as there, ExitStack() as stack:
         wanted = [Way("n1", f"n{number}", "peer", *there.getsockname()) for number in range(2, 12)]

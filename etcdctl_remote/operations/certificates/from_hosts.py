@@ -26,7 +26,7 @@ from ...pki.archive import Archive, write
 from ...pki.from_nodes import NAMES, Files
 from ...pki.generation import Generation
 from ...remote.host import Command, Host
-from ...remote.recording import LOOK, recording
+from ...remote.sudo_log import LOOK, recording
 from ..ownership import identity_path, named, token_of
 from ..rollout import lost_certificates
 from ..session import Session

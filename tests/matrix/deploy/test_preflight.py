@@ -19,7 +19,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.preflight import checks, ways
+from etcdctl_remote.preflight import checks, connections
 from etcdctl_remote.remote.fleet import Fleet
 from tests.cluster import kept
 from tests.cluster.drive import run
@@ -155,8 +155,8 @@ def test_a_foreign_listener_is_named(lab3: labs.Lab) -> None:
 
 def test_of_many_hosts_one_takes_another_for_a_third(lab3: labs.Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     """Most ways are dialled without TLS then: still it is seen that another machine answers."""
-    monkeypatch.setattr(ways, "MANY", 2)
-    monkeypatch.setattr(ways, "WITNESSES", 1)
+    monkeypatch.setattr(connections, "MANY", 2)
+    monkeypatch.setattr(connections, "WITNESSES", 1)
     one, two, three = lab3.nodes
     assert [f.message for f in check(lab3) if (f.node, f.check) == ("n1", "network")] == [
         f"reaches both ports of n2 n3, n2 over TLS, seen as {one.address}"

@@ -13,7 +13,7 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.inventory.model import ClusterSpec
-from etcdctl_remote.preflight import facts, question
+from etcdctl_remote.preflight import facts, facts_command
 from tests.shells import runs, sh
 
 from .wish import cluster, deployed
@@ -72,7 +72,7 @@ def test_places_name_the_file_system_under_each_path() -> None:
 def test_the_script_runs_in_a_plain_shell_and_reads_only() -> None:
     """Here, without any of our files: no error output, and every section is there."""
     wish = replace(cluster(), paths=replace(cluster().paths, data="/nowhere/a/b", config="/nowhere"))
-    command = question.command(wish)
+    command = facts_command.command(wish)
     assert not command.writes
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     done = subprocess.run(sh(command.script, *command.args), capture_output=True, env=environment, check=True)
@@ -89,7 +89,7 @@ def test_the_script_runs_in_a_plain_shell_and_reads_only() -> None:
 
 def test_without_ip_the_kernels_own_tables_give_the_addresses() -> None:
     """A host without iproute2 still tells its addresses."""
-    command = question.command(cluster())
+    command = facts_command.command(cluster())
     bare = sh(command.script, *command.args, swapped={"command -v ip >/dev/null": "false"})
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     done = subprocess.run(bare, capture_output=True, check=True, env=environment)
@@ -145,7 +145,7 @@ def foreign(folder: Path) -> tuple[str, ...]:
 
 def looked(folder: Path) -> facts.Facts:
     wish = replace(cluster(), paths=replace(cluster().paths, bin=str(folder), data="/nowhere/a"))
-    command = question.command(wish)
+    command = facts_command.command(wish)
     args = tuple(str(folder / "etcd.service") if arg == UNIT_PATH else arg for arg in command.args)
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     words = sh(command.script, *args)
@@ -184,7 +184,7 @@ def test_names_of_others_where_our_directory_goes(
         elif not path.endswith("/"):
             place.touch()
     wish = replace(cluster(), paths=replace(cluster().paths, config=str(config), data="/nowhere/a"))
-    command = question.command(wish)
+    command = facts_command.command(wish)
     words = sh(command.script, *command.args)
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     done = subprocess.run(words, capture_output=True, env=environment, check=True)
@@ -196,7 +196,7 @@ def test_names_of_others_where_our_directory_goes(
 
 def test_every_program_that_scripts_run_is_asked_for() -> None:
     """A minimal image without one of them must fail here, not in the middle of a deploy."""
-    asked = set(question.NEEDED.split())
+    asked = set(facts_command.NEEDED.split())
     names = {f"{path.parent.name}/{path.stem}" for path in scripts.FOLDER.glob("*/*.sh")}
     text = "".join(map(scripts.load, names - {"preflight/firewall"}))  # that one does without its programs
     starts = r"(^|[;|&({]|do|then|if|exec|!) *"
@@ -220,4 +220,6 @@ def test_ip_is_needed_where_an_interface_is_named() -> None:
 
 
 def needed(wish: ClusterSpec) -> set[str]:
-    return {word for arg in question.command(wish).args if arg.startswith("base64 ") for word in arg.split()}
+    return {
+        word for arg in facts_command.command(wish).args if arg.startswith("base64 ") for word in arg.split()
+    }

@@ -9,7 +9,7 @@ from etcdctl_remote.observed.findings import Result
 from etcdctl_remote.preflight import facts, network, sockets
 from etcdctl_remote.preflight.checks import _failure
 from etcdctl_remote.preflight.facts import Facts
-from etcdctl_remote.preflight.judge import judge
+from etcdctl_remote.preflight.host_checks import judge
 from tests.unit import hostile
 
 from .wish import OUTPUT, certificates, cluster, deployed

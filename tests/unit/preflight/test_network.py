@@ -11,13 +11,13 @@ from etcdctl_remote.desired.inventory.model import NodeSpec
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.pki.profiles import Address
-from etcdctl_remote.preflight.byhand import judge
+from etcdctl_remote.preflight.bash_dial import judge
+from etcdctl_remote.preflight.connections import Trial, Way, split, ways
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.network import Probe, probe
-from etcdctl_remote.preflight.reach import open_port, reach
+from etcdctl_remote.preflight.network_checks import open_port, reach
 from etcdctl_remote.preflight.sockets import End, Socket, Source, as_address
-from etcdctl_remote.preflight.sources import sources
-from etcdctl_remote.preflight.ways import Trial, Way, split, ways
+from etcdctl_remote.preflight.source_addresses import sources
 from etcdctl_remote.remote.fleet import Fleet
 
 from .wish import certificates, cluster, fresh

@@ -24,7 +24,7 @@ from etcdctl_remote.pki.generation import State
 from etcdctl_remote.pki.profiles import Kind, node_profiles
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.host import Command, Result
-from etcdctl_remote.remote.recording import LOOK
+from etcdctl_remote.remote.sudo_log import LOOK
 from etcdctl_remote.secret import Secret
 from tests.unit.operations.certificates.test_applications import shown
 from tests.unit.operations.rotating import FORCED, Town, state

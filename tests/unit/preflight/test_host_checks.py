@@ -12,11 +12,11 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PathsSpec, PortsSpec
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.preflight import judge
+from etcdctl_remote.preflight import host_checks
 from etcdctl_remote.preflight.facts import Facts, Occupied, Place, Process, Sent
 from etcdctl_remote.preflight.packages import Package
 from etcdctl_remote.preflight.sockets import End, Socket
-from etcdctl_remote.remote.recording import recording
+from etcdctl_remote.remote.sudo_log import recording
 
 from .wish import NOW, certificates, cluster, deployed, fresh
 
@@ -28,7 +28,7 @@ def findings(facts: Facts, wish: ClusterSpec | None = None) -> dict[str, list[Fi
     """Judge one host beside two good ones; by check."""
     good = {name: fresh(name) for name in ("n1", "n2", "n3")}
     found: dict[str, list[Finding]] = {}
-    for finding in judge.judge(wish or cluster(), certificates(), {**good, facts.node: facts}):
+    for finding in host_checks.judge(wish or cluster(), certificates(), {**good, facts.node: facts}):
         if finding.node == facts.node:
             found.setdefault(finding.check, []).append(finding)
     return found
@@ -84,7 +84,7 @@ def test_a_member_whose_certificates_are_not_here() -> None:
     """The folder is named, once a host; where nothing is a member yet it is just not made."""
     made = replace(certificates(), new_authorities=True)
     hosts = {"n1": deployed("n1"), "n2": fresh("n2")}
-    found = judge.judge(cluster(), made, hosts)
+    found = host_checks.judge(cluster(), made, hosts)
     (lost,) = (finding for finding in found if finding.check == "certificates")
     assert (lost.node, lost.result) == ("n1", Result.FAIL)
     assert "no certs/pre beside the inventory" in lost.message
@@ -343,7 +343,9 @@ def test_one_wrong_clock_does_not_spoil_the_others() -> None:
     """Offsets are against the median: of three clocks the odd one is named, not its fellows."""
     hosts = {name: fresh(name) for name in ("n1", "n2", "n3")}
     hosts["n2"] = replace(hosts["n2"], clock=hosts["n2"].clock + 10)
-    clocks = {f.node: f.result for f in judge.judge(cluster(), certificates(), hosts) if f.check == "clock"}
+    clocks = {
+        f.node: f.result for f in host_checks.judge(cluster(), certificates(), hosts) if f.check == "clock"
+    }
     assert clocks == {"n1": Result.PASS, "n2": Result.WARN, "n3": Result.PASS}
 
 
@@ -353,7 +355,7 @@ def test_a_laptop_that_is_off_is_not_the_nodes_fault() -> None:
         name: replace(fresh(name), clock=(NOW - timedelta(minutes=4)).timestamp())
         for name in ("n1", "n2", "n3")
     }
-    assert {f.result for f in judge.judge(cluster(), certificates(), hosts) if f.check == "clock"} == {
+    assert {f.result for f in host_checks.judge(cluster(), certificates(), hosts) if f.check == "clock"} == {
         Result.PASS
     }
 
@@ -370,5 +372,5 @@ def test_a_laptop_that_is_wrong_is_named() -> None:
 
 def findings_of(hosts: Mapping[str, Facts], node: str, check: str) -> list[Finding]:
     """Judge these hosts; what one check says of one."""
-    found = judge.judge(cluster(), certificates(), hosts)
+    found = host_checks.judge(cluster(), certificates(), hosts)
     return [each for each in found if (each.node, each.check) == (node, check)]

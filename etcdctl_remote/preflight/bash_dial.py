@@ -9,7 +9,7 @@ from dataclasses import replace
 from .. import scripts, untrusted
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Command, Host
-from .ways import DIAL_SECONDS, Trial, Way
+from .connections import DIAL_SECONDS, Trial, Way
 
 LIFE = 30
 """Seconds after which the connections end, whatever became of us."""

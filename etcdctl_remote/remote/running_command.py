@@ -12,7 +12,7 @@ from .privilege import mark, prompt
 
 
 @dataclass
-class Talk:
+class RunningCommand:
     """A command under way."""
 
     host: str

@@ -23,7 +23,7 @@ TLS_SECONDS = 3.0
 
 
 @dataclass
-class Doors:
+class Listeners:
     """The open ports of one node. `why` says of the others why they are not probed."""
 
     node: str
@@ -42,40 +42,42 @@ class Doors:
                 thing.close()
 
 
-def open_doors(
+def open_listeners(
     host: Host, bind: str, ports: Mapping[str, int], facts: Facts, contexts: Contexts | None
-) -> Doors:
+) -> Listeners:
     """Open every port of a node that nobody holds yet, nor may take at any moment: etcd goes first.
 
     Without `contexts` no connection is answered.
     """
-    doors = Doors(host.name)
+    listeners = Listeners(host.name)
     for kind, port in ports.items():
         if facts.serves(port, bind):
-            doors.open[kind] = "former" if facts.settled else "etcd"
+            listeners.open[kind] = "former" if facts.settled else "etcd"
         elif facts.strangers(port):
-            doors.why[kind] = "the port is taken"
-    wanted = {kind: port for kind, port in ports.items() if kind not in doors.open and kind not in doors.why}
+            listeners.why[kind] = "the port is taken"
+    wanted = {
+        kind: port for kind, port in ports.items() if kind not in listeners.open and kind not in listeners.why
+    }
     if wanted and facts.awaited:
         why = "etcd is installed there, not listening now, and may start any moment"
         if facts.pid:
             why = "etcd runs there and does not listen on it: it starts, or listens on other ports than the inventory's"
         if any(facts.serves(port) for port in wanted.values()):
             why = f"etcd runs there and does not listen at {bind}: `readdress` takes it to where the inventory has it"
-        doors.why |= dict.fromkeys(wanted, why)
-        return doors
+        listeners.why |= dict.fromkeys(wanted, why)
+        return listeners
     if "systemd-socket-activate" not in facts.have:
-        doors.why |= dict.fromkeys(wanted, "there is no systemd-socket-activate to listen with")
-        return doors
+        listeners.why |= dict.fromkeys(wanted, "there is no systemd-socket-activate to listen with")
+        return listeners
     try:
-        _listen(doors, host, bind, wanted, facts, contexts)
+        _listen(listeners, host, bind, wanted, facts, contexts)
     except Problem as problem:
-        doors.why |= dict.fromkeys(wanted, problem.message)
-    return doors
+        listeners.why |= dict.fromkeys(wanted, problem.message)
+    return listeners
 
 
 def _listen(
-    doors: Doors,
+    listeners: Listeners,
     host: Host,
     bind: str,
     wanted: Mapping[str, int],
@@ -87,35 +89,35 @@ def _listen(
         with suppress(PermissionError):  # sshd forbids forwarding: TCP only
             for kind in wanted:
                 listener = host.listen_back()
-                doors._held.append(listener)
+                listeners._held.append(listener)
                 targets[kind] = f"127.0.0.1:{listener.port}"
-                _serve(doors, listener, contexts, kind)
+                _serve(listeners, listener, contexts, kind)
     at = f"[{bind}]" if ":" in bind else bind
     args = (str(LIFE), *(f"{at}:{port} {targets[kind]}" for kind, port in wanted.items()))
     if not wanted:
         return
     command = Command(scripts.load("preflight/listen"), args, about=f"listen on {at}", timeout=10)
     held = host.hold(command)
-    doors._held.insert(0, held)
+    listeners._held.insert(0, held)
     # The lines come in any order, so each that failed is told by its port.
     failed = [untrusted.line(text, 200) for text in held.first_line.split("|")[1:] if text]
     for kind, port in wanted.items():
         why = next((text for text in failed if text.startswith(f"{at}:{port}:")), None)
         if why is None:
-            doors.open[kind] = "plain" if targets[kind] == "-" else "tls"
+            listeners.open[kind] = "plain" if targets[kind] == "-" else "tls"
         else:
-            doors.why[kind] = f"cannot listen on {why}"
+            listeners.why[kind] = f"cannot listen on {why}"
 
 
-def _serve(doors: Doors, listener: Listener, contexts: Contexts, kind: str) -> None:
+def _serve(listeners: Listeners, listener: Listener, contexts: Contexts, kind: str) -> None:
     """Answer the connections of one port, each in a thread of its own."""
 
     def accept() -> None:
-        while not doors._over.is_set():
+        while not listeners._over.is_set():
             with suppress(TimeoutError):
                 tunnel = listener.accept(0.2)
-                doors._held.append(tunnel)
+                listeners._held.append(tunnel)
                 work = (tunnel, contexts.serve[kind], TLS_SECONDS)
                 threading.Thread(target=answer, args=work, daemon=True, name="probe-serve").start()
 
-    threading.Thread(target=accept, daemon=True, name=f"probe-{doors.node}-{kind}").start()
+    threading.Thread(target=accept, daemon=True, name=f"probe-{listeners.node}-{kind}").start()

@@ -8,7 +8,7 @@ from ipaddress import ip_address
 import pytest
 
 from etcdctl_remote.observed.findings import Finding, Result
-from etcdctl_remote.preflight.pace import pace, round_trips
+from etcdctl_remote.preflight.latency import latency, round_trips
 
 from .wish import cluster
 
@@ -26,7 +26,7 @@ SAID = """\
 def found(ms: float, **settings: str) -> list[Finding]:
     nodes = tuple(replace(node, settings=settings) for node in cluster().nodes)
     trips = {("n1", "n2"): 0.2, ("n1", "n3"): ms, ("n2", "n3"): ms / 2}
-    return list(pace(replace(cluster(), nodes=nodes), trips))
+    return list(latency(replace(cluster(), nodes=nodes), trips))
 
 
 def test_what_the_kernel_measured_is_read_by_address() -> None:
@@ -70,4 +70,4 @@ def test_own_settings_by_the_guide_are_left_alone() -> None:
 
 def test_without_a_measurement_nothing_is_said() -> None:
     """A host without `ss`, or nobody reached."""
-    assert list(pace(cluster(), {})) == []
+    assert list(latency(cluster(), {})) == []

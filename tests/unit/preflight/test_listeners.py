@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.observed.certificates.tls import Contexts
-from etcdctl_remote.preflight.doors import open_doors
 from etcdctl_remote.preflight.facts import Facts
+from etcdctl_remote.preflight.listeners import open_listeners
 from etcdctl_remote.remote.host import Command
 
 from .wish import deployed, fresh
@@ -19,7 +19,7 @@ PORTS = {"client": 2379, "peer": 2380}
 
 @dataclass
 class Door:
-    first_line: str = "doors||"
+    first_line: str = "listeners||"
 
     def close(self, patience: float = 2.0) -> None:
         """Nothing is held."""
@@ -41,8 +41,8 @@ class Listening:
 
 
 def opened(host: Any, facts: Facts) -> tuple[dict[str, str], dict[str, str]]:
-    doors = open_doors(host, "10.226.82.11", PORTS, facts, Contexts({}, {}))
-    return doors.open, doors.why
+    listeners = open_listeners(host, "10.226.82.11", PORTS, facts, Contexts({}, {}))
+    return listeners.open, listeners.why
 
 
 def test_a_fresh_hosts_ports_are_opened_by_a_command_that_writes() -> None:
@@ -77,18 +77,18 @@ def test_another_port_of_a_running_etcd_is_not_said_to_wait_for_it() -> None:
     """The inventory has another port than the process: it runs, and does not listen there."""
     host: Any = Listening()
     ports = {"client": 2379, "peer": 2390}
-    doors = open_doors(host, "10.226.82.11", ports, deployed(), Contexts({}, {}))
-    assert doors.open == {"client": "etcd"}
-    assert doors.why["peer"].startswith("etcd runs there and does not listen on it")
+    listeners = open_listeners(host, "10.226.82.11", ports, deployed(), Contexts({}, {}))
+    assert listeners.open == {"client": "etcd"}
+    assert listeners.why["peer"].startswith("etcd runs there and does not listen on it")
 
 
 def test_a_member_that_goes_to_another_address_leaves_that_free() -> None:
     """There its ports are opened to be tried; where it is, certificates for its new name come with the move."""
     host: Any = Listening()
     moving = replace(deployed(), settled=True)
-    assert open_doors(host, "10.226.82.99", PORTS, moving, Contexts({}, {})).open == dict.fromkeys(
+    assert open_listeners(host, "10.226.82.99", PORTS, moving, Contexts({}, {})).open == dict.fromkeys(
         PORTS, "plain"
     )
     assert opened(host, moving)[0] == dict.fromkeys(PORTS, "former")
-    told = open_doors(host, "10.226.82.99", PORTS, deployed(), Contexts({}, {})).why
+    told = open_listeners(host, "10.226.82.99", PORTS, deployed(), Contexts({}, {})).why
     assert "`readdress` takes it to where the inventory has it" in told["peer"]

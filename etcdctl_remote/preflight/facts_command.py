@@ -1,4 +1,4 @@
-"""The one question to a host: a shell script that prints every fact, in sections.
+"""Build the command that makes a host print every fact, in sections.
 
 Everything it uses is coreutils, grep, sed and systemd; what it uses beyond that has another
 way (`ip`, or the kernel's own table). It reads only.

@@ -45,7 +45,7 @@ def round_trips(lines: Iterable[str]) -> dict[Address, float]:
     return found
 
 
-def pace(cluster: ClusterSpec, trips: Trips) -> Iterator[Finding]:
+def latency(cluster: ClusterSpec, trips: Trips) -> Iterator[Finding]:
     """Propose both settings where the farthest members are too far for those they have; else nothing."""
     if not trips:
         return

@@ -9,10 +9,10 @@ from ..pki.profiles import Address
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Command, Host
 from . import sockets
+from .connections import Way
 from .facts import Facts
-from .pace import Trips, round_trips
+from .latency import Trips, round_trips
 from .sockets import End, Socket, Source, as_address
-from .ways import Way
 
 Sources = Mapping[tuple[str, str], Source]
 """Under which address a node (first) is seen by another (second) on its peer port."""

@@ -14,7 +14,7 @@ MIB, GIB = 1 << 20, 1 << 30
 
 
 @dataclass(frozen=True)
-class Case:
+class CheckedHost:
     """One host with all it is judged by."""
 
     cluster: ClusterSpec
@@ -45,4 +45,4 @@ class Case:
         return Finding(self.node.name, check, result, message)
 
 
-Check = Callable[[Case], Iterable[Finding]]
+Check = Callable[[CheckedHost], Iterable[Finding]]

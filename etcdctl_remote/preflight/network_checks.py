@@ -8,12 +8,12 @@ from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.findings import Finding, Result
 from ..pki.generation import Generation
 from ..pki.profiles import Address, Kind
+from .connections import Trial, Way
 from .facts import Facts
 from .firewall import End, opening
 from .names import addresses
 from .network import Probe
 from .sockets import Source, admitted
-from .ways import Trial, Way
 
 CHECK = "network"
 UNREAD = "ALERT_INTERNAL_ERROR"
