@@ -74,18 +74,18 @@ def stranded(change: ReleaseChange, now: ClusterState, target: Version) -> Fallb
     """Find a member that a killed run left on a release with which it fails, if `replace-node` cannot help.
 
     It goes back to the inventory's release, the last that all members ran. That may be a newer one only
-    in a downgrade: else it is one that was written there in advance, and is reached by the whole procedure.
+    in a downgrade: otherwise it was written there in advance, and only a whole upgrade may go to it.
     """
     old = change.cluster.version
     if replaceable(change.cluster, now):
         return None
-    downgrading = target < old or agreed.going_back(now)
     for node, has in installed(change.cluster, now).items():
         host = now.hosts[node]
         stopped = (host.unit.active, host.unit.result) == ("inactive", "success")
         failed = not (host.unit.running or stopped)
-        behind = old < has or (has < old and downgrading)
-        if failed and behind and str(old) in host.releases:
+        downgrading = target <= has or agreed.going_back(now)
+        allowed = old < has or (old > has and downgrading)
+        if failed and allowed and str(old) in host.releases:
             return Fallback(has, old, change.spec(old, now, node))
     return None
 

@@ -66,7 +66,8 @@ def test_a_mended_inventory_reaches_a_member_of_two(at: Found, task: str) -> Non
     assert set(world(town).runs.values()) == {NEW if task == "upgrade" else OLD}
 
 
-def test_a_release_written_in_advance_is_not_gone_to_by_putting_back(at: Found) -> None:
+@pytest.mark.parametrize("target", [OLD, NEW], ids=str)
+def test_a_release_written_in_advance_is_not_gone_to_by_putting_back(at: Found, target: Version) -> None:
     """It would start without the stop-over, the checks and the snapshot that come before it."""
     town = at("3.5.16", size=1)
     there = world(town)
@@ -76,7 +77,7 @@ def test_a_release_written_in_advance_is_not_gone_to_by_putting_back(at: Found) 
     there.stop("n1")
     there.start("n1")
     with pytest.raises(Refused, match="not every member"):
-        upgrade(town, NEW)
+        upgrade(town, target)
     assert there.done == []
 
 
