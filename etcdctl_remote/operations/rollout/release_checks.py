@@ -9,6 +9,7 @@ from ...desired.etcd import versions
 from ...desired.inventory.model import Version
 from ...observed.advice import together
 from ...observed.state import ClusterState, Data, HostState
+from ...plan import agreed
 from .desired_state import Wish
 
 
@@ -48,6 +49,19 @@ def unlike_others(names: Collection[str], want: Wish, now: ClusterState) -> dict
     seen = (
         f"members run etcd {' and '.join(map(str, known))}, the inventory wants {want.cluster.version}: put {fit[-1]} "
         "into the inventory, with which it can join, then run the task again"
+    )
+    return dict.fromkeys(names, seen)
+
+
+def amid_downgrade(names: Collection[str], want: Wish, now: ClusterState) -> dict[str, str]:
+    """During a downgrade etcd rejects a new member of the newer line, when the old member is removed already."""
+    line = agreed.line_of(agreed.going_back(now))
+    if line in ("", want.cluster.version.line):
+        return {}
+    seen = (
+        f"a downgrade to {line} is under way, and etcd {want.cluster.version} cannot join: end it first by "
+        f"`downgrade --to {line}`, or cancel it by `upgrade --to {want.cluster.version}`; before that, "
+        "`remove-node` a member that is lost"
     )
     return dict.fromkeys(names, seen)
 

@@ -25,7 +25,7 @@ from .identity_checks import (
 from .membership_checks import differences, interrupted, undeployable
 from .misplaced_data import misplaced
 from .quota_checks import outgrown
-from .release_checks import other_release, unlike_others, unreleased
+from .release_checks import amid_downgrade, other_release, unlike_others, unreleased
 from .restore_state import read_note, refuse_unfinished
 
 Check = Callable[[Wish, ClusterState], Mapping[str, str]]
@@ -74,7 +74,7 @@ def refuse_unfit_hosts(want: Wish, now: ClusterState, names: Collection[str]) ->
     title = f"{', '.join(names)} cannot become a member of {want.cluster.name} so; nothing was changed"
     own = (foreign_process, foreign_data, other_cluster, misplaced, *host_checks.SETUP)
     checks = [partial(_among, check, names) for check in own]
-    known = partial(former_member, names), partial(unlike_others, names)
+    known = partial(former_member, names), partial(unlike_others, names), partial(amid_downgrade, names)
     _refuse(title, (*checks, *known, two_clusters, unreleased), want, now)
 
 

@@ -157,6 +157,9 @@ def test_a_member_that_a_killed_run_left_down(
         assert set(proof.running(lab).values()) == {"3.6.14"}
 
         node = left_down(lab, "3.5.33", *down)
+        done = drive.run(lab, "replace-node", "--name", node.name, "-y")
+        assert done.code == 4, done
+        assert "a downgrade to 3.5 is under way, and etcd 3.6.14 cannot join" in done.err, done
         done = drive.run(lab, *down, "-y")
         assert done.code == 1, done
         assert "did not come back with etcd 3.5.33, was put back on 3.6.14, and serves" in done.err, done
