@@ -131,6 +131,8 @@ class Facts:
     firewalls: frozenset[str] = frozenset()
     rules: Rules = field(default_factory=Rules)
     """Of its firewall; only looked at where a port is closed."""
+    proxies: tuple[str, ...] = ()
+    enforcing: bool | None = None
     settled: bool = False
     """Whether it is certain that nobody takes a port that is free: etcd runs on those that it has."""
 
@@ -197,7 +199,7 @@ def _read(cluster: ClusterSpec, node: str, said: Mapping[str, list[str]]) -> Fac
     ids, system, init = lines("id", []), lines("os", []), lines("init", [])
     active = dict(zip(FIREWALLS, lines("firewalls", []), strict=False))
     data, wal = holding(lines("holds", []))
-    marked = _one(said, "marker")
+    enforce, marked = _one(said, "selinux"), _one(said, "marker")
     unit = dict(line.split("=", 1) for line in lines("unit", []) if "=" in line)
     untrusted.digits(unit.get("MainPID") or "0")
     return Facts(
@@ -239,6 +241,8 @@ def _read(cluster: ClusterSpec, node: str, said: Mapping[str, list[str]]) -> Fac
             for number, text in (_parted(line, ":") for line in lines("hosts", []))
         ),
         firewalls=frozenset(name for name, state in active.items() if state == "active"),
+        proxies=tuple(lines("proxies", [])),
+        enforcing=None if enforce is None else enforce == "1",
     )
 
 

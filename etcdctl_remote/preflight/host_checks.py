@@ -270,6 +270,21 @@ def limits(host: CheckedHost) -> Iterator[Finding]:
         yield host.says("limits", Result.PASS, f"{seen} open files")
 
 
+def surroundings(case: CheckedHost) -> Iterator[Finding]:
+    """What never forbids anything, but explains much later on."""
+    facts = case.facts
+    if facts.proxies:
+        text = f"{', '.join(facts.proxies)} set for all services: the unit unsets them, or peers would be dialled by proxy"
+        yield case.says("proxy", Result.PASS, text)
+    if facts.enforcing:
+        text = "SELinux enforces: should etcd be denied something, `ausearch -m avc -ts recent` tells"
+        yield case.says("selinux", Result.PASS, text)
+    if facts.firewalls:
+        peer, client = case.cluster.ports.peer, case.cluster.ports.client
+        text = f"{', '.join(sorted(facts.firewalls))} is active: it must let {client} and {peer} in (see network)"
+        yield case.says("firewall", Result.PASS, text)
+
+
 CHECKS: tuple[Check, ...] = (
     login,
     recorded,
@@ -290,4 +305,5 @@ CHECKS: tuple[Check, ...] = (
     walls,
     memory,
     limits,
+    surroundings,
 )

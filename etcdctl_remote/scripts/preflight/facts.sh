@@ -109,4 +109,6 @@ section hosts; for n in $names; do grep -niwF -e "$n" /etc/hosts 2>/dev/null; do
 section firewalls
 # shellcheck disable=SC2086 # a list
 systemctl is-active $firewalls 2>/dev/null
+section proxies; systemctl show-environment 2>/dev/null | sed -n 's/^\([a-zA-Z]*_[pP][rR][oO][xX][yY]\)=.*/\1/p'
+section selinux; cat /sys/fs/selinux/enforce 2>/dev/null
 exit 0

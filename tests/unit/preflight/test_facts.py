@@ -100,7 +100,7 @@ def test_without_ip_the_kernels_own_tables_give_the_addresses() -> None:
 def test_nothing_said_means_nothing_seen() -> None:
     """Output cut short by a broken host gives unknowns, not a crash."""
     seen = facts.read(cluster(), "n1", "@@clock\n1.5\n@@places\n")
-    assert (seen.clock, seen.uid, seen.systemd, seen.places) == (1.5, None, None, {})
+    assert (seen.clock, seen.uid, seen.systemd, seen.places, seen.enforcing) == (1.5, None, None, {}, None)
 
 
 def test_an_old_systemd_names_its_release_in_many_ways() -> None:

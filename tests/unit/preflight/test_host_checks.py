@@ -258,6 +258,9 @@ CASES: list[tuple[str, Change, Result, str]] = [
     ("limits", lambda f: replace(f, files=1024), Result.WARN, "1024"),
     ("limits", lambda f: replace(f, files=128), Result.FAIL, "128"),
     ("limits", lambda f: replace(f, files=1 << 20), Result.PASS, "65536"),
+    ("proxy", lambda f: replace(f, proxies=("HTTPS_PROXY",)), Result.PASS, "HTTPS_PROXY"),
+    ("selinux", lambda f: replace(f, enforcing=True), Result.PASS, "ausearch"),
+    ("firewall", lambda f: replace(f, firewalls=frozenset({"ufw"})), Result.PASS, "ufw is active"),
 ]
 
 
