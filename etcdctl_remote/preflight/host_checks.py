@@ -270,19 +270,19 @@ def limits(host: CheckedHost) -> Iterator[Finding]:
         yield host.says("limits", Result.PASS, f"{seen} open files")
 
 
-def surroundings(case: CheckedHost) -> Iterator[Finding]:
+def surroundings(host: CheckedHost) -> Iterator[Finding]:
     """What never forbids anything, but explains much later on."""
-    facts = case.facts
+    facts = host.facts
     if facts.proxies:
         text = f"{', '.join(facts.proxies)} set for all services: the unit unsets them, or peers would be dialled by proxy"
-        yield case.says("proxy", Result.PASS, text)
+        yield host.says("proxy", Result.PASS, text)
     if facts.enforcing:
         text = "SELinux enforces: should etcd be denied something, `ausearch -m avc -ts recent` tells"
-        yield case.says("selinux", Result.PASS, text)
+        yield host.says("selinux", Result.PASS, text)
     if facts.firewalls:
-        peer, client = case.cluster.ports.peer, case.cluster.ports.client
+        peer, client = host.cluster.ports.peer, host.cluster.ports.client
         text = f"{', '.join(sorted(facts.firewalls))} is active: it must let {client} and {peer} in (see network)"
-        yield case.says("firewall", Result.PASS, text)
+        yield host.says("firewall", Result.PASS, text)
 
 
 CHECKS: tuple[Check, ...] = (

@@ -21,6 +21,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..errors import Problem
 from ..observed.certificates.tls import Contexts, call, contexts
 from ..pki.generation import Generation
+from ..pki.profiles import Address
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
 from . import source_addresses
@@ -43,6 +44,8 @@ class Probe:
     sources: Sources = field(default_factory=dict)
     unprobed: Mapping[tuple[str, str], str] = field(default_factory=dict)
     """Why a node's port of this kind could not be tried."""
+    resolved: Mapping[str, frozenset[Address]] = field(default_factory=dict)
+    """By acceptor: what DNS names in peers' certificates resolve to there."""
     untold: Mapping[str, str] = field(default_factory=dict)
     """By node: why its table of connections could not be read."""
     trips: Trips = field(default_factory=dict)
@@ -98,7 +101,7 @@ def probe(
             found = replace(found, trials=others) | network.look(again, roles, shake_hands)
         place = {way: number for number, way in enumerate(todo)}
         found = replace(found, trials=tuple(sorted(found.trials, key=lambda trial: place[trial.way])))
-    return found
+    return replace(found, resolved=source_addresses.resolve(generation, fleet, hosts, found.sources))
 
 
 def _astray(found: Probe) -> list[Way]:

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.findings import Finding, Result
 from ..pki.generation import Generation
-from ..pki.profiles import Address, Kind
+from ..pki.profiles import Kind
 from .connections import Trial, Way
 from .facts import Facts
 from .firewall import End, opening
-from .names import addresses
 from .network import Probe
 from .sockets import Source, admitted
 
@@ -28,7 +27,7 @@ def reach(
     found = [
         *blocked(cluster, facts, probe.trials),
         *mistaken(probe.trials),
-        *_sources(cluster, generation, facts, probe),
+        *_sources(cluster, generation, probe),
         *_unprobed(cluster, facts, probe),
     ]
     bad = {finding.node for finding in found}
@@ -173,17 +172,14 @@ def mistaken(trials: Iterable[Trial]) -> Iterator[Finding]:
 # -- the wrong source ------------------------------------------------------------------------
 
 
-def _sources(
-    cluster: ClusterSpec, generation: Generation, facts: Mapping[str, Facts], probe: Probe
-) -> Iterator[Finding]:
+def _sources(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iterator[Finding]:
     """Hold what acceptors see against the dialler's peer certificate, by etcd's own rule."""
     for name in dict.fromkeys(dialler for dialler, _ in probe.sources):
         names = generation.leaf(name, Kind.PEER).names
         strange: dict[str, list[str]] = {}
         for (dialler, acceptor), source in probe.sources.items():
             if dialler == name and not _lenient(cluster.node(acceptor)):
-                resolved = addresses(facts[acceptor].names.get(cluster.node(name).advertised, ()))
-                for text in _refused(source, names, resolved):
+                for text in _refused(source, names, probe, acceptor):
                     strange.setdefault(text, []).append(acceptor)
         for seen, acceptors in strange.items():
             certain = all(probe.sources[name, acceptor].certain for acceptor in acceptors)
@@ -191,16 +187,15 @@ def _sources(
             text = (
                 f"{', '.join(acceptors)} {'sees' if len(acceptors) == 1 else 'see'} {name} as {seen}"
                 f"{'' if certain else ' (or one of these)'}, which its peer certificate ({listed}) does not name: "
-                f"etcd turns it away unless one of these names resolves to it. "
-                f"NAT, or another interface: set `nodes.{name}.names: [{seen}]`, "
+                f"etcd would turn it away. NAT, or another interface: set `nodes.{name}.names: [{seen}]`, "
                 "or mend the route or `address`"
             )
             yield Finding(name, CHECK, Result.FAIL if certain else Result.WARN, text)
 
 
-def _refused(source: Source, names: Iterable[str], resolved: Collection[Address]) -> list[str]:
-    """List the addresses that are turned away; of the DNS names only the advertised one is `resolved`."""
-    return sorted(str(one) for one in source.addresses if not admitted(one, tuple(names), resolved))
+def _refused(source: Source, names: Iterable[str], probe: Probe, acceptor: str) -> list[str]:
+    known = probe.resolved.get(acceptor, frozenset())
+    return sorted(str(one) for one in source.addresses if not admitted(one, tuple(names), known))
 
 
 def _lenient(node: NodeSpec) -> bool:

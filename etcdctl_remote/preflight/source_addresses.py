@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from .. import scripts
-from ..pki.profiles import Address
+from ..errors import Problem
+from ..pki.generation import Generation
+from ..pki.profiles import Address, Kind
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Command, Host
 from . import sockets
@@ -76,3 +78,34 @@ def sources(
         if source.addresses:
             found[way.source, way.target] = source
     return found
+
+
+def resolve(
+    generation: Generation, fleet: Fleet, hosts: Mapping[str, Host], found: Sources
+) -> dict[str, frozenset[Address]]:
+    """Ask an acceptor for the DNS names of peers whose address no certificate names."""
+    wanted: dict[str, set[str]] = {}
+    for (dialler, acceptor), source in found.items():
+        names = generation.leaf(dialler, Kind.PEER).names
+        if not all(sockets.admitted(address, names) for address in source.addresses):
+            dns = {name for name in names if as_address(name) is None and ":" not in name}
+            wanted.setdefault(acceptor, set()).update(dns)
+
+    def ask(host: Host) -> frozenset[Address]:
+        names = tuple(sorted(wanted[host.name]))
+        command = Command(
+            scripts.load("preflight/resolve"),
+            names,
+            about="resolve names",
+            root=False,
+            writes=False,
+            timeout=10,
+        )
+        lines = host.run(command).text.splitlines()
+        return frozenset(found for line in lines if line.split() and (found := as_address(line.split()[0])))
+
+    try:
+        answers = fleet.spread({name: hosts[name] for name in wanted}, ask)
+    except Problem:
+        return {}
+    return {name: answer for name, answer in answers.items() if isinstance(answer, frozenset)}

@@ -159,14 +159,11 @@ def test_a_strange_source_fails_with_the_address_the_names_and_the_fix() -> None
     assert "nodes.n1.names: [192.0.2.7]" in bad.message
 
 
-def test_an_advertised_name_that_resolves_to_the_source_saves_it() -> None:
-    """etcd looks DNS names up on the acceptor."""
-    one, *others = cluster().nodes
-    named = replace(cluster(), nodes=(replace(one, advertise="n1"), *others))
-    facts = FACTS | {"n2": replace(FACTS["n2"], names={"n1": ("192.0.2.7",)})}
+def test_a_name_that_resolves_to_the_source_saves_it() -> None:
+    """etcd looks DNS names up on the acceptor, and so do we."""
     seen = {("n1", "n2"): Source(frozenset({ip_address("192.0.2.7")}))}
-    probe = Probe(tuple(Trial(w, "tls") for w in ALL), seen)
-    assert {f.result for f in reach(named, certificates(), facts, probe)} == {Result.PASS}
+    resolved = {"n2": frozenset({ip_address("192.0.2.7")})}
+    assert {f.result for f in findings([], sources=seen, resolved=resolved)} == {Result.PASS}
 
 
 def test_an_acceptor_that_checks_no_names_is_not_complained_for() -> None:

@@ -25,6 +25,13 @@ def test_the_source_of_each_route(host: Programs) -> None:
     assert host.run("observe/source_addresses", "10.0.0.2", "10.1.0.2") == (0, "10.0.0.1\n10.1.0.1\n", "")
 
 
+@runs("preflight/resolve")
+def test_a_name_that_does_not_resolve_is_no_error(host: Programs) -> None:
+    """The others are still asked."""
+    host.add("getent", '[ "$2" = known ] || exit 2; echo "10.0.0.1 STREAM $2"')
+    assert host.run("preflight/resolve", "none", "known", "none") == (0, "10.0.0.1 STREAM known\n", "")
+
+
 @runs("preflight/firewall")
 def test_rules_that_may_drop_packets(host: Programs) -> None:
     """Of the filter table's own chains, and each chain of nftables once."""
