@@ -8,12 +8,11 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 
-from ...backups.listing import known, look, manifest_files, newest_pki
+from ...backups.listing import known, look, manifest_files
 from ...backups.manifest import Manifest, NoManifest
 from ...backups.order import newest_first
 from ...backups.provenance import Provenance
@@ -56,21 +55,6 @@ class Copies:
     """The stores that did not answer, and why."""
     passed: tuple[str, ...] = ()
     """What may be newer than the `latest`, and why it was not taken."""
-
-
-@dataclass(frozen=True)
-class Certificates:
-    """The newest encrypted certificates of a cluster, in one of its stores."""
-
-    url: str
-    name: str
-
-    @property
-    def way(self) -> str:
-        """Spell the commands that put them in place."""
-        if is_address(self.url):
-            return f"`{copying(self.url, self.name)}`, then `certs.restore --from {self.name}`"
-        return f"`certs.restore --from {shlex.quote(f'{self.url}/{self.name}')}`"
 
 
 def named(stores: Sequence[Store], name: str, by: Provenance) -> Copies:
@@ -273,17 +257,6 @@ def some(lines: Iterable[str]) -> list[str]:
     told = sorted(lines)
     more = len(told) - SHOWN
     return ([f"{more} more: `backup.list` has them all"] if more > 0 else []) + told[-SHOWN:]
-
-
-def certificates(stores: Iterable[Store], cluster: str) -> Certificates | None:
-    """Find the newest certificates in any store; one that does not answer is passed over."""
-    found: list[Certificates] = []
-    for store in stores:
-        with suppress(Problem):
-            if name := newest_pki(store.sizes(), cluster):
-                found.append(Certificates(store.url, name))
-    # Of the same ones those in a folder: they need not be copied first.
-    return max(found, key=lambda each: (each.name, not is_address(each.url)), default=None)
 
 
 def _copy(store: Store, there: Mapping[str, int], name: str, by: Provenance) -> Copy:

@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from itertools import islice
 from pathlib import Path
 
+from ...backups.certificates import Certificates, certificates
 from ...backups.folder import Folder
 from ...backups.manifest import Content, Manifest, pki_of
 from ...backups.open import Ask, file_of, opened, store_of
@@ -27,7 +28,7 @@ from ...pki.archive import LARGEST
 from ...pki.keyring import decrypt
 from ...plan.steps import snapshot
 from ...untrusted import URL, line
-from .copies import CHANGED, Certificates, Copy, certificates, latest, named
+from .copies import CHANGED, Copy, latest, named
 
 LATEST = "latest"
 MEMBERS = 50

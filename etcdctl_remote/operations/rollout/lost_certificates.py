@@ -8,6 +8,7 @@ from __future__ import annotations
 import shlex
 from contextlib import suppress
 
+from ...backups.certificates import certificates
 from ...backups.open import store_of
 from ...desired.inventory.model import ClusterSpec
 from ...desired.inventory.places import is_address
@@ -17,7 +18,6 @@ from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan.entries import entries
 from ...plan.journal import beside, lines
-from ..backups.copies import certificates
 from ..session import Session
 from .desired_state import Wish
 

@@ -10,13 +10,13 @@ from pathlib import Path
 import pyrage
 import pytest
 
+from etcdctl_remote.backups.certificates import Certificates
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import note
 from etcdctl_remote.backups.manifest import Manifest, pki_of
 from etcdctl_remote.backups.seal import seal
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.operations.backups.copies import Certificates
 from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, located
 from etcdctl_remote.pki.keyring import encrypt
 from etcdctl_remote.plan.steps.snapshot import Damaged

@@ -1,0 +1,39 @@
+"""Find the encrypted copy of the certificate store that `backup --with-pki` leaves beside a backup."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass
+
+from ..desired.inventory.places import copying, is_address
+from ..errors import Problem
+from .listing import newest_pki
+from .store import Store
+
+
+@dataclass(frozen=True)
+class Certificates:
+    """The newest encrypted certificates of a cluster, in one of its stores."""
+
+    url: str
+    name: str
+
+    @property
+    def way(self) -> str:
+        """Spell the commands that put them in place."""
+        if is_address(self.url):
+            return f"`{copying(self.url, self.name)}`, then `certs.restore --from {self.name}`"
+        return f"`certs.restore --from {shlex.quote(f'{self.url}/{self.name}')}`"
+
+
+def certificates(stores: Iterable[Store], cluster: str) -> Certificates | None:
+    """Find the newest certificates in any store; one that does not answer is passed over."""
+    found: list[Certificates] = []
+    for store in stores:
+        with suppress(Problem):
+            if name := newest_pki(store.sizes(), cluster):
+                found.append(Certificates(store.url, name))
+    # Of the same ones those in a folder: they need not be copied first.
+    return max(found, key=lambda each: (each.name, not is_address(each.url)), default=None)
