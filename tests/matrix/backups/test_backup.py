@@ -264,9 +264,10 @@ def test_killed_after_any_step(lab3: Lab) -> None:
 
     drive.put(first, "after", "the backup")
     words = ("restore", "--from", saved, "--confirm", lab3.name)
-    drive.must(lab3, *words)
-    found = [cut for cut in cuts(last_run(lab3), "after") if cut.host != "laptop"]
-    drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
+    for _ in range(2):  # the first restore after a deploy also rewrites the unit, so it has more steps
+        drive.must(lab3, *words)
+        found = [cut for cut in cuts(last_run(lab3), "after") if cut.host != "laptop"]
+        drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     each_one = {cut.step: cut for cut in found if cut.host == lab3.nodes[cut.number % 3].name}
 
     def check(cut: Cut) -> None:
