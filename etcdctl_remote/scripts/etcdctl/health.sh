@@ -7,6 +7,9 @@
 . lib/etcdctl.sh
 . lib/section.sh
 
+# Never fall back on the loopback: clients cannot reach a member whose host has lost its address.
+has_address() { :; }
+
 require_installed "$1"
 program=$1 own=$(own_endpoint "$2"); shift 2
 set -- "$program" "$own" "$@"

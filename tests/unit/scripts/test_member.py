@@ -23,23 +23,23 @@ def test_a_question_has_etcdctls_answer(host: Programs) -> None:
 
 @runs("etcdctl/health", "etcdctl/run")
 @pytest.mark.parametrize(
-    ("flag", "asked"),
+    ("flag", "asked", "of_clients"),
     [
-        ("--listen-client-urls=https://10.0.0.1:1,https://127.0.0.1:1", "https://10.0.0.1:1"),
-        ("--listen-client-urls=https://[fd00::2]:1,https://127.0.0.1:1", "https://127.0.0.1:1"),
-        ("--listen-client-urls=http://10.0.0.1:1", "https://inventory:1"),
-        ("--listen-client-urls=https://10.0.0.2:1,http://127.0.0.1:1", "https://inventory:1"),
-        ("--name=n1", "https://inventory:1"),
+        ("--listen-client-urls=https://10.0.0.1:1,https://127.0.0.1:1", "10.0.0.1", "10.0.0.1"),
+        ("--listen-client-urls=https://[fd00::2]:1,https://127.0.0.1:1", "127.0.0.1", "[fd00::2]"),
+        ("--listen-client-urls=http://10.0.0.1:1", "inventory", "inventory"),
+        ("--listen-client-urls=https://10.0.0.2:1,http://127.0.0.1:1", "inventory", "10.0.0.2"),
+        ("--name=n1", "inventory", "inventory"),
     ],
 )
-def test_a_member_is_asked_where_it_listens(host: Programs, flag: str, asked: str) -> None:
-    """On the loopback if its host has lost its address, and never without TLS."""
+def test_a_member_is_asked_where_it_listens(host: Programs, flag: str, asked: str, of_clients: str) -> None:
+    """Never without TLS. If its host has lost its address, `etcdctl` takes the loopback; `health` must fail."""
     host.add("ip", '[ "$5" != 10.0.0.1 ] || echo "2: eth0 inet 10.0.0.1/24"')
     words = (host.add("etcdctl", 'echo "$1"'), "--endpoints=https://inventory:1")
     with subprocess.Popen(["sh", "-c", "read -r _", flag, "--other"], stdin=subprocess.PIPE) as process:
         host.add("systemctl", f"echo {process.pid}")
-        assert host.run("etcdctl/health", *words)[1].startswith(f"--endpoints={asked}\n")
-        assert host.run("etcdctl/run", "own", *words) == (0, f"--endpoints={asked}\n", "")
+        assert host.run("etcdctl/health", *words)[1].startswith(f"--endpoints=https://{of_clients}:1\n")
+        assert host.run("etcdctl/run", "own", *words) == (0, f"--endpoints=https://{asked}:1\n", "")
         assert host.run("etcdctl/run", "typed", *words)[1] == "--endpoints=https://inventory:1\n"
 
 
