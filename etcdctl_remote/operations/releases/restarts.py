@@ -98,9 +98,9 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
         if all(old[name] == new[name] for name in new) and back == agreed.going_back(before):
             raise
         kind = Unreachable if isinstance(problem, Unreachable) else Failed
-        # Where a refusal claims that nothing was changed, that is true only of its own step.
+        # Where an error claims that nothing was changed, that is true only of its own step.
         refused = isinstance(problem, Refused | UsageError)
-        said = f"a later step was refused ({problem.what})" if refused else problem.message
+        said = f"a later step was refused ({problem.what})" if refused else problem.what
         raise kind(
             f"{said}; by now it is "
             + _by_release(installed(cluster, now), now.unreachable)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import partial
 
-from ...errors import Refused, Unreachable
+from ...errors import Refused, Unreachable, unchanged
 from ...observed.data_loss import HOLDS, data_paths
 from ...observed.state import ClusterState
 from . import host_checks, lost_certificates
@@ -57,13 +57,13 @@ def refuse_unsafe(want: Wish, now: ClusterState, *, any_release: bool = False) -
         *(() if any_release else (other_release,)),
         differences if any_release else undeployable,
     )
-    _refuse(f"deploy to {want.cluster.name} would be unsafe; nothing was changed", checks, want, now)
+    _refuse(f"deploy to {want.cluster.name} would be unsafe", checks, want, now)
 
 
 def refuse_strange(want: Wish, now: ClusterState) -> None:
     """Refuse to give certificates to a host that is not, or not yet, a member of this cluster."""
     checks = (undeployed, foreign_process, other_cluster, two_clusters, misplaced)
-    _refuse(f"not every host is a member of {want.cluster.name}; nothing was changed", checks, want, now)
+    _refuse(f"not every host is a member of {want.cluster.name}", checks, want, now)
 
 
 def refuse_unfit_hosts(want: Wish, now: ClusterState, names: Collection[str]) -> None:
@@ -71,7 +71,7 @@ def refuse_unfit_hosts(want: Wish, now: ClusterState, names: Collection[str]) ->
     if unseen := {name: now.unreachable.get(name, "not observed") for name in names if name not in now.hosts}:
         refuse_unseen(replace(now, unreachable=unseen))
     lost_certificates.refuse_lost(want, now)
-    title = f"{', '.join(names)} cannot become a member of {want.cluster.name} so; nothing was changed"
+    title = f"{', '.join(names)} cannot become a member of {want.cluster.name} so"
     own = (foreign_process, foreign_data, other_cluster, misplaced, *host_checks.SETUP)
     checks = [partial(_among, check, names) for check in own]
     known = partial(former_member, names), partial(unlike_others, names), partial(amid_downgrade, names)
@@ -80,7 +80,7 @@ def refuse_unfit_hosts(want: Wish, now: ClusterState, names: Collection[str]) ->
 
 def refuse_wiped(want: Wish, now: ClusterState) -> None:
     """Refuse members without their data before anything is said of where they are: a blank host tells nothing."""
-    _refuse(f"not every member of {want.cluster.name} has its data; nothing was changed", (wiped,), want, now)
+    _refuse(f"not every member of {want.cluster.name} has its data", (wiped,), want, now)
 
 
 def refuse_unrestorable(want: Wish, now: ClusterState) -> None:
@@ -88,9 +88,7 @@ def refuse_unrestorable(want: Wish, now: ClusterState) -> None:
     refuse_unseen(now)
     lost_certificates.refuse_lost(want, now)
     checks = (foreign_process, foreign_to_restore, misplaced, *host_checks.SETUP, unreleased, other_release)
-    _refuse(
-        f"{want.cluster.name} cannot be restored onto these hosts; nothing was changed", checks, want, now
-    )
+    _refuse(f"{want.cluster.name} cannot be restored onto these hosts", checks, want, now)
 
 
 def _among(check: Check, names: Collection[str], want: Wish, now: ClusterState) -> Mapping[str, str]:
@@ -105,7 +103,7 @@ def _refuse(message: str, checks: Iterable[Check], want: Wish, now: ClusterState
             seen.setdefault(host, []).append(what)
     if seen:
         hosts = {host: "; ".join(what) for host, what in sorted(seen.items())}
-        raise Refused(message, "each line names what to do", hosts)
+        raise unchanged(Refused(message, "each line names what to do", hosts))
 
 
 def refuse_unseen(now: ClusterState) -> None:
@@ -113,7 +111,7 @@ def refuse_unseen(now: ClusterState) -> None:
     if now.unreachable:
         lost = dict(sorted(now.unreachable.items()))
         ways = "; ".join(dict.fromkeys(now.ways_out.values())) or "run the task again"
-        raise Unreachable("not every host could be observed; nothing was changed", ways, lost)
+        raise unchanged(Unreachable("not every host could be observed", ways, lost))
 
 
 def refuse_vanished(want: Wish, now: ClusterState) -> None:

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
-from etcdctl_remote.errors import CommandFailed, Failed, Problem, Refused
+from etcdctl_remote.errors import CommandFailed, Failed, Problem, Refused, Unreachable
 from etcdctl_remote.operations.releases import steps as road
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.rollout.desired_state import Wish
@@ -287,6 +287,25 @@ def test_a_command_that_fails_in_the_middle_says_who_runs_what_and_how_to_go_on(
         "n3: restart etcd.service: exit 4: Transaction is destructive.; "
         "by now it is etcd 3.5.33 on n1 n3, etcd 3.6.14 on n2\n"
         "  → run the same command again: it goes on from here"
+    )
+
+
+def test_a_host_lost_between_two_restarts_is_not_told_as_no_change(at: Found) -> None:
+    """One member runs the new release by then."""
+    town = at("3.5.33")
+    there = world(town)
+    original = there._do
+
+    def do(step: object) -> None:
+        original(step)  # type: ignore[arg-type]
+        if isinstance(step, RestartEtcd):
+            town.lose("n3")
+
+    there._do = do  # type: ignore[method-assign]
+    with pytest.raises(Unreachable) as caught:
+        upgrade(town, NEW)
+    assert caught.value.message == (
+        "not every host could be observed; by now it is etcd 3.5.33 on n1, etcd 3.6.14 on n2, n3 is not seen"
     )
 
 
