@@ -29,6 +29,14 @@ def test_a_second_run_is_told_who_has_the_lock(host: Programs, tmp_path: Path) -
     assert found == (TAKEN, "", f"ann\n{process.pid}\n")
 
 
+@runs("lock/hold")
+def test_the_first_release_finds_no_number_in_the_lock(host: Programs, tmp_path: Path) -> None:
+    """It counts on from the third line. A rest of a longer text there, such as 089, would end its shell."""
+    (tmp_path / "lock").write_text("ann\n" + "089" * 9 + "\n")
+    with held(host, tmp_path, "bob") as process:
+        assert (tmp_path / "lock").read_text().split("\n")[:3] == ["bob", str(process.pid), ""]
+
+
 @runs("lock/under")
 def test_a_command_goes_on_only_for_the_holder(host: Programs, tmp_path: Path) -> None:
     """Not for another run, and not once the lock is free. The file is as the first release left it, with a number."""
