@@ -193,7 +193,7 @@ def clock() -> float:
 
 
 class Data(StrEnum):
-    """What the data directory of a host holds: `holding.py` judges."""
+    """What the data directory of a host holds: `data_directory.py` judges."""
 
     ABSENT = "absent"
     EMPTY = "empty"

@@ -4,7 +4,7 @@ Dangers, and what is done about them:
 
 - Who watches or reads from an older revision has to begin anew: the plan says so. Where a kube-apiserver compacts
   the cluster, its own pace is what its clients are made for: it takes the cluster's name to go ahead of it.
-- An age is no revision: what it means has to have been noted by somebody (`ages`).
+- An age is no revision: what it means has to have been noted by somebody (`revision_times`).
 - The file stays as big as it is: `defrag` gives the room back.
 """
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Print files of at most 1 MiB as `name|base64`; `certs.regain` takes certificates and keys back this way.
+# Print files of at most 1 MiB as `name|base64`: certificates and keys, for `certs.restore --from-hosts`.
 # Arguments: $1 a directory; then names in it.
 # Writes: nothing.
 
