@@ -56,7 +56,7 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
 
     refuse_unfit(want, now)
     refuse_lost_revocations(want, now)
-    if back := stranded(change, now, newest):
+    if back := stranded(session, change, now, newest):
         return put_back_stranded(session, consent, change, back)
     running = running_releases(cluster, now)
     target = upgrade_path.back_to(running, newest)

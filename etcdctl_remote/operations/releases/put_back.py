@@ -1,7 +1,8 @@
 """Put a member back on its former release when it does not start with the new one.
 
-The run that restarted the member does it, once. If that run was killed, `replace-node` helps. Only where that
-task cannot, in a cluster of one or two and during a downgrade, a later run puts the member back.
+The run that restarted the member does it, once. If that run was killed, `replace-node` helps. A later run puts
+the member back only where that task cannot help: without a quorum, during a downgrade, and for the last
+member of the old line.
 
 The former release starts only until the cluster has agreed on the new line. A member that runs and reaches no
 peer is left as it is: no other release would open its ports.
@@ -70,15 +71,26 @@ def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: P
     _start_old(session, change, back, problem)
 
 
-def stranded(change: ReleaseChange, now: ClusterState, target: Version) -> Fallback | None:
+def stranded(session: Session, change: ReleaseChange, now: ClusterState, target: Version) -> Fallback | None:
     """Find a member that a killed run left on a release with which it fails, if `replace-node` cannot help.
+
+    It cannot help the last member of the old line: the removal would raise the cluster version for good, and
+    the host would have to join with the release that fails there.
+    """
+    back = _left_down(change, now, target)
+    if back is None or not replaceable(change.cluster, now):
+        return back
+    last = all(has.line != back.old.line for has in installed(change.cluster, now).values())
+    return back if last and not _too_late(_observe(session, change, back), back) else None
+
+
+def _left_down(change: ReleaseChange, now: ClusterState, target: Version) -> Fallback | None:
+    """Find a member that fails with another release than the inventory's.
 
     It goes back to the inventory's release, the last that all members ran. That may be a newer one only
     in a downgrade: otherwise it was written there in advance, and only a whole upgrade may go to it.
     """
     old = change.cluster.version
-    if replaceable(change.cluster, now):
-        return None
     for node, has in installed(change.cluster, now).items():
         host = now.hosts[node]
         stopped = (host.unit.active, host.unit.result) == ("inactive", "success")

@@ -120,7 +120,7 @@ def replaceable(cluster: ClusterSpec, now: ClusterState) -> bool:
     Members of 3.5 do not tell of a downgrade: there a line below the inventory's shows it.
     """
     below = any(has.minor < cluster.version.minor for has in installed(cluster, now).values())
-    return len(cluster.nodes) > 2 and not (below or agreed.going_back(now))
+    return now.has_quorum and len(cluster.nodes) > 2 and not (below or agreed.going_back(now))
 
 
 def installed(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:

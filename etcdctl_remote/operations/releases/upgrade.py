@@ -74,7 +74,7 @@ def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
 
     refuse_unfit(want, now)
     refuse_lost_revocations(want, now)
-    if back := stranded(change, now, target):
+    if back := stranded(session, change, now, target):
         return put_back_stranded(session, consent, change, back)
     running = running_releases(cluster, now)
     stops = upgrade_path.upward(running, target, back=request.back)

@@ -54,7 +54,7 @@ def dies_after(town: Town, node: str, other: str) -> None:
     there._do = do  # type: ignore[method-assign]
 
 
-@pytest.mark.parametrize("node", ["n2", "n1"])
+@pytest.mark.parametrize("node", ["n2", "n3"])
 def test_a_member_that_a_killed_run_left_down_is_to_be_replaced(at: Found, node: str) -> None:
     """Later runs touch nothing and name the task; a member that is mended on its host needs none."""
     town = at("3.5.33")
@@ -71,6 +71,47 @@ def test_a_member_that_a_killed_run_left_down_is_to_be_replaced(at: Found, node:
     there.start(node)
     upgrade(town, NEW)
     whole(town, NEW)
+
+
+def test_the_last_member_is_put_back_and_not_replaced(at: Found) -> None:
+    """Its removal would raise the cluster version for good, and its host would get the failing release again."""
+    town = at("3.5.33")
+    there = world(town)
+    there.broken = {("n1", "3.6.14")}
+    cut_off(town, "n1", lambda: upgrade(town, NEW))
+    with pytest.raises(Failed, match=r"n1 did not come back .* was put back on 3\.5\.33, and serves"):
+        upgrade(town, NEW)
+    downgrade(town, "3.5")
+    whole(town, OLD)
+
+
+@pytest.mark.parametrize("risen", [False, True])
+def test_the_last_member_is_replaced_if_the_old_release_cannot_help(at: Found, risen: bool) -> None:
+    """It fails with that one too, or the cluster has agreed on the new line."""
+    town = at("3.5.33")
+    there = world(town)
+    there.broken = {("n1", "3.6.14"), ("n1", "3.5.33")}
+    cut_off(town, "n1", lambda: upgrade(town, NEW))
+    there.agreed = NEW.line if risen else OLD.line
+    with pytest.raises(Refused if risen else Failed) as error:
+        upgrade(town, NEW)
+    assert "`replace-node --name n1`" in error.value.hint
+
+
+def test_a_release_that_has_cost_the_quorum_is_taken_back(at: Found) -> None:
+    """It fails on two of three members after their turns: `replace-node` could only refuse."""
+    town = at("3.5.33")
+    there = world(town)
+    for _ in range(2):
+        upgrade(town, NEW, pause=True)
+    for name in ("n2", "n3"):
+        there.broken.add((name, str(NEW)))
+        there.stop(name)
+        there.start(name)
+    assert not there.has_quorum()
+    with pytest.raises(Failed, match=r"n2 did not come back .* was put back on 3\.5\.33, and serves"):
+        upgrade(town, NEW)
+    assert there.has_quorum()
 
 
 @pytest.mark.parametrize(("size", "node"), [(2, "n2"), (2, "n1"), (1, "n1")])
