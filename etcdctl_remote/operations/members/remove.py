@@ -44,7 +44,10 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     cluster, held = session.cluster, kept(session)
     now = observe_members(session, held)
     if is_unknown(cluster, now, name) and was_node(session.store().root, name):
-        return _removed_already(cluster, held, name)
+        done = _removed_already(cluster, held, name)
+        if not consent.dry_run:
+            pending_change.clear(session, now, [name])
+        return done
 
     leaver = Leaver(cluster, held, find(cluster, now, name), datetime.now(UTC))
     editing.refuse_uneditable(editing.drop_node, cluster.source, name)
@@ -60,8 +63,8 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
         now = observe_members(session, held)
         remains = replace(leaver, target=Target(name, node, member_of(cluster, now, node)))
         membership.verify_done(plan(remains, now), "the member is not all gone")
-        pending_change.clear(session, now, [name])
         leave.from_inventory(session, now, node)
+        pending_change.clear(session, now, [name])
     return todo
 
 
@@ -110,7 +113,8 @@ def _recording(target: Target, now: ClusterState) -> Iterator[Stage]:
     """Note the removal on a voter that stays: the node's own host may be dead, or its disk full."""
     if target.node and target.member:
         voter, _ = membership.voter_to_ask(now, but=[target.node.name])
-        yield pending_change.recording(PendingChange(voter, Task.REMOVE, target.node.name, target.member.id))
+        note = PendingChange(voter, Task.REMOVE, target.node.name, target.member.id)
+        yield pending_change.recording(note, now)
 
 
 def _notes(left: Sequence[Member]) -> Iterator[str]:

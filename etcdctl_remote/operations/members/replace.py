@@ -232,7 +232,7 @@ def plan(want: Wish, now: ClusterState, change: Replacement) -> Plan:
     stages = [stage for stage in stages if stage.steps]
     if stages and not change.resumed:
         note = PendingChange(new.name, Task.REPLACE, change.name, change.going.id if change.going else 0)
-        stages.insert(0, pending_change.recording(note))
+        stages.insert(0, pending_change.recording(note, now))
     by = "" if change.same_host else f" by {new.name}"
     notes = (*cluster.warnings, *_notes(change, now), *_costs(change, now), *unscheduled(now, [new.name]))
     return Plan(f"replace {change.name}{by} in {cluster.name}", tuple(stages), notes)

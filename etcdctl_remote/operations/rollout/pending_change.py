@@ -58,11 +58,25 @@ class PendingChange:
         return f"{self.task} --name {self.name}{successor}"
 
 
-def recording(change: PendingChange) -> Stage:
-    """Plan to write the note."""
+def recording(change: PendingChange, now: ClusterState) -> Stage:
+    """Plan to write the note, and to delete older ones about its nodes: their advice would undo this change.
+
+    The host that leaves may be broken, so a note there goes only when that host is cleared.
+    """
     note = FileSpec(PATH, f"{change.task} {change.name} {change.member_id:x}\n".encode(), 0o600)
     step = WriteFiles(change.host, f"write {PATH}, until the task is done", (note,), (DirSpec(OWN, 0o700),))
-    return Stage(f"Note on {change.host} that {change.command} has begun", (step,))
+    older = (deleting(host) for host in _hosts(now, change.names) if host not in (change.host, change.name))
+    return Stage(f"Note on {change.host} that {change.command} has begun", (step, *older))
+
+
+def deleting(host: str) -> Remove:
+    """Return the step that deletes a host's note."""
+    return Remove(host, f"remove {PATH}", (PATH,), parents=(OWN,))
+
+
+def _hosts(now: ClusterState, names: Collection[str]) -> list[str]:
+    """Name the hosts that have a note about any of these nodes."""
+    return [change.host for change in read(now) if not change.names.isdisjoint(names)]
 
 
 def read(now: ClusterState) -> Iterator[PendingChange]:
@@ -92,7 +106,5 @@ def clear(session: Session, now: ClusterState, names: Collection[str]) -> None:
 
     This is no step of the plan: a run that dies before it has verified its result must find the note again.
     """
-    for change in read(now):
-        if not change.names.isdisjoint(names):
-            step = Remove(change.host, f"remove {PATH}", (PATH,), parents=(OWN,))
-            step.run(session.fleet.hosts[change.host], lambda done, total: None)
+    for host in _hosts(now, names):
+        deleting(host).run(session.fleet.hosts[host], lambda done, total: None)

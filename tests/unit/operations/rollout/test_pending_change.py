@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.host.spec import FileSpec
-from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.desired.inventory import editing, reader
+from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.operations.deploy import destroy
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.members.remove import remove_node
@@ -110,6 +110,43 @@ def test_the_note_goes_when_the_removal_is_done(want: Wish) -> None:
         remove(want, world, "n9")
     with pytest.raises(UsageError, match="no node and no member n9"):
         replace_node(opened(want, world), consent([]), "n9", "n2")
+
+
+def test_the_note_stays_while_the_node_is_in_the_inventory(
+    want: Wish, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Without it `members` would advise to add the node again."""
+    world = half_removed(want)
+    drop_node = editing.drop_node
+
+    def full(path: Path, name: str, *, trial: bool = False) -> None:
+        if not trial:
+            raise Failed("no space left on device")
+
+    monkeypatch.setattr(editing, "drop_node", full)
+    with pytest.raises(Failed, match="no space"):
+        remove(want, world, "n3")
+    assert members(opened(want, world)).rows[-1].fix == REMOVAL
+    monkeypatch.setattr(editing, "drop_node", drop_node)
+    editing.drop_node(want.cluster.source, "n3")
+    del world.machines["n3"]
+    remove_node(opened(want, world), consent([], dry_run=True), "n3")
+    assert commands(world) == ["remove-node --name n3"]
+    remove(want, world, "n3")
+    assert commands(world) == []
+
+
+def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(want: Wish) -> None:
+    """It was killed before it removed the member. Followed, its note would take the node out for good."""
+    world = founded(want)
+    world.leader, world.budget = "n3", 1
+    with pytest.raises(Crash):
+        remove(want, world, "n2")
+    world.budget = None
+    todo = planned(want, world.observe(), "n2", "")
+    run(replace(todo, stages=todo.stages[:3]), world)
+    assert world.entry("n2") is None
+    assert pending_change.advice(want.cluster, world.observe())["n2"].startswith("`replace-node --name n2`")
 
 
 def test_a_node_that_is_only_off_the_list_is_not_called_removed(want: Wish) -> None:
