@@ -24,6 +24,7 @@ from ...plan.step import Gate, Plan, Stage, Step
 from ...plan.steps.node import CreateUser, InstallRelease, InstallUnit, Remove
 from ...plan.steps.restore import Places, PrepareData, SwapData
 from ..deploy.start_stop import DEADLINE
+from ..rollout import pending_change
 from ..rollout.check_settings import rehearsing
 from ..rollout.desired_state import Wish
 from ..rollout.planner import installing
@@ -113,6 +114,8 @@ def swap(job: Rebuild, suffix: str = "unused") -> Stage:
     for node in job.cluster.nodes:
         steps.append(SwapData(node.name, places, job.marker(node).decode()))
         steps += [step for step in _install(job, node) if not _harmless(step)]
+    # The new cluster has the inventory's members, with new ids: no change of the old list is left to finish.
+    steps += [pending_change.deleting(change.host) for change in pending_change.read(job.now)]
     return Stage("Put it in place", tuple(steps), gate=gates.nobody_runs(job.note.hosts))
 
 

@@ -22,7 +22,7 @@ from etcdctl_remote.operations.recovery.resume import to_continue
 from etcdctl_remote.operations.recovery.revisions import JUMP, raising_command
 from etcdctl_remote.operations.recovery.undo import old_members
 from etcdctl_remote.operations.recovery.verify_members import verify_members
-from etcdctl_remote.operations.rollout import apply
+from etcdctl_remote.operations.rollout import apply, pending_change
 from etcdctl_remote.operations.rollout.desired_state import Wish
 from etcdctl_remote.operations.rollout.restore_state import (
     MovedAside,
@@ -506,3 +506,12 @@ def test_whoever_made_it(tmp_path: Path) -> None:
         assert backup_checks.cost(want.cluster, source).count(said) == times
     with pytest.raises(Refused, match="is a backup of another cluster"):
         refuse_other_cluster(want.cluster, replace(BACKUP, members={"x": "https://[:::]:2380"}))
+
+
+def test_a_new_cluster_inherits_no_unfinished_member_change(tmp_path: Path) -> None:
+    """Its members have new ids: `replace-node` would take the one on that host for its own work, and do nothing."""
+    want = wish(tmp_path)
+    world = archive(want)
+    world.machines["n2"].paths[pending_change.PATH] = PathState("file", text="replace-node n2 77\n")
+    run(restoring(want, world), world)
+    assert list(pending_change.read(world.observe())) == []
