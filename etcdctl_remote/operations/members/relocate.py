@@ -128,10 +128,11 @@ def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
         if not consent.given(todo):
             return todo
 
+    signed, agreed = _signed_plan(moving, want, now, risks(todo))
     # The inventory first: after an interruption, every task then advises the `readdress` that finishes the move.
     for edit in edits:
         editing.set_address(*edit)
-    _execute(moving, want, now, risks(todo))
+    _execute(moving, signed, now, agreed)
     if move.during != move.after:
         _drop_former_addresses(replace(session, cluster=move.after))
     return todo
@@ -145,12 +146,19 @@ def _plan(session: Session, want: Wish, now: ClusterState, move: Move) -> Plan:
     return warned(replace(todo, title=f"move {moves}"), want.cluster, session.fleet)
 
 
-def _execute(session: Session, want: Wish, now: ClusterState, agreed: Collection[Risk]) -> None:
-    """Have the certificates signed, bring the hosts to `want`, and verify it."""
+def _signed_plan(
+    session: Session, want: Wish, now: ClusterState, agreed: Collection[Risk]
+) -> tuple[Wish, Plan]:
+    """Have the certificates signed and tried, and plan with them. It may refuse; it changes no host."""
     signed = apply.signed(session, want)
     todo = within(planner.plan(signed, now), agreed)
     if want.generation.pending:
         apply.check_leaves(session, signed, now, todo)
+    return signed, todo
+
+
+def _execute(session: Session, signed: Wish, now: ClusterState, todo: Plan) -> None:
+    """Bring the hosts to the desired state, and verify it."""
     with watched(session, todo):
         apply.execute(session, signed, now, todo)
         apply.verify(session, signed, todo)
@@ -161,7 +169,8 @@ def _drop_former_addresses(session: Session) -> None:
     want = Wish(session.cluster, session.prepare(), {})
     now = apply.observe(session, want)
     apply.check(session, want, now, planner.plan(want, now))
-    _execute(session, want, now, UNNAMED)
+    signed, todo = _signed_plan(session, want, now, UNNAMED)
+    _execute(session, signed, now, todo)
 
 
 def refuse_taken(cluster: ClusterSpec, now: ClusterState, going: Collection[str]) -> None:

@@ -258,6 +258,30 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
         assert not plan(Wish(again.cluster, again.prepare(), {}), world.observe()), cut
 
 
+def test_the_inventory_stays_until_the_certificates_are_signed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """An outside CA may take days; with the new address in the inventory `deploy` and `upgrade` would refuse meanwhile."""
+    for place, name in (
+        (apply, "_refuse_unready"),
+        (relocate, "source_addresses"),
+        (readdress, "_refuse_absent"),
+        (ssh_address, "refuse_out_of_reach"),
+    ):
+        monkeypatch.setattr(place, name, lambda *given, **more: {})
+    monkeypatch.setattr(relocate, "warned", lambda todo, *given: todo)
+
+    def refuse(*given: object) -> None:
+        raise Refused("no certificates; nothing was changed")
+
+    monkeypatch.setattr(apply, "refuse_misfit", lambda *given: None)
+    monkeypatch.setattr(apply, "signed", refuse)
+    session, _ = deployed_on_disk(tmp_path)
+    with pytest.raises(Refused, match="no certificates"):
+        readdress.readdress(session, consent([]), "n2", "10.1.0.2")
+    assert session.cluster.source.read_text() == PLAIN
+
+
 def deployed_on_disk(folder: Path) -> tuple[Worldly, Peopled]:
     """Three members, with their inventory and their certificates on disk."""
     want = wish(folder)
