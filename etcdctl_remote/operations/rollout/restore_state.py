@@ -208,7 +208,12 @@ def refuse_task(session: Session, task: str) -> None:
 def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
     """Refuse if there is a note and it is not done."""
     if note and not note.done:
-        raise Refused(f"{note} has not finished; nothing was changed", advice(cluster, note))
+        path = kept_path(cluster)
+        raise Refused(
+            f"{note} has not finished; nothing was changed",
+            f"{advice(cluster, note)}. If `start` refuses and names `deploy`, first run `sudo mv {path} {path}.aside` "
+            "on every host: that keeps the data in place, and gives up `restore --undo`",
+        )
 
 
 def advice(cluster: ClusterSpec, note: RestoreNote) -> str:

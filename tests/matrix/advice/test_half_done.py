@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
@@ -81,3 +83,21 @@ def notes(lab: Lab) -> list[str]:
     """Name the nodes that have the note of an unfinished change."""
     script = "ls /var/lib/etcdctl-remote/member-change 2>/dev/null || :"
     return [node.name for node in lab.nodes if execute(node, script)]
+
+
+def test_an_unfinished_restore_where_start_needs_deploy(lab3: Lab) -> None:
+    """Each of the two names the other; the refusal of `deploy` also has the command that ends this."""
+    kept.serve(lab3)
+    drive.put(lab3.nodes[0], "before", "kept")
+    broken = (
+        "systemctl stop etcd; rm -r /etc/etcd/pki; echo 20261121T050000 restore >/etc/etcd/before-restore"
+    )
+    for node in lab3.nodes:
+        execute(node, broken)
+    drive.fails(lab3, 4, "`deploy`", task="start")
+    refused = drive.fails(lab3, 4, "has not finished", "If `start` refuses and names `deploy`")
+    (command,) = re.findall(r"`sudo (mv [^`]+)`", refused.err)
+    for node in lab3.nodes:
+        execute(node, command)
+    drive.deploy(lab3)
+    assert {drive.get(node, "before") for node in lab3.nodes} == {"kept"}
