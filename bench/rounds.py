@@ -19,7 +19,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.rollout import switch_certificates
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.board import JUST_BOOTED
 from tests.lab import faults, writer
@@ -185,7 +185,7 @@ def floor_of(watch: Stopwatch, archive: Path) -> Floor:
     """Make the floor's scripts, with certificates like the ones that a deploy issues."""
     cluster = reader.load(watch.lab.inventory)
     generation = Store(watch.folder / "certs").prepare(cluster, datetime.now(UTC))
-    want = Wish(cluster, generation, {})
+    want = DesiredState(cluster, generation, {})
     for node in cluster.nodes:
         spec = want.spec(node, HostState(node.name), formed=False)
         pack(spec, watch.folder / f"{node.name}.tar")

@@ -57,7 +57,7 @@ def session(
     with _journaled(journal), ExitStack() as stack:
         if journal:
             journal.start(task, cluster.name, dict(arguments or {}))
-        from .observed.answers import Lines
+        from .observed.answers import MemberConnections
         from .operations.connect import unreachable_hosts
         from .operations.connect.ownership_checks import refuse_others
         from .remote.fleet import Fleet
@@ -70,7 +70,9 @@ def session(
         if unreachable and not partial:
             raise unreachable_hosts.problem(session)
         session = refuse_others(session, partial=partial, by_name=regaining)
-        session = replace(session, unedited=lambda: _refuse_edited(path, cluster), lines=Lines(session.shown))
+        session = replace(
+            session, unedited=lambda: _refuse_edited(path, cluster), lines=MemberConnections(session.shown)
+        )
         if mode == "change":
             session = stack.enter_context(_locked(session, task, partial=partial))
             session.unedited()

@@ -12,10 +12,10 @@ from .data_loss import (
     BLANK,
     bare,
     enough,
+    majority_readdressed,
     moved,
-    scattered,
     silent,
-    stray,
+    unowned_data,
     way_out,
 )
 from .diagnosis import Diagnosis, Fault, diagnose
@@ -86,7 +86,7 @@ def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[st
         return
     if served:
         yield f"no host says that it was ever a member, though certs/{cluster.name} knows {served}: {BLANK}"
-    elif strays := stray(now):
+    elif strays := unowned_data(now):
         yield (
             f"{cluster.paths.data} on {' '.join(strays)} holds the data of an etcd, and nothing there says whose: it "
             "may be all that is left of it, so leave it as it is, and name other hosts in `nodes` for a new cluster"
@@ -99,7 +99,7 @@ def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[st
         yield f"no member answers: {way_out(cluster, now)}; `logs` shows what etcd said last"
     elif not any(endpoint.leader for endpoint in endpoints(now).values()):
         way = "a majority of the voters must run and reach each other on the peer port"
-        wait = enough(cluster, now) and not scattered(cluster, now)
+        wait = enough(cluster, now) and not majority_readdressed(cluster, now)
         yield f"there is no leader: {way if wait else way_out(cluster, now)}"
     else:
         yield "no member answers a linearizable read: writes have stopped until a majority is back"

@@ -55,7 +55,7 @@ class Answers:
         return replace(seen, endpoint=self.endpoint, members=self.members, listed_by=self.listed_by)
 
 
-class Lines:
+class MemberConnections:
     """A connection to each member, kept until its etcd or the run ends."""
 
     def __init__(self, context: Callable[[str], ssl.SSLContext]) -> None:

@@ -7,7 +7,7 @@ from collections import Counter
 from .state import ClusterState, Data, HostState, quorum
 
 
-def inventorys(now: ClusterState, nodes: int) -> int | None:
+def inventory_cluster_id(now: ClusterState, nodes: int) -> int | None:
     """Return its id, where several answer; None if nothing tells, or one answers.
 
     A host that answers as another member than it was deployed as has gone astray, and the cluster whose members are all that

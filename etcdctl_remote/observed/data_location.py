@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from .. import untrusted
 from ..desired.inventory import words
 from .data_directory import holding, whose
-from .state import Astray, Data, HostState
+from .state import Data, HostState, WrongDataDir
 
 
 @dataclass(frozen=True)
@@ -43,7 +43,7 @@ def _place(lines: Sequence[str]) -> Place:
 
 def found(
     seen: Sequence[Place], marked: tuple[int, int] | None, by: str
-) -> tuple[Place | None, Astray | None]:
+) -> tuple[Place | None, WrongDataDir | None]:
     """Return where the member's data is, and where etcd is sent instead; nothing if it is sent there, or has none."""
     if not seen or seen[0].member(marked):
         return None, None
@@ -51,7 +51,7 @@ def found(
     if place is None:
         return None, None
     sent = " and ".join(untrusted.clean(path) for path in (seen[0].data, seen[0].wal) if path)
-    return place, Astray(sent or "no directory", untrusted.clean(by))
+    return place, WrongDataDir(sent or "no directory", untrusted.clean(by))
 
 
 def former(seen: Sequence[Place], marked: tuple[int, int] | None) -> tuple[str, ...]:

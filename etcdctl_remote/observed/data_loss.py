@@ -59,7 +59,7 @@ def gone(cluster: ClusterSpec, host: HostState) -> str:
     )
 
 
-def hollow(cluster: ClusterSpec, host: HostState) -> bool:
+def runs_without_data(cluster: ClusterSpec, host: HostState) -> bool:
     """Whether a member of ours runs on although its data was removed: it votes until it restarts.
 
     One that was never ready is starting, and has no data yet.
@@ -68,7 +68,7 @@ def hollow(cluster: ClusterSpec, host: HostState) -> bool:
     return host.unit.running and was_ready and host.told is not None and bool(gone(cluster, host))
 
 
-def doomed(name: str, what: str) -> str:
+def runs_without_data_advice(name: str, what: str) -> str:
     """Say of a member that is hollow, by what `gone` told, what becomes of it and what to do."""
     return (
         f"runs, but {what}: it will not come back after a restart: do not restart it, save a `backup` and replace it now, "
@@ -83,7 +83,7 @@ def lost(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str:
         return ""
     marked = host.marker is not None and (row.role != "unstarted" or row.id == host.marker.member_id)
     listed = any(member.id == row.id and member.started for member in now.members)
-    proven = hollow(cluster, host) if host.unit.running else marked or listed
+    proven = runs_without_data(cluster, host) if host.unit.running else marked or listed
     return gone(cluster, host) if proven else ""
 
 
@@ -104,7 +104,7 @@ def bare(now: ClusterState) -> tuple[str, ...]:
     )
 
 
-def stray(now: ClusterState) -> tuple[str, ...]:
+def unowned_data(now: ClusterState) -> tuple[str, ...]:
     """Name the hosts with a member's data and no word of whose it is, as long as no member of the cluster was ever seen."""
     return tuple(
         name
@@ -186,7 +186,7 @@ def enough(cluster: ClusterSpec, now: ClusterState) -> bool:
 
 def _alive(cluster: ClusterSpec, now: ClusterState) -> int:
     return sum(
-        hollow(cluster, host) or (host.data is Data.MEMBER and not gone(cluster, host))
+        runs_without_data(cluster, host) or (host.data is Data.MEMBER and not gone(cluster, host))
         for host in now.hosts.values()
     )
 
@@ -211,7 +211,7 @@ def moved(cluster: ClusterSpec, now: ClusterState) -> tuple[str, ...]:
     )
 
 
-def scattered(cluster: ClusterSpec, now: ClusterState) -> bool:
+def majority_readdressed(cluster: ClusterSpec, now: ClusterState) -> bool:
     """Whether there is no quorum, and no majority of the data is where the inventory has its members."""
     away, size = moved(cluster, now), now.size(len(cluster.nodes))
     alive = [name for name, host in now.hosts.items() if host.data is Data.MEMBER]
@@ -226,7 +226,7 @@ def way_back(cluster: ClusterSpec, now: ClusterState) -> str:
         return "`deploy`"
     if now.has_quorum:
         return "`start`" if now.unreachable or now.denied else "`deploy` or `start`"
-    if scattered(cluster, now):
+    if majority_readdressed(cluster, now):
         anew = f"`readdress --confirm {cluster.name}`"
         if all(now.hosts[name].unit.active == "inactive" for name in moved(cluster, now)):
             return (

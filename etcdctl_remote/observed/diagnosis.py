@@ -59,7 +59,7 @@ def diagnose(cluster: ClusterSpec, now: ClusterState) -> tuple[Diagnosis, ...]:
     )
 
 
-def bereft(host: HostState) -> bool:
+def has_data_only(host: HostState) -> bool:
     """Whether a host has a member's data and nothing else of etcd: it got a new system."""
     return (
         host.told is None and host.marker is not None and host.data is Data.MEMBER and not host.unit.running
@@ -82,7 +82,7 @@ def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
     ]
     for row, host, what in found:
         if host.unit.running:
-            yield row, f"{host.node} {data_loss.doomed(host.node, what)}"
+            yield row, f"{host.node} {data_loss.runs_without_data_advice(host.node, what)}"
     for row, host, what in found:
         if way := unmounted(host):
             yield row, f"{host.node} is down: {way}"
@@ -174,7 +174,7 @@ def _ailing(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostS
     state = "runs and does not serve" if silent else "is down"
     return (
         ""
-        if name in data_loss.stray(now)
+        if name in data_loss.unowned_data(now)
         else f"{name} {state}: {row.error}; see `logs --node {name}`, then {way}"
     )
 
@@ -183,7 +183,9 @@ def _lacking(now: ClusterState, host: HostState) -> str:
     """Say what a member that is down needs before it may start: files, its own data, or etcd itself."""
     if host.missing:
         return f"is down, and would not start: {data_loss.lacking(host)}"
-    return another(now, host) or ("has its data, but no etcd: `deploy` installs it" if bereft(host) else "")
+    return another(now, host) or (
+        "has its data, but no etcd: `deploy` installs it" if has_data_only(host) else ""
+    )
 
 
 def _learners(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:

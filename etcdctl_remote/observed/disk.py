@@ -43,7 +43,7 @@ def unmounted(host: HostState) -> str:
     )
 
 
-def crowded_out(now: ClusterState) -> dict[str, str]:
+def failing_on_full_disk(now: ClusterState) -> dict[str, str]:
     """Say of members that come and go on a full disk, and happen to serve just now, what `full` says."""
     found = {name: full(host) for name, host in sorted(now.hosts.items()) if host.serving and host.unit.fell}
     return {name: room for name, room in found.items() if room}

@@ -22,7 +22,7 @@ from .data_location import Place, former, found, places
 from .disk import disk, mounts
 from .foreign import foreign
 from .host_activity import around, since
-from .state import HostState, Marker, PathState, Told, UnitState
+from .state import HostState, Marker, PathState, UnitConfig, UnitState
 
 T = TypeVar("T")
 
@@ -151,7 +151,7 @@ def _flags(line: list[str]) -> tuple[str, ...] | None:
     return tuple(untrusted.CONTROL.sub("?", word) for word in given) or None
 
 
-def _told(lines: list[str], put: Place | None) -> Told | None:
+def _told(lines: list[str], put: Place | None) -> UnitConfig | None:
     """Read what an installed unit says. One whose paths no inventory could give is none of ours."""
     fields = dict(line.split("=", 1) for line in lines if "=" in line)
     if not fields:
@@ -167,7 +167,7 @@ def _told(lines: list[str], put: Place | None) -> Told | None:
         return None
     endpoint = untrusted.url(fields.get("endpoint"))
     token = untrusted.matching(untrusted.MEMBER, fields.get("token"))
-    return Told(data, wal, config, etcdctl, endpoint, token, _listed(fields.get("members", "")))
+    return UnitConfig(data, wal, config, etcdctl, endpoint, token, _listed(fields.get("members", "")))
 
 
 def _listed(members: str) -> tuple[str, ...]:

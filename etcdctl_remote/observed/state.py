@@ -95,7 +95,7 @@ class UnitState:
 
 
 @dataclass(frozen=True)
-class Told:
+class UnitConfig:
     """What the unit of the etcd that is installed says: where it keeps things, and whose it is."""
 
     data: str
@@ -274,7 +274,7 @@ class Mount:
 
 
 @dataclass(frozen=True)
-class Astray:
+class WrongDataDir:
     """Where etcd would go when it starts, though its member's data is elsewhere."""
 
     sent: str
@@ -302,7 +302,7 @@ class HostState:
     """Versions whose directory under /opt/etcd is complete."""
     paths: Mapping[str, PathState] = field(default_factory=dict)
     unit: UnitState = UnitState()
-    told: Told | None = None
+    told: UnitConfig | None = None
     """None: no etcd of ours is installed, and `data` is about the wanted directory."""
     dropins_hash: str = ""
     """Digest of the operator's drop-ins, empty if there are none."""
@@ -310,7 +310,7 @@ class HostState:
     """Their paths, as they lie on disk."""
     missing: tuple[str, ...] = ()
     """Programs and certificates of the installed etcd that are not there: it runs on, and would not start again."""
-    astray: Astray | None = None
+    astray: WrongDataDir | None = None
     """Set where the unit, or a drop-in, sends etcd where its data is not: `told` and `data` are about where that is."""
     former: tuple[str, ...] = ()
     """Directories with an older state of this member: it was sent elsewhere once, and has gone on there."""

@@ -22,7 +22,7 @@ def identity_path(cluster: ClusterSpec) -> str:
     return f"{cluster.paths.config}/identity"
 
 
-def kept_path(cluster: ClusterSpec) -> str:
+def restore_note_path(cluster: ClusterSpec) -> str:
     """Name the file that says where what was there before a restore is kept."""
     return f"{cluster.paths.config}/before-restore"
 
@@ -48,7 +48,7 @@ def foreign(cluster: ClusterSpec, host: HostState, token: str) -> str:
     return seen
 
 
-def anothers(cluster: ClusterSpec, host: HostState, token: str | None) -> str:
+def other_cluster_reason(cluster: ClusterSpec, host: HostState, token: str | None) -> str:
     """Say which other cluster of ours a host belongs to: by its name, or by the token of the unit whose data lies there.
 
     Where this laptop has no token (its certs folder is elsewhere, or lost) the name has to do.

@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING
 
 from ..desired.inventory.model import ClusterSpec, url
 from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, UsageError, bare, gather
-from ..observed.clusters import inventorys
+from ..observed.clusters import inventory_cluster_id
 from ..observed.observe import Question, observe
 from ..observed.ports import placed
 from ..observed.state import ClusterState, HostState, clock
 from ..plan.entries import Entry, entries
 from ..plan.events import Event, Listener
-from ..plan.execute import Everybody, Executor
+from ..plan.execute import AllLinks, Executor
 from ..plan.journal import Journal, beside, lines
 from ..plan.step import Plan
 from ..remote.host import Host
@@ -30,7 +30,7 @@ from ..secret import Secret
 if TYPE_CHECKING:
     from ssl import SSLContext
 
-    from ..observed.answers import Lines
+    from ..observed.answers import MemberConnections
     from ..observed.links import Link, Trial
     from ..pki.generation import Due, Generation
     from ..pki.keyring import Keyring
@@ -71,7 +71,7 @@ class Session:
     """What opens the CA keys, and remembers what was typed; None: what the inventory says."""
     listening: dict[str, HostState] = field(default_factory=dict)
     """Each host as it was last seen: its member may listen elsewhere than is wanted."""
-    lines: Lines | None = None
+    lines: MemberConnections | None = None
     """Connections to the members themselves; without them `etcdctl` is asked on every host."""
     link_trials: dict[Link, Trial] = field(default_factory=dict)
     """How each link between members was last found by a new connection."""
@@ -184,7 +184,7 @@ class Session:
                 return look_at(host)
             from ..observed.certificates.wire import links, look
 
-            shown = dials.shown if isinstance(dials, Everybody) else dials
+            shown = dials.shown if isinstance(dials, AllLinks) else dials
             dial = look if host.name in shown else links
             running = self.running(host.name)
             with ThreadPoolExecutor(1) as beside:
@@ -211,7 +211,7 @@ class Session:
 
     def _recognised(self, now: ClusterState) -> ClusterState:
         if len(now.cluster_ids) > 1:
-            now = replace(now, own=inventorys(now, len(self.cluster.nodes)))
+            now = replace(now, own=inventory_cluster_id(now, len(self.cluster.nodes)))
         if not any(host.written_by for host in now.hosts.values()):
             return now
         from .ownership import recognised

@@ -49,12 +49,12 @@ LONGEST_PAUSE = 1.0
 """Seconds between two observations while waiting, at most."""
 
 
-class Everybody(tuple[str, ...]):
+class AllLinks(tuple[str, ...]):
     """All nodes, dialled for their links; those in `shown` for what their ports show as well."""
 
     shown: Collection[str]
 
-    def __new__(cls, nodes: Iterable[str], shown: Collection[str] = ()) -> Everybody:
+    def __new__(cls, nodes: Iterable[str], shown: Collection[str] = ()) -> AllLinks:
         """Make it of the names of the nodes."""
         made = super().__new__(cls, nodes)
         made.shown = shown
@@ -142,7 +142,7 @@ class Executor:
 
     def _asked(self, gate: Gate) -> tuple[ClusterState, str | None]:
         """Say why a gate is closed by what is seen now; what was seen too slowly opens none: the next may be quicker."""
-        now = self.observe(Everybody(self.fleet.hosts) if isinstance(gate, Permit) else ())
+        now = self.observe(AllLinks(self.fleet.hosts) if isinstance(gate, Permit) else ())
         reason = gate(now)
         if reason is None and self.clock() - now.taken_at > FRESH:
             said = f"the hosts took more than {FRESH:g} s to answer, and a stale answer decides nothing"
@@ -209,7 +209,7 @@ class Executor:
         end = began + stage.deadline
         gone: dict[str, float] = {}
         while True:
-            now = self.observe(Everybody(self.fleet.hosts, stage.dials) if whole else stage.dials)
+            now = self.observe(AllLinks(self.fleet.hosts, stage.dials) if whole else stage.dials)
             reason = gate(now)
             if reason is None:
                 return now

@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed import etcdctl
-from etcdctl_remote.observed.answers import SECONDS, Answers, Lines
+from etcdctl_remote.observed.answers import SECONDS, Answers, MemberConnections
 from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.conftest import Release
 from tests.contract.test_canary import Etcd, Here, running
@@ -34,8 +34,8 @@ class Counting(Here):
         return super().dial(address, port, timeout)
 
 
-def lines(etcd: Etcd) -> Lines:
-    return Lines(etcd.session([]).shown)
+def lines(etcd: Etcd) -> MemberConnections:
+    return MemberConnections(etcd.session([]).shown)
 
 
 def told(etcd: Etcd) -> Answers:
@@ -96,4 +96,4 @@ def test_nobody_there() -> None:
     def nothing(node: str) -> None:
         raise Failed(f"there are no certificates for {node} here")
 
-    assert Lines(nothing).ask(Here(), ADDRESS, free_port()) is None  # type: ignore[arg-type]
+    assert MemberConnections(nothing).ask(Here(), ADDRESS, free_port()) is None  # type: ignore[arg-type]

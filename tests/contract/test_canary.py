@@ -19,7 +19,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PortsSpec, Version
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.operations.rollout import canary as operation
-from etcdctl_remote.operations.rollout.canary import PREFIX, Canary, watched
+from etcdctl_remote.operations.rollout.canary import PREFIX, Canary, with_canary
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.canary import Report
@@ -155,7 +155,7 @@ def test_a_quiet_run(etcd: Etcd) -> None:
     """Every write is found again, nothing stopped, and no key and no lease is left."""
     etcd.etcdctl("put", "mine", "stays")
     heard: list[Event] = []
-    with watched(etcd.session(heard), RESTARTS) as canary:
+    with with_canary(etcd.session(heard), RESTARTS) as canary:
         sung(canary, 20)
     found = seen(heard)
     assert found == canary.report
@@ -171,7 +171,7 @@ def test_all_are_read_back_page_by_page(etcd: Etcd, monkeypatch: pytest.MonkeyPa
     """Those of the last page as those of the first."""
     monkeypatch.setattr(operation, "PAGE", 3)
     heard: list[Event] = []
-    with watched(etcd.session(heard), RESTARTS) as canary:
+    with with_canary(etcd.session(heard), RESTARTS) as canary:
         sung(canary, 10)
     assert seen(heard).lost == 0
 
@@ -179,7 +179,7 @@ def test_all_are_read_back_page_by_page(etcd: Etcd, monkeypatch: pytest.MonkeyPa
 def test_a_lost_write_is_told(etcd: Etcd) -> None:
     """A key that is gone, and one that has another value; the reader finds those that go in front of it."""
     heard: list[Event] = []
-    with watched(etcd.session(heard), RESTARTS) as canary:
+    with with_canary(etcd.session(heard), RESTARTS) as canary:
         sung(canary)
         keys = etcd.etcdctl("get", PREFIX, "--prefix", "--keys-only").split()
         etcd.etcdctl("del", keys[0])
@@ -192,7 +192,7 @@ def test_a_process_that_hangs(etcd: Etcd) -> None:
     """The gap, and the stop of the member, are as long as that took; then it goes on."""
     heard: list[Event] = []
     began = time.monotonic()
-    with watched(etcd.session(heard), RESTARTS) as canary:
+    with with_canary(etcd.session(heard), RESTARTS) as canary:
         sung(canary)
         etcd.process.send_signal(signal.SIGSTOP)
         until(lambda: min(so_far(canary).longest_gap, so_far(canary).stops["n1"] or 0) > 1.2)
@@ -211,7 +211,7 @@ def test_a_gap_that_lasts_to_the_end(etcd: Etcd, monkeypatch: pytest.MonkeyPatch
     """It counts; what cannot be read back is not called lost, and nobody is waited for longer than is set."""
     monkeypatch.setattr(operation, "END", 0.5)
     heard: list[Event] = []
-    with watched(etcd.session(heard), RESTARTS) as canary:
+    with with_canary(etcd.session(heard), RESTARTS) as canary:
         sung(canary)
         etcd.process.send_signal(signal.SIGSTOP)
         until(lambda: so_far(canary).longest_gap > 0.6)
@@ -232,7 +232,7 @@ def test_what_the_cluster_does_not_let_us(etcd: Etcd) -> None:
         assert etcd.etcdctl(*words.split())
     heard: list[Event] = []
     try:
-        with watched(etcd.session(heard), RESTARTS) as canary:
+        with with_canary(etcd.session(heard), RESTARTS) as canary:
             until(lambda: "auth" in canary.trouble)
     finally:
         assert etcd.etcdctl("auth", "disable", "--user=root:x")
@@ -255,7 +255,7 @@ def test_a_member_stops_as_quickly_as_without_it(
         place.mkdir()
         with (
             running(programs(version), place, version) as found,
-            watched(found.session([]), RESTARTS) as canary,
+            with_canary(found.session([]), RESTARTS) as canary,
             suppress(subprocess.TimeoutExpired),
         ):
             sung(canary, 20)
@@ -272,7 +272,7 @@ def test_a_gateway_that_is_off(programs: Release, tmp_path: Path) -> None:
     version = FOR_TESTS[0]
     with running(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as found:
         heard: list[Event] = []
-        with watched(found.session(heard), RESTARTS) as canary:
+        with with_canary(found.session(heard), RESTARTS) as canary:
             until(lambda: "enable-grpc-gateway" in canary.trouble)
         assert seen(heard).why == "n1: the JSON gateway is off there (`enable-grpc-gateway`)"
 
@@ -289,7 +289,7 @@ def test_nobody_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     )
     monkeypatch.setattr(operation, "FIRST", 0.1)
     began = time.monotonic()
-    with watched(session, RESTARTS) as canary:
+    with with_canary(session, RESTARTS) as canary:
         until(lambda: canary.trouble)
     assert time.monotonic() - began < operation.END / 2
     assert "refused" in seen(heard).why

@@ -23,11 +23,11 @@ from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply
 from ..rollout.check_certificates import refuse_unfit
-from ..rollout.desired_state import Wish, stale
+from ..rollout.desired_state import DesiredState, stale
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.planner import data_stayed
 from ..rollout.restart_member import RESTART_DEADLINE
-from ..rollout.safety_checks import refuse_strange
+from ..rollout.safety_checks import refuse_non_members
 from ..rollout.switch_certificates import running_with_other_cas
 from ..session import Session
 
@@ -39,7 +39,7 @@ def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> 
     cluster, clock = session.cluster, datetime.now(UTC)
     if rotation.expired(held.authorities, clock):
         held = renewed(rotation.at_once(held, cluster, clock), cluster, clock)
-    want = Wish(cluster, held, {})
+    want = DesiredState(cluster, held, {})
     now = apply.observe(session, want)
     refuse_wrong_clock(now)
     todo = with_unsigned(plan(want, now), want)
@@ -61,16 +61,16 @@ def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> 
     return todo
 
 
-def interrupted(want: Wish, now: ClusterState) -> bool:
+def interrupted(want: DesiredState, now: ClusterState) -> bool:
     """Whether such a replacement was cut off: only the new CA is wanted, and there is no quorum without it."""
     under_way = want.generation.rotation
     last = under_way is not None and under_way.state is State.TRUST_NEW
     return last and not now.has_quorum and bool(running_with_other_cas(want, now))
 
 
-def plan(want: Wish, now: ClusterState) -> Plan:
+def plan(want: DesiredState, now: ClusterState) -> Plan:
     """Write everything, then restart whoever runs with something else and start whoever is down."""
-    refuse_strange(want, now)
+    refuse_non_members(want, now)
     specs = {name: want.spec(want.cluster.node(name), host, formed=True) for name, host in now.hosts.items()}
     write = [step for name, spec in specs.items() for step in files(spec, now.hosts[name])]
     begin: list[Step] = []

@@ -31,10 +31,10 @@ from ...plan.steps.node import InstallUnit
 from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, planner, switch_certificates
-from ..rollout.canary import watched
+from ..rollout.canary import with_canary
 from ..rollout.check_links import refuse_cutting_off
-from ..rollout.desired_state import Wish
-from ..rollout.lost_certificates import kept, refuse_lacking
+from ..rollout.desired_state import DesiredState
+from ..rollout.lost_certificates import refuse_lacking, require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.safety_checks import refuse_unsafe
 from ..session import Session, resolved
@@ -55,12 +55,12 @@ class Task:
 
 def replace_ca(session: Session, consent: Consent, task: Task) -> Plan:
     """Replace the CAs, or continue where an earlier run stopped; return all that was planned."""
-    cluster, held, clock = resolved(session.cluster), kept(session), datetime.now(UTC)
+    cluster, held, clock = resolved(session.cluster), require_certificates(session), datetime.now(UTC)
     _refuse_which(cluster, held, task.which)
     if rotation.expired(held.authorities, clock):
         return expired_ca.replace_expired_ca(session, consent, held)
     refuse_lacking(cluster, held)
-    present = Wish(cluster, session.prepare(replacing=True), {})
+    present = DesiredState(cluster, session.prepare(replacing=True), {})
     now = apply.observe(session, present)
     refuse_wrong_clock(now)
     if expired_ca.interrupted(present, now):
@@ -82,10 +82,10 @@ def replace_ca(session: Session, consent: Consent, task: Task) -> Plan:
         refuse_cutting_off(session, present.generation, now, todo.hosts, leaves=False)
         _confirm(consent.insisting(*applications.left_behind(states)), todo, waits=waits)
 
-    with watched(session, todo, on=now.has_quorum):
+    with with_canary(session, todo, on=now.has_quorum):
         _apply_state(session, states[0], todo)
         for _ in states[1:]:
-            reached = kept(session)
+            reached = require_certificates(session)
             if not consent.confirm:  # the register may have changed since the plan was made
                 applications.refuse_cutoff(reached)
             _apply_state(session, renewed(rotation.advanced(reached), cluster, clock), todo)
@@ -95,7 +95,7 @@ def replace_ca(session: Session, consent: Consent, task: Task) -> Plan:
 
 def _apply_state(session: Session, state: Generation, agreed: Plan) -> None:
     """Bring the cluster to one state, and verify it: nothing is left to do, and no member shows an old leaf."""
-    want = apply.signed(session, Wish(session.cluster, state, {}))
+    want = apply.signed(session, DesiredState(session.cluster, state, {}))
     now = apply.observe(session, want)
     todo = _plan_state(want, now)
     apply.check_leaves(session, want, now, todo)
@@ -109,7 +109,7 @@ def _apply_state(session: Session, state: Generation, agreed: Plan) -> None:
 
 def _conclude(session: Session, applications: Applications, *, waits: bool) -> None:
     """Record the end of the replacement, or say how it goes on; Refused if it `waits` for applications."""
-    reached = kept(session)
+    reached = require_certificates(session)
     if rotation.of(reached).state is State.TRUST_NEW:
         session.save(rotation.advanced(reached))
         session.ways.tell(
@@ -178,7 +178,7 @@ def _refuse_missing_release(cluster: ClusterSpec, now: ClusterState) -> None:
         raise Refused("a CA is replaced on hosts that are as the inventory says", "`deploy` first", lacking)
 
 
-def _remaining(present: Wish, which: Collection[Which], clock: datetime) -> tuple[Generation, ...]:
+def _remaining(present: DesiredState, which: Collection[Which], clock: datetime) -> tuple[Generation, ...]:
     """List the states from the present one, or the first, to the last."""
     cluster, held = present.cluster, present.generation
     states = [held if held.rotation else rotation.trust_both(held, cluster, clock, which)]
@@ -191,16 +191,16 @@ def _plan(cluster: ClusterSpec, states: tuple[Generation, ...], now: ClusterStat
     """Plan all states: the first from what is seen, each further one as if those before were done."""
     stages = []
     for state in states:
-        want, named = Wish(cluster, state, {}), rotation.reached(state).capitalize()
+        want, named = DesiredState(cluster, state, {}), rotation.reached(state).capitalize()
         for stage in _plan_state(want, now).stages:
             steps = tuple(map(_without_digest_diff, stage.steps))
             stages.append(replace(stage, title=f"{named}: {stage.title}", steps=steps))
-        now = planner.imagined(want, now)
+        now = planner.as_deployed(want, now)
     end = (
         "" if rotation.of(states[-1]).state is State.TRUST_NEW else f", up to {rotation.reached(states[-1])}"
     )
     todo = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), (*cluster.warnings, *_notes(states)))
-    return with_unsigned(todo, Wish(cluster, states[0], {}), *states[1:])
+    return with_unsigned(todo, DesiredState(cluster, states[0], {}), *states[1:])
 
 
 def _without_digest_diff(step: Step) -> Step:
@@ -234,7 +234,7 @@ def _folded(changes: Iterable[Change]) -> Iterator[str]:
             yield from map(str, same)
 
 
-def _plan_state(want: Wish, now: ClusterState) -> Plan:
+def _plan_state(want: DesiredState, now: ClusterState) -> Plan:
     refuse_unsafe(want, now)
     switch_certificates.refuse_lost_revocations(want, now)
     if not now.has_quorum:

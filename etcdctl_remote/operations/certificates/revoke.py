@@ -26,11 +26,11 @@ from ...plan.step import Plan
 from ...plan.steps.node import RestartEtcd
 from ..consent import Consent
 from ..rollout import apply, planner, switch_certificates
-from ..rollout.canary import watched
-from ..rollout.desired_state import Wish
+from ..rollout.canary import with_canary
+from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import SEALED, with_unsigned
 from ..rollout.quorum_refusals import lost_quorum
-from ..rollout.verify import seen
+from ..rollout.verify import observe_settled
 from ..session import Session, resolved
 from .revocation import RevokeOptions, found, listed, where_listed
 from .revocation_check import prove
@@ -58,8 +58,8 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     revocations = listed(held, targets, wanted, clock, planned=True)
     targets = where_listed(held, targets, revocations, wanted)
     later = replace(held, revocations=revocations, issued=(*held.issued, *_lines(held, revocations)))
-    want = Wish(cluster, later, {})
-    now = seen(want, session, Wish(cluster, held, {}))
+    want = DesiredState(cluster, later, {})
+    now = observe_settled(want, session, DesiredState(cluster, held, {}))
     apply.refuse(session, want, now)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
@@ -78,7 +78,7 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
             want = apply.signed(session, want)
             todo = plan(want, now, held, targets)
             apply.check_leaves(session, want, now, todo)
-        with watched(session, todo, on=now.has_quorum):
+        with with_canary(session, todo, on=now.has_quorum):
             apply.execute(session, want, now, todo)
             apply.verify(session, want, todo)
     elif wanted.crl:
@@ -87,7 +87,7 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     return todo
 
 
-def plan(want: Wish, now: ClusterState, held: Generation, targets: Sequence[Target]) -> Plan:
+def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Sequence[Target]) -> Plan:
     """Plan as deploy does, one node after the other. `held` is the store before this revocation."""
     if not now.formed:
         raise Refused(f"{want.cluster.name} does not run yet; nothing was changed", "`deploy` first")
@@ -115,7 +115,7 @@ def plan(want: Wish, now: ClusterState, held: Generation, targets: Sequence[Targ
     return replace(switch_certificates.titled_for_lists(todo), notes=notes)
 
 
-def _unknown(want: Wish, now: ClusterState, targets: Sequence[Target]) -> tuple[str, ...]:
+def _unknown(want: DesiredState, now: ClusterState, targets: Sequence[Target]) -> tuple[str, ...]:
     """Warn of a serial that neither the store nor a node knows."""
     there = {
         serial
@@ -127,7 +127,7 @@ def _unknown(want: Wish, now: ClusterState, targets: Sequence[Target]) -> tuple[
     return (UNKNOWN,) if lost else ()
 
 
-def _restarts(want: Wish, now: ClusterState, todo: Plan) -> tuple[str, ...]:
+def _restarts(want: DesiredState, now: ClusterState, todo: Plan) -> tuple[str, ...]:
     """Say whether members restart, and why: for which ports some of them read no list yet."""
     if not any(isinstance(step, RestartEtcd) for stage in todo.stages for step in stage.steps):
         return (LATER,)
@@ -141,7 +141,7 @@ def _restarts(want: Wish, now: ClusterState, todo: Plan) -> tuple[str, ...]:
     return (FIRST.format(" and ".join(first)),) if first else ()
 
 
-def _refused_anew(want: Wish, now: ClusterState, serial: str) -> bool:
+def _refused_anew(want: DesiredState, now: ClusterState, serial: str) -> bool:
     """Whether some node accepts it until now where it will be refused."""
     files = [file for file, der in want.generation.revocations.files.items() if serial in crl.serials(der)]
     return not files or any(

@@ -21,10 +21,10 @@ from ...plan.step import Plan
 from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, planner
-from ..rollout.canary import watched
+from ..rollout.canary import with_canary
 from ..rollout.check_certificates import refuse_misfit
-from ..rollout.desired_state import Wish
-from ..rollout.lost_certificates import kept
+from ..rollout.desired_state import DesiredState
+from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.switch_certificates import running_with_other_cas
 from ..session import Session, resolved
@@ -36,8 +36,8 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     cluster, clock = resolved(session.cluster), datetime.now(UTC)
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
-    held = kept(session)
-    want = Wish(cluster, session.store().former(), {})
+    held = require_certificates(session)
+    want = DesiredState(cluster, session.store().former(), {})
     now = apply.observe(session, want)
     refuse_wrong_clock(now)
     if expired_ca.interrupted(want, now):
@@ -52,7 +52,7 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     if not apply.confirm(consent, todo):
         return todo
 
-    with watched(session, todo, on=now.has_quorum):
+    with with_canary(session, todo, on=now.has_quorum):
         apply.execute(session, want, now, todo)
         if restarts:
             apply.verify(session, want, todo)

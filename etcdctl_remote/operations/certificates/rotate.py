@@ -30,14 +30,14 @@ from ...plan.steps.node import WriteFiles
 from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, switch_certificates
-from ..rollout.canary import watched
+from ..rollout.canary import with_canary
 from ..rollout.check_certificates import refuse_misfit
-from ..rollout.desired_state import Wish
-from ..rollout.lost_certificates import kept
+from ..rollout.desired_state import DesiredState
+from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.planner import data_stayed
 from ..rollout.restart_member import RESTART_DEADLINE, in_turn
-from ..rollout.safety_checks import refuse_strange
+from ..rollout.safety_checks import refuse_non_members
 from ..rollout.verify import paths
 from ..session import Session, resolved
 from . import expired_ca
@@ -49,10 +49,10 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     refuse_unknown(due.only or (), cluster)
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
-    held = kept(session)
+    held = require_certificates(session)
     if rotation.expired(held.authorities, clock):
         return expired_ca.replace_expired_ca(session, consent, held)
-    want = Wish(cluster, session.prepare(due), {})
+    want = DesiredState(cluster, session.prepare(due), {})
     now = apply.observe(session, want)
     refuse_wrong_clock(now)
     if expired_ca.interrupted(want, now):
@@ -68,7 +68,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
         todo = replace(todo, stages=plan(want, now, clock).stages)
         refuse_misfit(session, want, now, tuple(todo.hosts))
 
-    with watched(session, todo, on=now.has_quorum):
+    with with_canary(session, todo, on=now.has_quorum):
         apply.execute(session, want, now, todo)
         verify(session, want, clock)
     return todo
@@ -84,9 +84,9 @@ def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
         )
 
 
-def plan(want: Wish, now: ClusterState, clock: datetime) -> Plan:
+def plan(want: DesiredState, now: ClusterState, clock: datetime) -> Plan:
     """Compute who gets which certificates in which order, or refuse and say what was seen."""
-    refuse_strange(want, now)
+    refuse_non_members(want, now)
     switch_certificates.refuse_lost_revocations(want, now)
     if behind := switch_certificates.running_with_other_cas(want, now):
         raise _other_cas(want, behind)
@@ -120,7 +120,7 @@ def plan(want: Wish, now: ClusterState, clock: datetime) -> Plan:
     )
 
 
-def _other_cas(want: Wish, behind: Collection[str]) -> Refused:
+def _other_cas(want: DesiredState, behind: Collection[str]) -> Refused:
     """Say why members may run with other CAs than the store has."""
     names = ", ".join(behind)
     if want.generation.rotation:
@@ -138,7 +138,7 @@ def _other_cas(want: Wish, behind: Collection[str]) -> Refused:
     )
 
 
-def _refuse_sick(want: Wish, now: ClusterState, others: list[str], todo: Collection[str]) -> None:
+def _refuse_sick(want: DesiredState, now: ClusterState, others: list[str], todo: Collection[str]) -> None:
     """Refuse to go from one member to the next while another is sick, and its certificates are not why.
 
     Where some have expired they may be why, also of a member whose own are new.
@@ -154,7 +154,9 @@ def _refuse_sick(want: Wish, now: ClusterState, others: list[str], todo: Collect
         )
 
 
-def _repair(want: Wish, now: ClusterState, todo: Mapping[str, tuple[WriteFiles, ...]]) -> tuple[Stage, ...]:
+def _repair(
+    want: DesiredState, now: ClusterState, todo: Mapping[str, tuple[WriteFiles, ...]]
+) -> tuple[Stage, ...]:
     """Give members that do not serve their certificates, and start those that crashed."""
     awaited = [name for name in todo if not _stopped(now.hosts[name])]
     dead = [name for name in awaited if not now.hosts[name].unit.running]
@@ -190,7 +192,7 @@ def _stopped(host: HostState) -> bool:
     return not host.unit.running and host.unit.active == "inactive" and host.unit.result in ("", "success")
 
 
-def _notes(want: Wish, now: ClusterState, broken: list[str], clock: datetime) -> Iterator[str]:
+def _notes(want: DesiredState, now: ClusterState, broken: list[str], clock: datetime) -> Iterator[str]:
     """Say why each certificate is renewed or put right, and what is done differently from usual."""
     yield from want.generation.news
     back = any(isinstance(change, Reversal) for change in want.generation.issued)
@@ -233,7 +235,7 @@ def _ca_notes(generation: Generation, clock: datetime) -> Iterator[str]:
             yield f"the CA {ca.common_name!r} ends on {ca.not_after:%Y-%m-%d}: `rotate-certs --ca` replaces it"
 
 
-def verify(session: Session, want: Wish, clock: datetime) -> None:
+def verify(session: Session, want: DesiredState, clock: datetime) -> None:
     """Observe again: nothing may be left to do, and every member that runs shows what it was given."""
     asked = paths(want)
     now = session.observe(asked, dials=tuple(session.fleet.hosts))

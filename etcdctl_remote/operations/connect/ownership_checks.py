@@ -18,7 +18,15 @@ from ...observed.observe import Question, command
 from ...observed.state import HostState
 from ...pki.generation import Generation
 from ...remote.host import Host
-from ..ownership import anothers, foreign, identity_path, installed_by_others, named, proven, token_of
+from ..ownership import (
+    foreign,
+    identity_path,
+    installed_by_others,
+    named,
+    other_cluster_reason,
+    proven,
+    token_of,
+)
 from ..rollout import lost_certificates
 from ..session import Session
 
@@ -41,7 +49,7 @@ def refuse_others(session: Session, *, partial: bool, by_name: bool = False) -> 
     seen = _looked(session)
     installed = {name: what for name, host in seen.items() if (what := installed_by_others(cluster, host))}
     strange = {
-        name: what for name, host in seen.items() if (what := anothers(cluster, host, token))
+        name: what for name, host in seen.items() if (what := other_cluster_reason(cluster, host, token))
     } | installed
     if held and any(proven(held, host) for host in seen.values()):
         session = replace(session, proven=True)

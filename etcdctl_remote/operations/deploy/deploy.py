@@ -19,8 +19,8 @@ from ...plan.step import Plan
 from ...preflight.packages import warned
 from ..consent import Consent
 from ..rollout import apply, planner
-from ..rollout.canary import watched
-from ..rollout.desired_state import Wish
+from ..rollout.canary import with_canary
+from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..session import Session, resolved
 from .former_backups import backed_up
@@ -28,7 +28,7 @@ from .former_backups import backed_up
 
 def deploy(session: Session, consent: Consent) -> Plan:
     """Deploy, and return the plan that was carried out (or would be, in a dry run)."""
-    want = Wish(resolved(session.cluster), session.prepare(), {}, patient=True)
+    want = DesiredState(resolved(session.cluster), session.prepare(), {}, patient=True)
     now = apply.observe(session, want)
     apply.refuse(session, want, now)
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
@@ -45,13 +45,13 @@ def deploy(session: Session, consent: Consent) -> Plan:
         want = apply.signed(session, want)
         todo = _plan(session, want, now)
         apply.check_leaves(session, want, now, todo)
-    with watched(session, todo, on=now.has_quorum):
+    with with_canary(session, todo, on=now.has_quorum):
         apply.execute(session, want, now, todo)
         apply.verify(session, want, todo)
     return todo
 
 
-def _plan(session: Session, want: Wish, now: ClusterState) -> Plan:
+def _plan(session: Session, want: DesiredState, now: ClusterState) -> Plan:
     """Plan, with notes on distribution packages, unsigned certificates and backups of a former cluster."""
     todo = with_unsigned(warned(planner.plan(want, now), want.cluster, session.fleet), want)
     if todo and not now.formed and (backups := backed_up(want.cluster)):

@@ -13,18 +13,18 @@ from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
-from ...observed.data_loss import data_paths, gone, hollow
+from ...observed.data_loss import data_paths, gone, runs_without_data
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
 from ...plan import gates
 from ...plan.step import Plan, Stage
 from ..consent import Consent
 from ..ownership import ours, refuse_other_store
-from ..rollout.lost_certificates import kept
+from ..rollout.lost_certificates import require_certificates
 from ..rollout.misplaced_data import moved
 from ..rollout.restart_member import all_stopping
-from ..rollout.safety_checks import refuse_unseen
-from ..rollout.uninstall import OURS, installed, logged, taking
+from ..rollout.safety_checks import refuse_unreachable
+from ..rollout.uninstall import OURS, installed, logged, uninstall_steps
 from ..session import Session
 
 STRANGE = {Data.OTHER: "files that are not etcd"}
@@ -32,7 +32,7 @@ STRANGE = {Data.OTHER: "files that are not etcd"}
 
 def destroy(session: Session, consent: Consent, *, confirm: str, delete_data: bool) -> Plan:
     """Destroy, after the operator has named the cluster; look again before saying that it is gone."""
-    cluster, held = session.cluster, kept(session)
+    cluster, held = session.cluster, require_certificates(session)
 
     def planned(now: ClusterState) -> Plan:
         return plan(cluster, now, datetime.now(UTC), token=held.token, delete_data=delete_data)
@@ -64,7 +64,7 @@ def _forgotten(cluster: ClusterSpec, held: Generation) -> str:
 
 def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, delete_data: bool) -> Plan:
     """Stop first, everywhere; then take away: data first, what says whose it is last."""
-    refuse_unseen(now)
+    refuse_unreachable(now)
     mine = {name: host for name, host in sorted(now.hosts.items()) if ours(cluster, host, token)}
     strangers = {
         name: f"runs or keeps an etcd that is not of this {cluster.name} ({host.unit.fragment or cluster.paths.data})"
@@ -77,7 +77,9 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
         )
     _refuse_moved(cluster, mine)
     stamp = f"{at:%Y%m%dT%H%M%S}"
-    take = tuple(step for host in mine.values() for step in taking(cluster, host, stamp, delete_data))
+    take = tuple(
+        step for host in mine.values() for step in uninstall_steps(cluster, host, stamp, delete_data)
+    )
     up = [name for name, host in mine.items() if host.unit.active not in ("inactive", "failed")]
     stages = (
         *all_stopping(cluster, up, now),
@@ -117,7 +119,7 @@ def _staying(cluster: ClusterSpec, host: HostState) -> list[str]:
         for path, data in data_paths(cluster, host)
         if data not in (Data.ABSENT, *OURS)
     ]
-    if hollow(cluster, host):
+    if runs_without_data(cluster, host):
         notes.append(
             f"{host.node} runs, but {gone(cluster, host)}: its data ends with it, none of it is kept"
         )

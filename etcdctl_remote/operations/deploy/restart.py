@@ -20,37 +20,37 @@ from ...plan import gates
 from ...plan.permit import refuse_hopeless
 from ...plan.step import Gate, Plan
 from ..consent import Consent
-from ..rollout.canary import watched
+from ..rollout.canary import with_canary
 from ..rollout.check_links import refuse_cutting_off
-from ..rollout.desired_state import Wish
+from ..rollout.desired_state import DesiredState
 from ..rollout.host_checks import MASKED
-from ..rollout.lost_certificates import kept
+from ..rollout.lost_certificates import require_certificates
 from ..rollout.planner import data_stayed
-from ..rollout.restart_member import order, turn
-from ..rollout.safety_checks import refuse_strange
-from ..rollout.verify import seen
+from ..rollout.restart_member import order, restart_stages
+from ..rollout.safety_checks import refuse_non_members
+from ..rollout.verify import observe_settled
 from ..session import Session, resolved
 
 
 def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     """Restart all members, or those named; return the plan that was carried out."""
-    want = Wish(resolved(session.cluster), kept(session), {})
-    now = seen(want, session, links=True)
+    want = DesiredState(resolved(session.cluster), require_certificates(session), {})
+    now = observe_settled(want, session, links=True)
     todo = plan(want, now, nodes)
     refuse_hopeless(todo)
     if todo and not consent.dry_run:
         refuse_cutting_off(session, want.generation, now, todo.hosts)
     if not todo or not consent.given(todo):
         return todo
-    with watched(session, todo, on=now.has_quorum):
+    with with_canary(session, todo, on=now.has_quorum):
         last = session.execute(todo, now)
     _verify(todo, now, last or session.observe())
     return todo
 
 
-def plan(want: Wish, now: ClusterState, nodes: Sequence[str]) -> Plan:
+def plan(want: DesiredState, now: ClusterState, nodes: Sequence[str]) -> Plan:
     """Plan the restart of each member that can be reached."""
-    refuse_strange(want, now)
+    refuse_non_members(want, now)
     wanted = [node.name for node in want.cluster.nodes if not nodes or node.name in nodes]
     reached = [name for name in wanted if name in now.hosts]
     _refuse_unfit(want, now, reached)
@@ -59,7 +59,9 @@ def plan(want: Wish, now: ClusterState, nodes: Sequence[str]) -> Plan:
     stages = [
         stage
         for name in todo
-        for stage in turn(name, now, (), data_stayed(want, now, [name]), _restarted(now.hosts[name]), todo)
+        for stage in restart_stages(
+            name, now, (), data_stayed(want, now, [name]), _restarted(now.hosts[name]), todo
+        )
     ]
     lost = [name for name in wanted if name not in now.hosts]
     return Plan(
@@ -82,7 +84,7 @@ def _notes(now: ClusterState) -> Iterable[str]:
         yield f"{', '.join(waiting)}: systemd has not read its unit since it was changed; `plan` shows what is to come"
 
 
-def _refuse_unfit(want: Wish, now: ClusterState, nodes: Collection[str]) -> None:
+def _refuse_unfit(want: DesiredState, now: ClusterState, nodes: Collection[str]) -> None:
     """Refuse members that do not run, or would not come back."""
     wrong = {name: why for name in nodes if (why := _unfit(want, now.hosts[name]))}
     if wrong:
@@ -91,7 +93,7 @@ def _refuse_unfit(want: Wish, now: ClusterState, nodes: Collection[str]) -> None
         )
 
 
-def _refuse_too_few(want: Wish, now: ClusterState) -> None:
+def _refuse_too_few(want: DesiredState, now: ClusterState) -> None:
     """Refuse where so many are stopped that nobody can serve: who restarts would be waited for in vain."""
     voters = now.size(len(want.cluster.nodes))
     stopped = [name for name, host in sorted(now.hosts.items()) if not host.unit.running]
@@ -102,7 +104,7 @@ def _refuse_too_few(want: Wish, now: ClusterState) -> None:
         )
 
 
-def _unfit(want: Wish, host: HostState) -> str:
+def _unfit(want: DesiredState, host: HostState) -> str:
     if host.unit.enabled == "masked":
         return MASKED
     if host.data is not Data.MEMBER or gone(want.cluster, host):

@@ -11,26 +11,26 @@ from ...observed.data_loss import (
     INSTEAD,
     bare,
     gone,
-    hollow,
     lacking,
+    majority_readdressed,
     moved,
     peer_of,
-    scattered,
+    runs_without_data,
     silence,
     silent,
     way_back,
 )
-from ...observed.disk import crowded_out, unmounted
+from ...observed.disk import failing_on_full_disk, unmounted
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
 from ...plan import gates
 from ...plan.step import Plan, Stage
 from ..consent import Consent
-from ..ownership import identity_path, kept_path, ours, refuse_other_store
+from ..ownership import identity_path, ours, refuse_other_store, restore_note_path
 from ..rollout.host_checks import MASKED
 from ..rollout.restart_member import all_stopping, in_turn
 from ..rollout.restore_state import ended_by, refuse_half_swapped
-from ..rollout.safety_checks import refuse_unseen
+from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.stability import settled
 from ..session import Session
 
@@ -65,7 +65,9 @@ def stop(session: Session, consent: Consent) -> Plan:
 def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Generation | None]:
     """Observe, and read the certificates, whose token says whose a host is; None without any here."""
     held, nodes = session.held(), session.cluster.nodes
-    paths = {node.name: (identity_path(session.cluster), kept_path(session.cluster)) for node in nodes}
+    paths = {
+        node.name: (identity_path(session.cluster), restore_note_path(session.cluster)) for node in nodes
+    }
     now = settled(lambda: session.observe(paths), len(nodes)) if settle else session.observe(paths)
     refuse_other_store(session.cluster, held, now)
     return now, held
@@ -83,7 +85,7 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     A member without its data is never started: it could bootstrap, or join having forgotten.
     """
     if not now.hosts:
-        refuse_unseen(now)
+        refuse_unreachable(now)
     token = held.token if held else None
     known = {member.name for member in now.members if member.started}
     unsafe = {
@@ -95,7 +97,9 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     unseen = dict(now.unreachable)
     left_out = unsafe | unseen
     voting = {
-        name for name in unsafe if hollow(cluster, now.hosts[name]) and ours(cluster, now.hosts[name], token)
+        name
+        for name in unsafe
+        if runs_without_data(cluster, now.hosts[name]) and ours(cluster, now.hosts[name], token)
     }
     if not able and not voting:
         fresh = len(bare(now)) == len(now.hosts)
@@ -119,7 +123,7 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
         deadline=DEADLINE,
     )
     missing = sorted(left_out.keys() - voting)
-    full = [] if down else [*crowded_out(now).values()]
+    full = [] if down else [*failing_on_full_disk(now).values()]
     mute = [] if down else [name for name in silent(now) if name in able]
     notes = [_left_out(name, why, now, runs=name in voting) for name, why in sorted(left_out.items())]
     return Plan(
@@ -133,7 +137,9 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
 
 def _refuse_moved(cluster: ClusterSpec, now: ClusterState) -> None:
     """Refuse where members run in vain at addresses that the inventory does not have any more."""
-    if scattered(cluster, now) and all(now.hosts[name].unit.active in UP for name in moved(cluster, now)):
+    if majority_readdressed(cluster, now) and all(
+        now.hosts[name].unit.active in UP for name in moved(cluster, now)
+    ):
         raise Refused(
             f"the members of {cluster.name} run at the addresses that they had, and have no quorum; nothing was changed",
             way_back(cluster, now),
@@ -176,7 +182,7 @@ def _unsafe(cluster: ClusterSpec, host: HostState, token: str | None, *, listed:
 def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None = None) -> Plan:
     """Stop all: no order keeps a quorum when everybody goes."""
     token = held.token if held else None
-    refuse_unseen(now)
+    refuse_unreachable(now)
     up = {
         name: host
         for name, host in sorted(now.hosts.items())
@@ -201,7 +207,9 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
 
 def _refuse_hollow(cluster: ClusterSpec, now: ClusterState) -> None:
     """Stop nobody for good: a member whose data was removed under it does not come back."""
-    found = {name: gone(cluster, host) for name, host in now.hosts.items() if hollow(cluster, host)}
+    found = {
+        name: gone(cluster, host) for name, host in now.hosts.items() if runs_without_data(cluster, host)
+    }
     if not found:
         return
     size = now.size(len(cluster.nodes))

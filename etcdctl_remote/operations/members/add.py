@@ -24,10 +24,10 @@ from ...preflight.packages import warned
 from ..backups.schedule import unscheduled
 from ..consent import Consent
 from ..rollout import apply, membership, pending_change
-from ..rollout.desired_state import Wish
+from ..rollout.desired_state import DesiredState
 from ..rollout.membership_checks import refuse_misplaced
 from ..rollout.plan_notes import with_unsigned
-from ..rollout.verify import seen
+from ..rollout.verify import observe_settled
 from ..session import Session
 from . import initial_cluster, new_hosts
 from .join import Joiner, join, unaddable
@@ -37,7 +37,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     """Add the nodes that are named; if none is, all of the inventory that are no voters yet."""
     new_hosts.refuse_unreachable(session, named)
     want = new_hosts.desired(session, named)
-    now = seen(want, session, links=True)
+    now = observe_settled(want, session, links=True)
     names = named or missing(want, now)
 
     membership.refuse_no_quorum(want.cluster, now)
@@ -59,18 +59,18 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     want = new_hosts.issue_certificates(session, want)
     membership.execute(session, plan(want, now, names))
 
-    now = seen(want, session)
+    now = observe_settled(want, session)
     membership.verify_done(plan(want, now, names), "not every node has become a member")
     pending_change.clear(session, now, names)
     return todo
 
 
-def missing(want: Wish, now: ClusterState) -> list[str]:
+def missing(want: DesiredState, now: ClusterState) -> list[str]:
     """Name the reachable nodes that are no members, or learners, or were added and never started."""
     return [node.name for node in want.cluster.nodes if node.name in now.hosts and _missing(want, now, node)]
 
 
-def _missing(want: Wish, now: ClusterState, node: NodeSpec) -> bool:
+def _missing(want: DesiredState, now: ClusterState, node: NodeSpec) -> bool:
     """A founding member that never started is not: `deploy` starts it."""
     member = member_of(want.cluster, now, node)
     if member is None or member.learner:
@@ -78,7 +78,7 @@ def _missing(want: Wish, now: ClusterState, node: NodeSpec) -> bool:
     return not member.started and member.id != want.bootstrap_ids(node)[1]
 
 
-def _refuse_instead_of_lost(want: Wish, now: ClusterState, names: Sequence[str]) -> None:
+def _refuse_instead_of_lost(want: DesiredState, now: ClusterState, names: Sequence[str]) -> None:
     """Refuse while a lost voter keeps etcd from adding a member, and name the replacement that works."""
     new = [name for name in names if member_of(want.cluster, now, want.cluster.node(name)) is None]
     commands = [place.command for place in places(want.cluster, now) if place.new in new]
@@ -89,7 +89,7 @@ def _refuse_instead_of_lost(want: Wish, now: ClusterState, names: Sequence[str])
         )
 
 
-def plan(want: Wish, now: ClusterState, names: Sequence[str]) -> Plan:
+def plan(want: DesiredState, now: ClusterState, names: Sequence[str]) -> Plan:
     """Let one node join after the other; then write the new member list into all units."""
     cluster, members = want.cluster, now.members
     stages: list[Stage] = []

@@ -22,7 +22,7 @@ from ...quantities import size
 from ..ownership import identity_path
 from ..rollout import membership
 from ..rollout.check_settings import installed
-from ..rollout.desired_state import Wish, as_paths
+from ..rollout.desired_state import DesiredState, as_paths
 from ..rollout.first_start import clearing, failing
 from ..rollout.planner import installing
 from . import initial_cluster
@@ -39,7 +39,7 @@ NEAR = 0.9
 class Joiner:
     """A node that becomes a member."""
 
-    want: Wish
+    want: DesiredState
     node: NodeSpec
     host: HostState
     """As it is, or as it will be once what was there is taken away."""

@@ -27,7 +27,7 @@ from ...plan.steps.node import StopEtcd
 from ..ownership import ours
 from ..rollout import membership
 from ..rollout.restart_member import led_by_another
-from ..rollout.uninstall import taking
+from ..rollout.uninstall import uninstall_steps
 from ..session import Session
 from .target import Target
 
@@ -80,7 +80,7 @@ def from_host(leaver: Leaver, now: ClusterState) -> Iterator[Stage]:
     cluster, node = leaver.cluster, leaver.target.node
     host = now.hosts.get(node.name) if node else None
     if host and ours(cluster, host, leaver.held.token):
-        steps = taking(cluster, host, leaver.stamp, delete_data=False)
+        steps = uninstall_steps(cluster, host, leaver.stamp, delete_data=False)
         yield from once_stopped(leaver, host, f"Take away what {host.node} had of {cluster.name}", steps)
 
 

@@ -13,7 +13,7 @@ from ...plan.step import Fact, Gate, Plan, Stage
 from ...plan.steps.leadership import MoveLeader
 from ..consent import Consent
 from ..rollout import membership
-from ..rollout.lost_certificates import kept
+from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..rollout.restart_member import HAND_OVER
 from ..session import Session
@@ -22,7 +22,7 @@ from ..session import Session
 def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:
     """Move leadership to `to`, or to the follower that has applied the most."""
     cluster = session.cluster
-    now = observe_members(session, kept(session))
+    now = observe_members(session, require_certificates(session))
     todo = membership.with_risks(plan(cluster, now, to))
     if todo and consent.given(todo):
         membership.execute(session, todo)

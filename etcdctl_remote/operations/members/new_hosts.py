@@ -13,7 +13,7 @@ from ...observed.state import ClusterState, Data
 from ...pki.generation import Due
 from ..rollout import membership
 from ..rollout.check_settings import refuse_unstartable
-from ..rollout.desired_state import Wish
+from ..rollout.desired_state import DesiredState
 from ..rollout.safety_checks import refuse_unfit_hosts
 from ..session import Session
 
@@ -39,24 +39,24 @@ def refuse_unreachable(session: Session, names: Collection[str]) -> None:
         )
 
 
-def desired(session: Session, names: Sequence[str]) -> Wish:
+def desired(session: Session, names: Sequence[str]) -> DesiredState:
     """Return the desired state, with certificates prepared for these nodes, or for all if none is named.
 
     It leaves out nodes whose address is unknown: a dead host cannot tell the address of its interface.
     """
     nodes = tuple(node for node in session.cluster.nodes if node.address or node.advertise)
     generation = session.prepare(Due(timedelta(0), only=names or None))
-    return Wish(replace(session.cluster, nodes=nodes), generation, {})
+    return DesiredState(replace(session.cluster, nodes=nodes), generation, {})
 
 
-def refuse_unfit(want: Wish, now: ClusterState, names: Sequence[str]) -> None:
+def refuse_unfit(want: DesiredState, now: ClusterState, names: Sequence[str]) -> None:
     """Refuse nodes whose address is another member's, or whose hosts hold data or run an etcd."""
     for name in names:
         _refuse_address(want, now, want.cluster.node(name))
     refuse_unfit_hosts(want, now, names)
 
 
-def _refuse_address(want: Wish, now: ClusterState, node: NodeSpec) -> None:
+def _refuse_address(want: DesiredState, now: ClusterState, node: NodeSpec) -> None:
     """Refuse a node that is a member at another address, and an address that another member has."""
     peer, host = want.cluster.peer_url(node), now.hosts.get(node.name)
     found = at(now.members, peer)
@@ -81,7 +81,7 @@ def only(now: ClusterState, names: Collection[str]) -> ClusterState:
     return replace(now, hosts={name: now.hosts[name] for name in names})
 
 
-def preflight(session: Session, want: Wish, now: ClusterState, turnover: Turnover) -> None:
+def preflight(session: Session, want: DesiredState, now: ClusterState, turnover: Turnover) -> None:
     """Check the hosts, the network between them and the members, and the settings.
 
     A fault of a node that leaves is no reason to refuse: it may be why the node leaves.
@@ -101,7 +101,7 @@ def preflight(session: Session, want: Wish, now: ClusterState, turnover: Turnove
     refuse_unstartable(session, want, now, turnover.joining)
 
 
-def issue_certificates(session: Session, want: Wish) -> Wish:
+def issue_certificates(session: Session, want: DesiredState) -> DesiredState:
     """Have the prepared certificates signed, and save them: only after the plan was agreed to."""
     generation = session.signed(want.generation)
     if generation.issued:

@@ -15,7 +15,7 @@ from ...plan.step import Fact, Gate, Plan, Stage
 from ...plan.steps.membership import PromoteMember
 from ..consent import Consent
 from ..rollout import membership
-from ..rollout.lost_certificates import kept
+from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..session import Session
 from . import initial_cluster
@@ -26,7 +26,7 @@ DEADLINE = 120.0
 
 def promote(session: Session, consent: Consent, name: str = "") -> Plan:
     """Promote a learner, or every one there is."""
-    now = observe_members(session, kept(session))
+    now = observe_members(session, require_certificates(session))
     todo = membership.with_risks(plan(session.cluster, now, name))
     if todo and consent.given(todo):
         membership.execute(session, todo)

@@ -22,9 +22,9 @@ from ...plan.step import Plan
 from ...remote.host import Command
 from ..consent import Consent
 from ..rollout import membership
-from ..rollout.desired_state import Wish
-from ..rollout.safety_checks import refuse_unseen
-from ..rollout.verify import seen
+from ..rollout.desired_state import DesiredState
+from ..rollout.safety_checks import refuse_unreachable
+from ..rollout.verify import observe_settled
 from ..session import Session, resolved
 from . import relocate, ssh_address
 
@@ -33,11 +33,11 @@ def readdress(session: Session, consent: Consent, name: str, address: str) -> Pl
     """Move a member to an address that the inventory does not have yet."""
     cluster = resolved(session.cluster)
     editing.refuse_uneditable(editing.set_address, cluster.source, name, address)
-    now = seen(Wish(cluster, session.prepare(), {}), session)
+    now = observe_settled(DesiredState(cluster, session.prepare(), {}), session)
 
     node, there = cluster.node(name), moved(cluster, name, address)
     membership.refuse_no_quorum(cluster, now)
-    refuse_unseen(now)
+    refuse_unreachable(now)
     refuse_non_voter(there, now, name)
     _refuse_absent(session, name, address, node.bind)
     ssh_address.refuse_out_of_reach(session, node, node.bind, address)

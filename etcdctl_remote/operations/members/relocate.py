@@ -21,7 +21,7 @@ from ... import scripts, untrusted
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
-from ...observed.data_loss import scattered
+from ...observed.data_loss import majority_readdressed
 from ...observed.matching import at, member_of
 from ...observed.ports import placed
 from ...observed.state import ClusterState, Data
@@ -35,12 +35,12 @@ from ...remote.host import Command, Host
 from ..consent import Consent
 from ..recovery.recover import MOVE, readdress_all
 from ..rollout import apply, membership, planner
-from ..rollout.canary import watched
-from ..rollout.desired_state import Wish
+from ..rollout.canary import with_canary
+from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import unfinished
-from ..rollout.safety_checks import refuse_unseen, refuse_wiped
-from ..rollout.verify import seen
+from ..rollout.safety_checks import refuse_unreachable, refuse_wiped
+from ..rollout.verify import observe_settled
 from ..session import Session, resolved
 from .target import refuse_ambiguous
 
@@ -48,15 +48,15 @@ from .target import refuse_ambiguous
 def relocate(session: Session, consent: Consent, folder: Path, name: str) -> Plan:
     """Move the named member, or all, to where the inventory has them."""
     cluster = resolved(session.cluster)
-    want = Wish(cluster, session.prepare(), {})
-    now = seen(want, session)
+    want = DesiredState(cluster, session.prepare(), {})
+    now = observe_settled(want, session)
     begun = unfinished(cluster, now)
     cut_off = begun is not None and begun.task == MOVE
     session = _among(session, _members(cluster, now))
-    if cut_off or (scattered(cluster, now) and not name):
+    if cut_off or (majority_readdressed(cluster, now) and not name):
         return readdress_all(session, consent, folder)
     membership.refuse_no_quorum(cluster, now)
-    refuse_unseen(now)
+    refuse_unreachable(now)
     refuse_wiped(want, now)
     going = frozenset(each for each in _misplaced(session.cluster, now) if name in ("", each))
     if not going:
@@ -115,7 +115,7 @@ def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
     for edit in edits:
         editing.refuse_uneditable(editing.set_address, *edit)
     moving = replace(session, cluster=move.during)
-    want = Wish(move.during, moving.prepare(), {}, move.going)
+    want = DesiredState(move.during, moving.prepare(), {}, move.going)
     now = apply.observe(moving, want)
     apply.refuse(moving, want, now)
 
@@ -138,7 +138,7 @@ def one_by_one(session: Session, consent: Consent, move: Move) -> Plan:
     return todo
 
 
-def _plan(session: Session, want: Wish, now: ClusterState, move: Move) -> Plan:
+def _plan(session: Session, want: DesiredState, now: ClusterState, move: Move) -> Plan:
     todo = with_unsigned(planner.plan(want, now), want)
     if todo:
         todo = membership.with_risks(replace(todo, notes=(*todo.notes, *move.notes)))
@@ -147,8 +147,8 @@ def _plan(session: Session, want: Wish, now: ClusterState, move: Move) -> Plan:
 
 
 def _signed_plan(
-    session: Session, want: Wish, now: ClusterState, agreed: Collection[Risk]
-) -> tuple[Wish, Plan]:
+    session: Session, want: DesiredState, now: ClusterState, agreed: Collection[Risk]
+) -> tuple[DesiredState, Plan]:
     """Have the certificates signed and tried, and plan with them. It may refuse; it changes no host."""
     signed = apply.signed(session, want)
     todo = within(planner.plan(signed, now), agreed)
@@ -157,16 +157,16 @@ def _signed_plan(
     return signed, todo
 
 
-def _execute(session: Session, signed: Wish, now: ClusterState, todo: Plan) -> None:
+def _execute(session: Session, signed: DesiredState, now: ClusterState, todo: Plan) -> None:
     """Bring the hosts to the desired state, and verify it."""
-    with watched(session, todo):
+    with with_canary(session, todo):
         apply.execute(session, signed, now, todo)
         apply.verify(session, signed, todo)
 
 
 def _drop_former_addresses(session: Session) -> None:
     """Switch to certificates that name only the new addresses; that takes no restart."""
-    want = Wish(session.cluster, session.prepare(), {})
+    want = DesiredState(session.cluster, session.prepare(), {})
     now = apply.observe(session, want)
     apply.check(session, want, now, planner.plan(want, now))
     signed, todo = _signed_plan(session, want, now, UNNAMED)

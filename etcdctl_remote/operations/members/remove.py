@@ -29,7 +29,7 @@ from ...plan.permit import planned
 from ...plan.step import Fact, Plan, Stage
 from ..consent import Consent
 from ..rollout import membership, pending_change
-from ..rollout.lost_certificates import kept
+from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.uninstall import logged
@@ -41,7 +41,7 @@ from .target import Target, find, is_unknown
 
 def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     """Remove a node, or a member of no node by its name or id."""
-    cluster, held = session.cluster, kept(session)
+    cluster, held = session.cluster, require_certificates(session)
     now = observe_members(session, held)
     if is_unknown(cluster, now, name) and was_node(session.store().root, name):
         done = _removed_already(cluster, held, name)

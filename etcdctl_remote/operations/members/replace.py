@@ -23,7 +23,7 @@ from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Failed, Refused
 from ...observed.data_location import strayed
 from ...observed.data_loss import data_paths, way_back
-from ...observed.diagnosis import bereft
+from ...observed.diagnosis import has_data_only
 from ...observed.matching import member_of
 from ...observed.state import ClusterState, Data, HostState, Member, UnitState
 from ...pki.reading import was_node
@@ -35,14 +35,14 @@ from ...plan.steps.node import ForgetUnit, MoveAside, Remove
 from ...preflight.packages import warned
 from ..backups.schedule import unscheduled
 from ..consent import Consent
-from ..ownership import identity_path, kept_path, ours
+from ..ownership import identity_path, ours, restore_note_path
 from ..rollout import apply, membership, pending_change
-from ..rollout.desired_state import Wish
-from ..rollout.lost_certificates import kept
+from ..rollout.desired_state import DesiredState
+from ..rollout.lost_certificates import require_certificates
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.uninstall import OURS
-from ..rollout.verify import seen
+from ..rollout.verify import observe_settled
 from ..session import Session
 from . import initial_cluster, leave, new_hosts
 from .join import Joiner, join, unaddable
@@ -79,11 +79,11 @@ class Replacement:
 def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan:
     """Replace the member `old` by a new one on the node `new`, which may be the same."""
     new_hosts.refuse_unreachable(session, [new])
-    held = kept(session)
+    held = require_certificates(session)
     if old != new:
         editing.refuse_uneditable(editing.drop_node, session.cluster.source, old)
     want = new_hosts.desired(session, [new])
-    now = seen(want, session, links=True)
+    now = observe_settled(want, session, links=True)
 
     membership.refuse_no_quorum(want.cluster, now)
     leaver = Leaver(want.cluster, held, _find(session, now, old, new), datetime.now(UTC))
@@ -102,7 +102,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
             return todo
         want = new_hosts.issue_certificates(session, want)
         membership.execute(session, plan(want, now, change))
-        now = seen(want, session)
+        now = observe_settled(want, session)
 
     _verify(change, now)
     if leaver.target.node and not change.same_host:
@@ -128,7 +128,7 @@ def _note(now: ClusterState, old: str, new: str) -> PendingChange | None:
     return next((note for note in notes if old in (note.name, f"{note.member_id:x}")), None)
 
 
-def replacement(want: Wish, now: ClusterState, old: Leaver, new: NodeSpec) -> Replacement:
+def replacement(want: DesiredState, now: ClusterState, old: Leaver, new: NodeSpec) -> Replacement:
     """Tell the old member from its successor: on the same host, the listed member can be either."""
     change, member = Replacement(old, new, resumed=False), old.target.member
     note = _note(now, change.name, new.name)
@@ -139,7 +139,7 @@ def replacement(want: Wish, now: ClusterState, old: Leaver, new: NodeSpec) -> Re
     return change
 
 
-def _joining(want: Wish, now: ClusterState, node: NodeSpec, member: Member) -> bool:
+def _joining(want: DesiredState, now: ClusterState, node: NodeSpec, member: Member) -> bool:
     """Whether the member is still on its way in, and can go on: a learner, or added and never started."""
     host = now.hosts.get(node.name)
     if host and membership.lost_data(member, host):
@@ -161,7 +161,7 @@ def _joins_first(change: Replacement, now: ClusterState) -> bool:
 # -- refusals ----------------------------------------------------------------------------------
 
 
-def refuse(want: Wish, now: ClusterState, change: Replacement) -> None:
+def refuse(want: DesiredState, now: ClusterState, change: Replacement) -> None:
     """Refuse a replacement that is not needed, or would end with a voter less."""
     _refuse_intact(change, now)
     new_hosts.refuse_unfit(want, _cleared(change, now), [change.new.name])
@@ -189,7 +189,7 @@ def refuse(want: Wish, now: ClusterState, change: Replacement) -> None:
 def _refuse_intact(change: Replacement, now: ClusterState) -> None:
     """Refuse a reinstalled host that has kept its member's data: it only needs etcd."""
     host = now.hosts.get(change.new.name)
-    marker = host.marker if change.same_host and host and bereft(host) else None
+    marker = host.marker if change.same_host and host and has_data_only(host) else None
     if marker and any(member.id == marker.member_id for member in now.members):
         raise Refused(
             f"{change.name} has its member's data, and only etcd is gone from it; nothing was changed",
@@ -216,7 +216,7 @@ def _bring_back(cluster: ClusterSpec, now: ClusterState) -> str:
 # -- the plan ----------------------------------------------------------------------------------
 
 
-def plan(want: Wish, now: ClusterState, change: Replacement) -> Plan:
+def plan(want: DesiredState, now: ClusterState, change: Replacement) -> Plan:
     """Remove and join, in the order that keeps the most voters; then write the new list into all units."""
     cluster, old, new = want.cluster, change.old, change.new
     host = _cleared(change, now).hosts[new.name]
@@ -251,7 +251,7 @@ def _clearing(change: Replacement, now: ClusterState) -> Iterator[Stage]:
     if not _has_remains(change, now):
         return
     host, cluster = now.hosts[change.new.name], change.old.cluster
-    marks = (*membership.marker_paths(cluster), kept_path(cluster))
+    marks = (*membership.marker_paths(cluster), restore_note_path(cluster))
     # The marker goes last: after an interruption the next run must still know that the host is ours.
     steps: list[Step] = [
         *(

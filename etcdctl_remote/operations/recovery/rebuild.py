@@ -26,7 +26,7 @@ from ...plan.steps.restore import Places, PrepareData, SwapData
 from ..deploy.start_stop import DEADLINE
 from ..rollout import pending_change
 from ..rollout.check_settings import rehearsing
-from ..rollout.desired_state import Wish
+from ..rollout.desired_state import DesiredState
 from ..rollout.planner import installing
 from ..rollout.restart_member import all_stopping, in_turn
 from ..rollout.restore_state import RestoreNote, stamp_of
@@ -38,7 +38,7 @@ class Rebuild:
     """A new cluster on the inventory's hosts."""
 
     task: str
-    want: Wish
+    want: DesiredState
     now: ClusterState
     snapshot: Path
     command: tuple[str, ...]

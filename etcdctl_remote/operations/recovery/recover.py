@@ -24,14 +24,14 @@ from pathlib import Path
 from ...backups.spool import refuse_full
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...observed.data_loss import INSTEAD, scattered, way_back
+from ...observed.data_loss import INSTEAD, majority_readdressed, way_back
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import gates
 from ...plan.step import Plan, Stage
 from ...plan.steps.recover import Unreadable
 from ..consent import Consent
 from ..rollout import apply
-from ..rollout.desired_state import Wish
+from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.quota_checks import refuse_beyond_quota
 from ..rollout.restore_state import ending, noting, unfinished
@@ -54,7 +54,7 @@ NOTHING_LOST = (
 def recover(session: Session, consent: Consent, folder: Path, node: str = "") -> Plan:
     """Make every member serve what `node` holds, or the member whose log goes furthest."""
     cluster = resolved(session.cluster)
-    want = Wish(cluster, session.prepare(), {})
+    want = DesiredState(cluster, session.prepare(), {})
     in_place = apply.observe(session, want)
     if in_place.has_quorum and (note := unfinished(cluster, in_place)):
         session.ways.tell(f"{note} was cut off, and {cluster.name} serves: this run ends it")
@@ -86,7 +86,7 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
 def readdress_all(session: Session, consent: Consent, folder: Path) -> Plan:
     """Rebuild the cluster at the inventory's addresses. A majority of the logs has every write, so revisions stay."""
     cluster = resolved(session.cluster)
-    want = Wish(cluster, session.prepare(), {})
+    want = DesiredState(cluster, session.prepare(), {})
     in_place = apply.observe(session, want)
     if in_place.has_quorum and unfinished(cluster, in_place):
         return resume.finish(session, consent)
@@ -205,7 +205,7 @@ def refuse_startable(cluster: ClusterSpec, now: ClusterState, node: str) -> None
             f"{len(alive)} of {size} members of {name} have their data: that is a quorum, and nothing is lost; nothing was "
             "changed",
             way_back(cluster, now)
-            if scattered(cluster, now)
+            if majority_readdressed(cluster, now)
             else "`start`. If they do not come up (`logs` says why), `recover --node N` takes the data of one",
         )
     if not (alive or now.unreachable):

@@ -26,7 +26,7 @@ from ..backups.drill import DrillSite
 from ..backups.fetch import FetchedBackup
 from ..consent import Consent
 from ..rollout import apply
-from ..rollout.desired_state import Wish
+from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import ending, noting
 from ..rollout.safety_checks import refuse_unrestorable
@@ -42,7 +42,7 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup) -> Plan:
     """Make every member serve what a backup holds."""
     cluster = resolved(session.cluster)
     backup_checks.refuse_other_cluster(cluster, backup)
-    want = Wish(cluster, session.prepare(moving=True), {})
+    want = DesiredState(cluster, session.prepare(moving=True), {})
     now = apply.observe(session, want)
 
     refuse_unrestorable(want, now)
@@ -93,7 +93,7 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
     return Plan(f"restore {cluster.name} from {backup.name}", stages, notes, named=True)
 
 
-def _certificate_notes(session: Session, want: Wish) -> Iterator[str]:
+def _certificate_notes(session: Session, want: DesiredState) -> Iterator[str]:
     """Warn of a new CA, and of a move to hosts that the certificates do not know."""
     name, held = want.cluster.name, session.held()
     if want.generation.new_authorities:

@@ -29,7 +29,7 @@ from ...plan.steps.node import ASIDE
 from ...plan.steps.recover import Unreadable
 from ..consent import Consent
 from ..rollout import apply
-from ..rollout.desired_state import Wish
+from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import (
     MovedAside,
@@ -54,7 +54,7 @@ from .verify_members import verify_members
 def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     """Make every member serve what the last restore moved aside."""
     cluster = resolved(session.cluster)
-    want = Wish(cluster, session.prepare(), {})
+    want = DesiredState(cluster, session.prepare(), {})
     now = apply.observe(session, want)
     refuse_unrestorable(want, now)
     note = read_note(cluster, now)

@@ -15,9 +15,9 @@ from ...plan.steps.node import ASIDE
 from ...plan.steps.restore import Places, PutBack
 from ..consent import Consent
 from ..deploy.start_stop import plan_start
-from ..ownership import kept_path
+from ..ownership import restore_note_path
 from ..rollout import apply
-from ..rollout.desired_state import Wish
+from ..rollout.desired_state import DesiredState
 from ..rollout.restore_state import (
     MovedAside,
     Observe,
@@ -34,7 +34,7 @@ from . import rebuild, revisions
 WATCHERS = f"revisions go back: {revisions.RESTART}"
 
 
-def undo_by_renames(session: Session, consent: Consent, want: Wish, why: str) -> Plan:
+def undo_by_renames(session: Session, consent: Consent, want: DesiredState, why: str) -> Plan:
     """Put the old directories back and start their members. `why` says what failed, if a rebuild was tried first."""
     cluster = want.cluster
     todo = plan(cluster, apply.observe(session, want), session.observe, datetime.now(UTC))
@@ -70,8 +70,9 @@ def plan(cluster: ClusterSpec, now: ClusterState, observe: Observe, at: datetime
     if note is None:
         raise Refused(
             f"no host of {cluster.name} keeps anything from before a restore; nothing was changed",
-            f"its note would be {kept_path(cluster)} there. What was undone just now serves again: `status`. Was that the "
-            f"mistake? `restore --from FILE` takes a copy of `{cluster.paths.data}/{ASIDE}.*-undone/member/snap/db`",
+            f"its note would be {restore_note_path(cluster)} there. What was undone just now serves again: `status`. "
+            "Was that the mistake? `restore --from FILE` takes a copy of "
+            f"`{cluster.paths.data}/{ASIDE}.*-undone/member/snap/db`",
         )
     note = replace(note, undone=0)  # one that was cut off is begun anew
     kept = moved_aside(cluster, note, observe)

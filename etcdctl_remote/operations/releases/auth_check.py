@@ -9,7 +9,7 @@ from ...desired.etcd import advisories, versions
 from ...desired.inventory.model import Version
 from ...errors import CommandFailed, Refused
 from ...observed import auth
-from ...observed.state import DENIAL, ClusterState, Told
+from ...observed.state import DENIAL, ClusterState, UnitConfig
 from ...remote.host import Command, Host
 from ..session import Session
 
@@ -35,7 +35,7 @@ def refuse_hidden(session: Session, now: ClusterState, stops: Collection[Version
         )
 
 
-def _denied(host: Host, told: Told) -> str:
+def _denied(host: Host, told: UnitConfig) -> str:
     """Return etcd's words where our certificate is no root user's; only such a one may list users, in any release."""
     try:
         host.run(

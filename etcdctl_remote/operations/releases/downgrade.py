@@ -27,7 +27,7 @@ from ...plan.steps.release import EnableDowngrade
 from ..consent import Consent
 from ..rollout import apply
 from ..rollout.apply import all_archives
-from ..rollout.canary import watched
+from ..rollout.canary import with_canary
 from ..rollout.planner import rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session import Session, resolved
@@ -74,7 +74,7 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
 
     if apply.confirm(consent, todo):
         change = replace(change, agreed=risks(todo))
-        with watched(session, todo, on=now.has_quorum), progress_reported(session, cluster, now):
+        with with_canary(session, todo, on=now.has_quorum), progress_reported(session, cluster, now):
             refuse_unready(session, change, now, todo)
             session.execute(first)
             restart_members(session, change, target)

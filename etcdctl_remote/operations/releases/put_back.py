@@ -25,9 +25,9 @@ from ...plan.reconcile import files
 from ...plan.step import Plan
 from ..consent import Consent
 from ..rollout.check_links import refuse_cut_off
-from ..rollout.desired_state import lasting, stale
+from ..rollout.desired_state import stale, without_bootstrap_flags
 from ..rollout.planner import data_stayed
-from ..rollout.restart_member import turn
+from ..rollout.restart_member import restart_stages
 from ..rollout.verify import paths
 from ..session import Session
 from .steps import GO_ON, ReleaseChange, installed, replaceable
@@ -118,7 +118,7 @@ def plan(change: ReleaseChange, back: Fallback, now: ClusterState) -> Plan:
     node = back.node
     stayed = data_stayed(change.desired(back.old), now, [node])
     restarted = gates.restarted(node, lambda unit: unit.digest != back.spec.digest)
-    stages = turn(node, now, files(back.spec, now.hosts[node]), stayed, restarted)
+    stages = restart_stages(node, now, files(back.spec, now.hosts[node]), stayed, restarted)
     return Plan(f"put {node} back on etcd {back.old}", tuple(stage for stage in stages if stage.steps))
 
 
@@ -228,5 +228,5 @@ def _has_flags_of(text: str, process: UnitState) -> bool:
     if process.flags is None:
         return True
     written = (line.strip().removesuffix(" \\") for line in text.splitlines())
-    there = lasting(line for line in written if line.startswith(("--", '"--')))
-    return there == set(map(systemd, lasting(process.flags)))
+    there = without_bootstrap_flags(line for line in written if line.startswith(("--", '"--')))
+    return there == set(map(systemd, without_bootstrap_flags(process.flags)))

@@ -15,7 +15,7 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd
 from ..rollout.planner import rolling
 from ..rollout.stability import awaited
-from ..rollout.verify import prove, refuse_silent, seen
+from ..rollout.verify import converge, observe_settled, refuse_silent
 from ..session import Session
 from .put_back import fallback, put_back
 from .steps import GO_ON, ReleaseChange, installed, refuse_unfit, running_releases
@@ -52,7 +52,7 @@ def restart_members(session: Session, change: ReleaseChange, version: Version) -
 def observe_serving(session: Session, change: ReleaseChange, version: Version) -> ClusterState:
     """Observe again in the middle of a change; Refused unless all members serve and it is safe to go on."""
     want = change.desired(version)
-    now = seen(want, session, links=True)
+    now = observe_settled(want, session, links=True)
     refuse_unfit(want, now)
     running_releases(change.cluster, now)
     return now
@@ -67,7 +67,7 @@ def await_cluster_version(session: Session, change: ReleaseChange, version: Vers
 def verify(session: Session, change: ReleaseChange, version: Version) -> None:
     """Prove that the cluster is of this release, every member serves, and a deploy has nothing to do."""
     await_cluster_version(session, change, version)
-    refuse_silent(prove(change.desired(version), session, change.agreed))
+    refuse_silent(converge(change.desired(version), session, change.agreed))
 
 
 def _next_restart(change: ReleaseChange, version: Version, now: ClusterState) -> Plan:

@@ -24,7 +24,7 @@ from ...plan.steps.release import CheckV2Store, SaveSnapshot
 from ..rollout.check_links import refuse_cutting_off
 from ..rollout.check_settings import rehearsing
 from ..rollout.data_checks import left_out, refuse_divided, refuse_parted
-from ..rollout.desired_state import Wish
+from ..rollout.desired_state import DesiredState
 from ..rollout.quorum_refusals import denied
 from ..rollout.release_checks import version_of
 from ..rollout.safety_checks import refuse_unsafe
@@ -58,10 +58,10 @@ class ReleaseChange:
         """The names of all nodes."""
         return tuple(node.name for node in self.cluster.nodes)
 
-    def desired(self, version: Version) -> Wish:
+    def desired(self, version: Version) -> DesiredState:
         """Return the desired state at a release."""
         there = {arch: archive for (arch, release), archive in self.archives.items() if release == version}
-        return Wish(settings.at_release(self.cluster, version), self.generation, there)
+        return DesiredState(settings.at_release(self.cluster, version), self.generation, there)
 
     def spec(self, version: Version, now: ClusterState, node: str) -> HostSpec:
         """Say what the host of a member holds at a release."""
@@ -129,7 +129,7 @@ def installed(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
     return {name: version for name, version in found.items() if version}
 
 
-def refuse_unfit(want: Wish, now: ClusterState) -> None:
+def refuse_unfit(want: DesiredState, now: ClusterState) -> None:
     """Refuse what makes any change unsafe, but for the release that is to be changed."""
     refuse_unsafe(want, now, any_release=True)
     if now.denied:

@@ -32,9 +32,9 @@ from ...plan.steps.release import CancelDowngrade, ListAnew
 from ..consent import Consent
 from ..rollout import apply, membership
 from ..rollout.apply import all_archives
-from ..rollout.canary import watched
+from ..rollout.canary import with_canary
 from ..rollout.desired_state import stale
-from ..rollout.planner import imagined, rolling
+from ..rollout.planner import as_deployed, rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session import Session, resolved
 from . import checkpoint
@@ -88,7 +88,7 @@ def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
 
     if apply.confirm(consent.insisting(advisories.cost(target)), todo):
         change = replace(change, agreed=risks(todo))
-        with watched(session, todo, on=now.has_quorum), progress_reported(session, cluster, now):
+        with with_canary(session, todo, on=now.has_quorum), progress_reported(session, cluster, now):
             refuse_unready(session, change, now, todo)
             session.execute(first)
             for stop in stops:
@@ -121,7 +121,7 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
             stages += checkpoint.plan(change, then).stages
         restarts = rolling(want, then).stages
         stages += [replace(stage, title=f"etcd {stop}: {stage.title}") for stage in restarts]
-        then, before = imagined(want, then), [stop]
+        then, before = as_deployed(want, then), [stop]
     verb = "downgrade" if stops[-1] < running[-1] else "upgrade"
     way = " → ".join(dict.fromkeys(map(str, (*running, *stops))))
     return Plan(f"{verb} {name}: {way}", tuple(stages), (*_notes(change, now), *first.notes))

@@ -18,36 +18,36 @@ from ..consent import Consent
 from ..session import Session, cache_dir
 from .check_certificates import refuse_misfit
 from .check_settings import refuse_unstartable
-from .desired_state import Wish
+from .desired_state import DesiredState
 from .membership_checks import moving
 from .safety_checks import refuse_unsafe
 from .switch_certificates import refuse_lost_revocations, restarting, switching
-from .verify import prove, refuse_silent, seen
+from .verify import converge, observe_settled, refuse_silent
 
 
-def observe(session: Session, want: Wish) -> ClusterState:
+def observe(session: Session, want: DesiredState) -> ClusterState:
     """Observe all hosts and the paths of `want`, once no election or start is under way."""
-    return seen(want, session)
+    return observe_settled(want, session)
 
 
-def refuse(session: Session, want: Wish, now: ClusterState) -> None:
+def refuse(session: Session, want: DesiredState, now: ClusterState) -> None:
     """Refuse hosts, data and members that `want` cannot safely be applied to."""
     refuse_unsafe(want, now)
     refuse_lost_revocations(want, now)
 
 
-def with_archives(session: Session, want: Wish, now: ClusterState, *, dry_run: bool) -> Wish:
+def with_archives(session: Session, want: DesiredState, now: ClusterState, *, dry_run: bool) -> DesiredState:
     """Add the release archive for every host that lacks the wanted release."""
     return replace(want, archives=archives(session, want.cluster.version, now, dry_run))
 
 
-def check(session: Session, want: Wish, now: ClusterState, todo: Plan) -> None:
+def check(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
     """Refuse a plan that would fail: try its leaves, hosts, network and settings. Not for a dry run."""
     check_leaves(session, want, now, todo)
     _refuse_unready(session, want, now, todo)
 
 
-def check_leaves(session: Session, want: Wish, now: ClusterState, todo: Plan) -> None:
+def check_leaves(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
     """Refuse leaves that running members would reject. Stand-ins cannot be tried: call again once signed."""
     if not want.generation.pending:
         refuse_misfit(session, want, now, switching(todo), restarting(todo))
@@ -58,12 +58,12 @@ def confirm(consent: Consent, todo: Plan) -> bool:
     return bool(todo) and consent.given(todo)
 
 
-def signed(session: Session, want: Wish) -> Wish:
+def signed(session: Session, want: DesiredState) -> DesiredState:
     """Have the stand-in certificates really signed. Call it after `confirm`: a declined plan opens no key."""
     return replace(want, generation=session.signed(want.generation))
 
 
-def execute(session: Session, want: Wish, now: ClusterState, todo: Plan) -> None:
+def execute(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
     """Save the certificates, then run the plan behind its gates: no host gets what the store lacks."""
     session.remember(want.generation, now)
     session.save(want.generation)
@@ -71,15 +71,15 @@ def execute(session: Session, want: Wish, now: ClusterState, todo: Plan) -> None
         session.execute(todo)
 
 
-def verify(session: Session, want: Wish, todo: Plan) -> ClusterState:
+def verify(session: Session, want: DesiredState, todo: Plan) -> ClusterState:
     """Observe again; fail unless nothing is left to do and every member serves."""
-    now = prove(want, session, risks(todo))
+    now = converge(want, session, risks(todo))
     session.remember(want.generation, now)
     refuse_silent(now)
     return now
 
 
-def _refuse_unready(session: Session, want: Wish, now: ClusterState, todo: Plan) -> None:
+def _refuse_unready(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
     """Refuse hosts, units and networks on which the plan would not succeed."""
     from ...preflight import checks, unit
     from .check_links import refuse_cut_off, refuse_cutting_off

@@ -305,7 +305,7 @@ def disturbs(todo: Plan) -> bool:
 
 
 @contextmanager
-def watched(session: Session, todo: Plan, *, on: bool = True) -> Iterator[Canary]:
+def with_canary(session: Session, todo: Plan, *, on: bool = True) -> Iterator[Canary]:
     """Have a canary sing while a plan runs that disturbs; `on` is whether there is a quorum that could be missed.
 
     What it saw goes to the screen and to the journal, however the plan ends.

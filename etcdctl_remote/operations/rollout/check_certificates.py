@@ -21,12 +21,12 @@ from ...pki.profiles import Kind, node_profiles
 from ...remote.host import Host
 from ..laptop_clock import refuse_wrong_clock
 from ..session import Session
-from .desired_state import Wish
+from .desired_state import DesiredState
 
 
 def refuse_misfit(
     session: Session,
-    want: Wish,
+    want: DesiredState,
     now: ClusterState,
     nodes: Collection[str],
     restarting: Collection[str] = (),
@@ -48,7 +48,7 @@ def refuse_misfit(
         _refuse(session.fleet.each(tried_on, hosts=hosts, doing="try the new certificates"))
 
 
-def refuse_unfit(want: Wish, now: ClusterState, nodes: Collection[str] | None = None) -> None:
+def refuse_unfit(want: DesiredState, now: ClusterState, nodes: Collection[str] | None = None) -> None:
     """Refuse leaves that are wrong by themselves, or by the clock of their node; dials nobody."""
     hosts = {name: host for name, host in now.hosts.items() if nodes is None or name in nodes}
     if hosts:
@@ -66,7 +66,7 @@ def _refuse(wrong: Mapping[str, list[str]]) -> None:
         )
 
 
-def _unfit(want: Wish, name: str, host: HostState) -> Iterator[str]:
+def _unfit(want: DesiredState, name: str, host: HostState) -> Iterator[str]:
     """Say what is wrong with a node's leaves by themselves, and by its clock."""
     profiles = node_profiles(want.cluster, want.cluster.node(name))
     clock = _clock(host)
@@ -95,7 +95,7 @@ def _clock(host: HostState) -> datetime:
     return datetime.now(UTC) + timedelta(seconds=ahead)
 
 
-def _tried(want: Wish, held: Generation | None, now: ClusterState, host: Host) -> list[str]:
+def _tried(want: DesiredState, held: Generation | None, now: ClusterState, host: Host) -> list[str]:
     """Dial everybody who serves from one host, with its new leaves; say who refuses them.
 
     Who refuses the present one as well (it has expired, say) is no witness against the new. A member
@@ -118,7 +118,7 @@ def _tried(want: Wish, held: Generation | None, now: ClusterState, host: Host) -
     return wrong
 
 
-def _shown_already(want: Wish, now: ClusterState, host: Host) -> bool:
+def _shown_already(want: DesiredState, now: ClusterState, host: Host) -> bool:
     """Whether a member shows its wanted leaves to new connections, on both ports."""
     own = placed(want.cluster, now.hosts[host.name])
     ports = {Kind.SERVER: own.ports.client, Kind.PEER: own.ports.peer}
@@ -130,7 +130,7 @@ def _shown_already(want: Wish, now: ClusterState, host: Host) -> bool:
     )
 
 
-def _connections(want: Wish, now: ClusterState, name: str) -> Iterator[tuple[str, int, Kind, str]]:
+def _connections(want: DesiredState, now: ClusterState, name: str) -> Iterator[tuple[str, int, Kind, str]]:
     """List what a node dials with which leaf: its own client port, and every other's peer port."""
     for other in [node.name for node in want.cluster.nodes]:
         host = now.hosts.get(other)

@@ -17,7 +17,7 @@ from ...plan.steps.trial_start import PKI, RehearseStart
 from ...remote.host import Host
 from ...secret import Secret
 from ..session import Session
-from .desired_state import Wish
+from .desired_state import DesiredState
 
 WHO = (
     *(
@@ -46,7 +46,7 @@ class Place:
 
 
 def rehearsing(
-    want: Wish, now: ClusterState, names: Collection[str], places: Mapping[str, str] | None = None
+    want: DesiredState, now: ClusterState, names: Collection[str], places: Mapping[str, str] | None = None
 ) -> Iterator[RehearseStart]:
     """Have the wanted release take the settings of these nodes, each on its own host, or in the place named for it."""
     for node in want.cluster.nodes:
@@ -57,12 +57,14 @@ def rehearsing(
             yield _start(want, now, want.spec(node, host, formed=True), place)
 
 
-def installed(want: Wish, now: ClusterState, spec: HostSpec) -> RehearseStart:
+def installed(want: DesiredState, now: ClusterState, spec: HostSpec) -> RehearseStart:
     """Have etcd take its settings where all of it was just installed, and none ever ran."""
     return _start(want, now, spec, Place(want.cluster.node(spec.node), first=True))
 
 
-def refuse_unstartable(session: Session, want: Wish, now: ClusterState, names: Collection[str]) -> None:
+def refuse_unstartable(
+    session: Session, want: DesiredState, now: ClusterState, names: Collection[str]
+) -> None:
     """Refuse settings that etcd itself does not take, before anybody is touched.
 
     A host that has not got the release or the user yet is asked for by one that has; without one nobody is.
@@ -81,7 +83,7 @@ def refuse_unstartable(session: Session, want: Wish, now: ClusterState, names: C
     session.fleet.each(ask, tuple(asked), doing="asking etcd whether it takes its settings")
 
 
-def _start(want: Wish, now: ClusterState, spec: HostSpec, place: Place) -> RehearseStart:
+def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: Place) -> RehearseStart:
     cluster, there = want.cluster, place.node
     node = cluster.node(spec.node)
     flags, current = (
@@ -156,7 +158,7 @@ def _alone(version: Version, flags: Mapping[str, str]) -> tuple[str, ...]:
     return (*quick, "--logger=zap", "--log-level=info", *form, f"--{unseen}=true")
 
 
-def _lacking(want: Wish, name: str, host: HostState) -> tuple[FileSpec, ...]:
+def _lacking(want: DesiredState, name: str, host: HostState) -> tuple[FileSpec, ...]:
     """Return the certificates that a host is to have and has not; what nobody has signed yet trusts itself."""
     files = want.generation.node_files(name)
     current = f"{want.cluster.paths.config}/pki/current"
@@ -170,13 +172,13 @@ def _lacking(want: Wish, name: str, host: HostState) -> tuple[FileSpec, ...]:
     )
 
 
-def _trusting(want: Wish, file: str, content: bytes | Secret) -> bytes | Secret:
+def _trusting(want: DesiredState, file: str, content: bytes | Secret) -> bytes | Secret:
     if isinstance(content, Secret) or not file.endswith("ca.crt"):
         return content
     return content + want.generation.placeholder_trust
 
 
-def _serving(want: Wish, now: ClusterState, but: str) -> Iterator[str]:
+def _serving(want: DesiredState, now: ClusterState, but: str) -> Iterator[str]:
     """List where the other members that serve speak to their peers."""
     for node in want.cluster.nodes:
         host = now.hosts.get(node.name)

@@ -15,7 +15,7 @@ from ... import scripts
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed import etcdctl
-from ...observed.state import ClusterState, Member, Told
+from ...observed.state import ClusterState, Member, UnitConfig
 from ...quantities import size
 from ...remote.host import Command, Host
 from ..session import Session
@@ -101,7 +101,7 @@ def _listed(members: Collection[Member]) -> frozenset[str]:
     return frozenset(f"{member.id:x}{' (learner)' * member.learner}" for member in members)
 
 
-def hashed(host: Host, told: Told, revision: int, wait: int = 30) -> Hash:
+def hashed(host: Host, told: UnitConfig, revision: int, wait: int = 30) -> Hash:
     """Ask one member for its hash; Failed where it has compacted that revision, or not reached it."""
     words = (
         *told.argv,

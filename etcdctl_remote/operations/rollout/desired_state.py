@@ -18,7 +18,7 @@ _FOUNDING = "--initial-cluster-state=new"
 
 
 @dataclass(frozen=True)
-class Wish:
+class DesiredState:
     """All that a plan is computed from, besides the observation."""
 
     cluster: ClusterSpec
@@ -78,10 +78,10 @@ def stale(spec: HostSpec, unit: UnitState) -> bool:
     """
     if unit.flags is None:
         return unit.digest != spec.digest
-    return unit.digest != spec.digest or lasting(unit.flags) != spec.flags
+    return unit.digest != spec.digest or without_bootstrap_flags(unit.flags) != spec.flags
 
 
-def lasting(flags: Iterable[str]) -> set[str]:
+def without_bootstrap_flags(flags: Iterable[str]) -> set[str]:
     """Leave out what only a bootstrap reads: it changes in units, and no member restarts for it."""
     return {flag for flag in flags if flag.partition("=")[0].lstrip('"-') not in BOOTSTRAP_ONLY}
 

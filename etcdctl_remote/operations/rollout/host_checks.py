@@ -9,12 +9,12 @@ from ...desired.etcd import logs
 from ...desired.host.hostspec import INSTALL_ROOT
 from ...observed.state import ClusterState
 from ..ownership import ours, token_of
-from .desired_state import Wish
+from .desired_state import DesiredState
 
 MASKED = "etcd.service is masked there: see why, then `sudo systemctl unmask etcd`, and `deploy`"
 
 
-def data_is_link(want: Wish, now: ClusterState) -> dict[str, str]:
+def data_is_link(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A data directory behind a link: what it holds and what is renamed would be two things."""
     places = [path for path in (want.cluster.paths.data, want.cluster.paths.wal) if path]
     return {
@@ -25,7 +25,7 @@ def data_is_link(want: Wish, now: ClusterState) -> dict[str, str]:
     }
 
 
-def digest_cleared(want: Wish, now: ClusterState) -> dict[str, str]:
+def digest_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Without the digest in its environment nobody knows what a process was started with."""
     return {
         name: f"etcd runs without ETCDCTL_REMOTE_DIGEST in its environment: a drop-in clears it "
@@ -38,7 +38,7 @@ def digest_cleared(want: Wish, now: ClusterState) -> dict[str, str]:
     }
 
 
-def guard_cleared(want: Wish, now: ClusterState) -> dict[str, str]:
+def guard_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A member that nothing marks, or whose marker is not looked at, would start without its data."""
     return {
         name: f"a drop-in clears what keeps a member without its data from starting: take {' and '.join(host.emptied)} "
@@ -48,12 +48,12 @@ def guard_cleared(want: Wish, now: ClusterState) -> dict[str, str]:
     }
 
 
-def masked(want: Wish, now: ClusterState) -> dict[str, str]:
+def masked(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Somebody does not want etcd to start here: writing the unit would undo that without a word."""
     return {name: MASKED for name, host in now.hosts.items() if host.unit.enabled == "masked"}
 
 
-def user_missing(want: Wish, now: ClusterState) -> dict[str, str]:
+def user_missing(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A user that is made anew may get another number, and etcd loses its files while it runs."""
     user = want.cluster.user
     return {
@@ -65,7 +65,7 @@ def user_missing(want: Wish, now: ClusterState) -> dict[str, str]:
     }
 
 
-def log_directory_unwritable(want: Wish, now: ClusterState) -> dict[str, str]:
+def log_directory_unwritable(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Where etcd cannot make its log it does not start, and others' directories are not ours to change."""
     user = want.cluster.user
     found = [
@@ -83,7 +83,7 @@ def log_directory_unwritable(want: Wish, now: ClusterState) -> dict[str, str]:
     }
 
 
-def shared_directory_unfit(want: Wish, now: ClusterState) -> dict[str, str]:
+def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Where others had files before us a directory stays as it is: so it has to do for ours as well."""
     config, user, token = want.cluster.paths.config, want.cluster.user, want.generation.token
     found = [

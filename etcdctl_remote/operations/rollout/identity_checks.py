@@ -8,17 +8,24 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from ...observed.clusters import another, others
-from ...observed.data_loss import HOLDS, doomed, gone, hollow, way_back
+from ...observed.data_loss import HOLDS, gone, runs_without_data, runs_without_data_advice, way_back
 from ...observed.disk import unmounted
 from ...observed.foreign import STAYS
 from ...observed.matching import member_of, name_back
 from ...observed.state import ClusterState, Data
-from ..ownership import anothers, foreign, identity_path, installed_by_others, kept_path, token_of
-from .desired_state import Wish
+from ..ownership import (
+    foreign,
+    identity_path,
+    installed_by_others,
+    other_cluster_reason,
+    restore_note_path,
+    token_of,
+)
+from .desired_state import DesiredState
 from .membership import lost_data
 
 
-def undeployed(want: Wish, now: ClusterState) -> dict[str, str]:
+def undeployed(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return {
         name: "no etcd of ours is installed there: `deploy` first"
         for name, host in now.hosts.items()
@@ -26,7 +33,7 @@ def undeployed(want: Wish, now: ClusterState) -> dict[str, str]:
     }
 
 
-def foreign_process(want: Wish, now: ClusterState) -> dict[str, str]:
+def foreign_process(want: DesiredState, now: ClusterState) -> dict[str, str]:
     installed = {name: installed_by_others(want.cluster, host) for name, host in now.hosts.items()}
     return {
         name: f"{what}: {STAYS}"
@@ -43,11 +50,11 @@ def foreign_process(want: Wish, now: ClusterState) -> dict[str, str]:
     }
 
 
-def foreign_data(want: Wish, now: ClusterState) -> dict[str, str]:
+def foreign_data(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return {name: what for name in now.hosts if (what := _foreign(want, now, name))}
 
 
-def foreign_to_restore(want: Wish, now: ClusterState) -> dict[str, str]:
+def foreign_to_restore(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Say of hosts that are another cluster's, or nobody knows whose, what lies there.
 
     On a blank host a restore that was cut off leaves data, its note, and perhaps no unit yet.
@@ -57,18 +64,18 @@ def foreign_to_restore(want: Wish, now: ClusterState) -> dict[str, str]:
         name: _foreign(want, now, name)
         for name, host in now.hosts.items()
         if token_of(host) != token
-        and (kept_path(cluster) not in host.paths or Data.UNKNOWN in (host.data, host.wal))
+        and (restore_note_path(cluster) not in host.paths or Data.UNKNOWN in (host.data, host.wal))
     }
-    others = {name: anothers(cluster, host, token) for name, host in now.hosts.items()}
+    others = {name: other_cluster_reason(cluster, host, token) for name, host in now.hosts.items()}
     return {name: what for name, what in (*strange.items(), *others.items()) if what}
 
 
-def _foreign(want: Wish, now: ClusterState, name: str) -> str:
+def _foreign(want: DesiredState, now: ClusterState, name: str) -> str:
     """Say what lies on a host that is not, or may not be, ours, and what to do about it."""
     return _reinstalled(want, now, name) or foreign(want.cluster, now.hosts[name], want.generation.token)
 
 
-def _reinstalled(want: Wish, now: ClusterState, name: str) -> str:
+def _reinstalled(want: DesiredState, now: ClusterState, name: str) -> str:
     """Name the way back of a member whose host was installed anew, and has data that is not that member's."""
     host, peer = now.hosts[name], want.cluster.peer_url(want.cluster.node(name))
     listed = now.has_quorum and any(peer in member.peer_urls for member in now.members)
@@ -86,7 +93,7 @@ def _reinstalled(want: Wish, now: ClusterState, name: str) -> str:
     )
 
 
-def other_cluster(want: Wish, now: ClusterState) -> dict[str, str]:
+def other_cluster(want: DesiredState, now: ClusterState) -> dict[str, str]:
     identity, seen = identity_path(want.cluster), {}
     fresh = want.generation.new_authorities
     for name, host in now.hosts.items():
@@ -97,7 +104,7 @@ def other_cluster(want: Wish, now: ClusterState) -> dict[str, str]:
                 "with the ids that `status` shows"
             )
         elif marker and marker.cluster != want.cluster.name:
-            seen[name] = anothers(want.cluster, host, None)
+            seen[name] = other_cluster_reason(want.cluster, host, None)
         elif marker and marker.name != name:
             seen[name] = (
                 f"is the member {marker.name}, not {name}: {name_back(want.cluster, name, marker.name)}"
@@ -108,27 +115,27 @@ def other_cluster(want: Wish, now: ClusterState) -> dict[str, str]:
                 f"from a snapshot, `sudo sed -i s/{marker.cluster_id:x}/{host.cluster_id:x}/ {identity}` there; "
                 "if not, stop etcd there and move its data aside"
             )
-        elif not fresh and (whose := anothers(want.cluster, host, want.generation.token)):
+        elif not fresh and (whose := other_cluster_reason(want.cluster, host, want.generation.token)):
             seen[name] = whose
     return seen
 
 
-def _known(want: Wish, now: ClusterState, name: str) -> bool:
+def _known(want: DesiredState, now: ClusterState, name: str) -> bool:
     """Whether the one cluster that answers on a host is known for ours by others: its own note is put right then."""
     id, held = now.hosts[name].cluster_id, want.generation.formed
     others = {host.marker.cluster_id for other, host in now.hosts.items() if host.marker and other != name}
     return list(now.cluster_ids) != [id] or (held is not None and held.cluster_id == id) or others == {id}
 
 
-def other_members_data(want: Wish, now: ClusterState) -> dict[str, str]:
+def other_members_data(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return {name: what for name, host in now.hosts.items() if (what := another(now, host))}
 
 
-def two_clusters(want: Wish, now: ClusterState) -> dict[str, str]:
+def two_clusters(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return others(now)
 
 
-def former_member(names: Collection[str], want: Wish, now: ClusterState) -> dict[str, str]:
+def former_member(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A member that was removed, or whose data is gone, does not come back as it was."""
     seen = {}
     for name, host in ((name, now.hosts[name]) for name in names):
@@ -149,15 +156,15 @@ def former_member(names: Collection[str], want: Wish, now: ClusterState) -> dict
     return seen
 
 
-def wiped(want: Wish, now: ClusterState) -> dict[str, str]:
+def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Members whose data or log is gone: by their own marker, or, reinstalled, by the member list."""
     paths, seen = want.cluster.paths, {}
     for name, host in now.hosts.items():
         lost = [(paths.data, host.data)] if host.data is not Data.MEMBER else []
         lost += [(paths.wal, host.wal)] if paths.wal and host.wal is not Data.MEMBER else []
         id = host.marker.member_id if host.marker else _published(want, now, name)
-        if lost and hollow(want.cluster, host):
-            seen[name] = doomed(name, gone(want.cluster, host))
+        if lost and runs_without_data(want.cluster, host):
+            seen[name] = runs_without_data_advice(name, gone(want.cluster, host))
         elif lost and (way := unmounted(host)):
             seen[name] = f"was a member, and {way}"
         elif lost and id is not None:
@@ -172,7 +179,7 @@ def wiped(want: Wish, now: ClusterState) -> dict[str, str]:
     return seen
 
 
-def _published(want: Wish, now: ClusterState, name: str) -> int | None:
+def _published(want: DesiredState, now: ClusterState, name: str) -> int | None:
     """Return the id of a node's listed member, wherever that is listed, if it has ever been ready."""
     member = member_of(want.cluster, now, want.cluster.node(name))
     return member.id if member and member.started else None

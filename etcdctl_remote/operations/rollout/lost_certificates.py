@@ -19,7 +19,7 @@ from ...pki.profiles import Kind
 from ...plan.entries import entries
 from ...plan.journal import beside, lines
 from ..session import Session
-from .desired_state import Wish
+from .desired_state import DesiredState
 
 FROM_HOSTS = "`certs.restore --from-hosts`"
 
@@ -41,7 +41,7 @@ def way(cluster: ClusterSpec) -> str:
     )
 
 
-def kept(session: Session) -> Generation:
+def require_certificates(session: Session) -> Generation:
     """Return the certificates this laptop has; Refused if it has none."""
     return required(session.cluster, session.held())
 
@@ -103,7 +103,7 @@ def refuse_lacking(cluster: ClusterSpec, held: Generation) -> None:
         )
 
 
-def refuse_lost(want: Wish, now: ClusterState) -> None:
+def refuse_lost(want: DesiredState, now: ClusterState) -> None:
     """Refuse a new CA for a cluster that exists: it would lock everybody out."""
     cluster = want.cluster
     members = [

@@ -15,7 +15,7 @@ from ...plan.permit import refuse_hopeless, risks
 from ...plan.step import Gate, Plan
 from ..ownership import identity_path
 from ..session import Session
-from .canary import watched
+from .canary import with_canary
 
 CONFIRMED = 60.0
 """Seconds for a change of the list to be seen by a majority: an election may come between."""
@@ -160,7 +160,7 @@ def with_risks(todo: Plan) -> Plan:
 
 def execute(session: Session, todo: Plan) -> None:
     """Carry a plan out, and measure what applications see of it."""
-    with watched(session, todo):
+    with with_canary(session, todo):
         session.execute(todo)
 
 

@@ -8,16 +8,16 @@ from ...observed.data_loss import joining
 from ...observed.matching import at, member_of, name_back, other_port, peer_url, way_back
 from ...observed.state import ClusterState, Data, HostState, Member
 from . import pending_change
-from .desired_state import Wish
+from .desired_state import DesiredState
 
 
-def interrupted(want: Wish, now: ClusterState) -> dict[str, str]:
+def interrupted(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Name the unfinished removal or replacement that explains why a node differs from the member list."""
     pending = pending_change.advice(want.cluster, now)
     return {name: line for name, line in pending.items() if name in undeployable(want, now)}
 
 
-def undeployable(want: Wish, now: ClusterState) -> dict[str, str]:
+def undeployable(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Return the differences that the plan does not resolve; a wrong address comes before all others."""
     going = moving(want, now)
     found = {name: what for name, what in differences(want, now).items() if name not in going}
@@ -25,7 +25,7 @@ def undeployable(want: Wish, now: ClusterState) -> dict[str, str]:
     return {name: what for name, what in found.items() if name in away} or found
 
 
-def moving(want: Wish, now: ClusterState) -> dict[str, Member]:
+def moving(want: DesiredState, now: ClusterState) -> dict[str, Member]:
     """Find the voters that a plan gives another peer URL: those it is about, and all whose port changes."""
     return {
         name: member
@@ -67,7 +67,7 @@ def misnamed(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
     }
 
 
-def differences(want: Wish, now: ClusterState) -> dict[str, str]:
+def differences(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Say of nodes that are no members, members of no node, and members at other URLs what to do."""
     if not now.members:
         return {}
@@ -95,7 +95,7 @@ def differences(want: Wish, now: ClusterState) -> dict[str, str]:
     return seen
 
 
-def _unfit(want: Wish, now: ClusterState, node: NodeSpec, member: Member) -> str:
+def _unfit(want: DesiredState, now: ClusterState, node: NodeSpec, member: Member) -> str:
     """Say why a deploy cannot run the member that is listed at a node's address; empty if it can."""
     host = now.hosts[node.name]
     if removed := _former(now, host):
@@ -114,7 +114,7 @@ def _former(now: ClusterState, host: HostState) -> int | None:
     return host.holds if all(member.id != host.holds for member in now.members) else None
 
 
-def _unstarted(want: Wish, now: ClusterState, name: str, member: Member) -> str:
+def _unstarted(want: DesiredState, now: ClusterState, name: str, member: Member) -> str:
     """Say why a deploy does not start a member for the first time; empty for a founding member.
 
     etcd derives the cluster id from the founding members: started with another list, it founds another cluster.
@@ -139,7 +139,7 @@ def _task(now: ClusterState, name: str) -> str:
     return "replace-node" if listed else joining(now.hosts[name])
 
 
-def _displaced(want: Wish, now: ClusterState) -> dict[str, Member]:
+def _displaced(want: DesiredState, now: ClusterState) -> dict[str, Member]:
     """Find the nodes whose own member, by the id they report, is listed at another peer URL than the wanted."""
     found = {}
     for node in want.cluster.nodes:

@@ -12,10 +12,10 @@ from ...observed.data_location import strayed
 from ...observed.data_loss import lacking
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.step import Plan
-from .desired_state import Wish
+from .desired_state import DesiredState
 
 
-def misplaced(want: Wish, now: ClusterState) -> dict[str, str]:
+def misplaced(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Say of each host what keeps a deploy from its data: at a new place it would be a member without."""
     later = staying(want, now)
     return {
@@ -25,7 +25,7 @@ def misplaced(want: Wish, now: ClusterState) -> dict[str, str]:
     }
 
 
-def staying(want: Wish, now: ClusterState) -> dict[str, str]:
+def staying(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Say of members that have gone on elsewhere what is to follow, while others are down: etcd adds nobody meanwhile."""
     if not want.patient:
         return {}

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from ...desired.host.spec import HostSpec
 from ...observed.data_loss import silence, silent
-from ...observed.disk import crowded_out
+from ...observed.disk import failing_on_full_disk
 from ...observed.state import ClusterState
 from ...pki import rotation
 from ...pki.generation import Generation
@@ -15,12 +15,12 @@ from ...pki.resealing import protection_warnings
 from ...pki.store import Store
 from ...plan.step import Plan
 from . import switch_certificates
-from .desired_state import Wish
+from .desired_state import DesiredState
 
 SEALED = "the key of the CA is sealed: it is opened to sign when this is carried out"
 
 
-def notes(want: Wish, restart: Sequence[HostSpec], now: ClusterState) -> tuple[str, ...]:
+def notes(want: DesiredState, restart: Sequence[HostSpec], now: ClusterState) -> tuple[str, ...]:
     """Return the inventory's warnings, and what the restarts of a rolling plan cost and come from."""
     lines = list(want.cluster.warnings)
     if restart and len(want.cluster.nodes) <= 2:
@@ -53,12 +53,12 @@ def with_silent(todo: Plan, now: ClusterState) -> Plan:
         if stage.until or now.hosts[step.host].missing
     }
     left = [name for name in silent(now) if name not in touched]
-    full = crowded_out(now).values()
+    full = failing_on_full_disk(now).values()
     found = (*todo.notes, *(f"{name} {silence(now, name)}" for name in left), *full)
     return replace(todo, notes=found, incomplete=bool(left or full) and not todo)
 
 
-def with_unsigned(todo: Plan, want: Wish, *later: Generation) -> Plan:
+def with_unsigned(todo: Plan, want: DesiredState, *later: Generation) -> Plan:
     """Say which certificates are stand-ins in a plan (in states to come, too), and who will sign in the end.
 
     And which keys of CAs lie otherwise than they should.

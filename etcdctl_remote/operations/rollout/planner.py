@@ -23,7 +23,7 @@ from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import NodeSpec, PkiSpec
 from ...observed.advice import under_way
 from ...observed.data_location import strayed
-from ...observed.data_loss import scattered
+from ...observed.data_loss import majority_readdressed
 from ...observed.etcdctl import argv
 from ...observed.state import ClusterState, Data, HostState, Member
 from ...plan import gates
@@ -34,20 +34,20 @@ from ...plan.steps.membership import MoveMember
 from ...plan.steps.node import CreateUser, InstallRelease, RestartEtcd, StartEtcd, WriteFiles
 from . import membership, switch_certificates
 from .check_settings import installed
-from .desired_state import Wish, as_paths, stale
+from .desired_state import DesiredState, as_paths, stale
 from .first_start import clearing, failing, halted, halting, still_unformed, went_on
 from .membership_checks import moving
 from .misplaced_data import staying, without
 from .plan_notes import notes, with_silent
 from .quorum_refusals import denied, lost_quorum
-from .restart_member import RESTART_DEADLINE, in_turn, order, telling, turn
+from .restart_member import RESTART_DEADLINE, in_turn, order, peer_url_stages, restart_stages
 from .safety_checks import refuse_unsafe
 
 START_DEADLINE = 60.0
 """Seconds for a first election among members that all started: it takes one or two."""
 
 
-def plan(want: Wish, now: ClusterState) -> Plan:
+def plan(want: DesiredState, now: ClusterState) -> Plan:
     """Compute the steps of a deploy, or refuse and say what was seen.
 
     A downgrade that was announced is told and stops nothing: members restart with the release they run, and
@@ -55,12 +55,14 @@ def plan(want: Wish, now: ClusterState) -> Plan:
     """
     refuse_unsafe(want, now)
     if not now.formed:
-        return together(want, now)
-    todo = without(rolling(want, now) if now.has_quorum else revive(want, now), staying(want, now))
+        return bootstrap(want, now)
+    todo = without(
+        rolling(want, now) if now.has_quorum else repair_without_quorum(want, now), staying(want, now)
+    )
     return replace(todo, notes=(*todo.notes, *under_way(now)))
 
 
-def together(want: Wish, now: ClusterState) -> Plan:
+def bootstrap(want: DesiredState, now: ClusterState) -> Plan:
     """Install everywhere, then start all at once. systemd marks each host as a member when etcd is ready.
 
     Members that still wait for their first quorum get a start, too: it does nothing, but they are awaited.
@@ -89,7 +91,7 @@ def together(want: Wish, now: ClusterState) -> Plan:
     return Plan(_title(want), tuple(stage for stage in stages if stage.steps), want.cluster.warnings)
 
 
-def rolling(want: Wish, now: ClusterState) -> Plan:
+def rolling(want: DesiredState, now: ClusterState) -> Plan:
     """Write what needs no restart side by side; restart what does one by one, leader last.
 
     Who runs and does not serve comes first: that costs no quorum, and while it is silent the
@@ -135,13 +137,13 @@ def rolling(want: Wish, now: ClusterState) -> Plan:
     return with_silent(todo, now)
 
 
-def revive(want: Wish, now: ClusterState) -> Plan:
+def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
     """Repair members that cannot serve because of what deploy itself writes.
 
     Without a quorum there is nothing to keep alive; data directories stay as they are. When
     no file is to be mended this is not deploy's business, and it says whose it is.
     """
-    if scattered(want.cluster, now):
+    if majority_readdressed(want.cluster, now):
         raise lost_quorum(want, now)
     specs = {node.name: want.spec(node, now.hosts[node.name], formed=True) for node in want.cluster.nodes}
     install = [step for node in want.cluster.nodes for step in _install(want, specs[node.name], now)]
@@ -169,7 +171,7 @@ def revive(want: Wish, now: ClusterState) -> Plan:
 
 
 def _side_by_side(
-    want: Wish,
+    want: DesiredState,
     specs: Mapping[str, HostSpec],
     turning: Mapping[str, tuple[WriteFiles, ...]],
     now: ClusterState,
@@ -179,21 +181,21 @@ def _side_by_side(
         yield from _install(want, _unturned(want, specs[name], steps), now)
 
 
-def _turn(want: Wish, spec: HostSpec, now: ClusterState) -> tuple[WriteFiles, ...]:
+def _turn(want: DesiredState, spec: HostSpec, now: ClusterState) -> tuple[WriteFiles, ...]:
     """Return what changes the leaves of a member that serves: that is not done to all at once."""
     host = now.hosts[spec.node]
     return switch_certificates.write_steps(want, spec, host) if host.serving else ()
 
 
-def _unturned(want: Wish, spec: HostSpec, turn: tuple[WriteFiles, ...]) -> HostSpec:
+def _unturned(want: DesiredState, spec: HostSpec, turn: tuple[WriteFiles, ...]) -> HostSpec:
     return switch_certificates.split_off_pki(want, spec)[1] if turn else spec
 
 
-def _install(want: Wish, spec: HostSpec, now: ClusterState) -> list[Step]:
+def _install(want: DesiredState, spec: HostSpec, now: ClusterState) -> list[Step]:
     return installing(want, spec, now.hosts[spec.node])
 
 
-def installing(want: Wish, spec: HostSpec, host: HostState) -> list[Step]:
+def installing(want: DesiredState, spec: HostSpec, host: HostState) -> list[Step]:
     """Return the steps that bring a host's user, release and files to what is wanted."""
     steps: list[Step] = []
     if not host.user_exists:
@@ -205,7 +207,7 @@ def installing(want: Wish, spec: HostSpec, host: HostState) -> list[Step]:
     return steps + files(spec, host)
 
 
-def _untried(want: Wish, spec: HostSpec) -> bool:
+def _untried(want: DesiredState, spec: HostSpec) -> bool:
     """Whether a first start needs a trial: our own defaults are known to work, and no member is at stake."""
     return not spec.stock or want.cluster.pki != PkiSpec()
 
@@ -217,14 +219,16 @@ def _start(spec: HostSpec, host: HostState) -> list[Step]:
     return [RestartEtcd(spec.node)] if stale(spec, host.unit) else []
 
 
-def _restart(want: Wish, spec: HostSpec, now: ClusterState, mended: Collection[str]) -> list[Stage]:
+def _restart(want: DesiredState, spec: HostSpec, now: ClusterState, mended: Collection[str]) -> list[Stage]:
     """Write one member's files and restart it, unless its data was removed: it would never serve again."""
     back = gates.restarted(spec.node, partial(stale, spec))
-    return turn(spec.node, now, _install(want, spec, now), data_stayed(want, now, [spec.node]), back, mended)
+    return restart_stages(
+        spec.node, now, _install(want, spec, now), data_stayed(want, now, [spec.node]), back, mended
+    )
 
 
 def _one_by_one(
-    want: Wish,
+    want: DesiredState,
     specs: Mapping[str, HostSpec],
     turns: Sequence[str],
     now: ClusterState,
@@ -241,7 +245,7 @@ def _one_by_one(
         yield restarting
 
 
-def _told_first(want: Wish, now: ClusterState, names: Collection[str]) -> Iterator[Stage]:
+def _told_first(want: DesiredState, now: ClusterState, names: Collection[str]) -> Iterator[Stage]:
     """Tell the members of those that move and have no turn: they are down, or were started there already."""
     away = moving(want, now)
     first = [name for name in away if name in names]
@@ -260,11 +264,13 @@ def _told(
     for name, member in away.items():
         if name not in gone and step.peer_url in member.peer_urls:
             nowhere = f"https://member-{member.id:x}.invalid:2380"
-            yield from telling(replace(step, target=name, member_id=member.id, peer_url=nowhere), now, mended)
-    yield from telling(step, now, mended)
+            yield from peer_url_stages(
+                replace(step, target=name, member_id=member.id, peer_url=nowhere), now, mended
+            )
+    yield from peer_url_stages(step, now, mended)
 
 
-def _moving(want: Wish, now: ClusterState, member: Member, turns: Sequence[str]) -> MoveMember:
+def _moving(want: DesiredState, now: ClusterState, member: Member, turns: Sequence[str]) -> MoveMember:
     """Build the step that tells the members that the last of `turns` goes to where the inventory has it.
 
     Asked of one whose turn is yet to come; where there is none, of the first, as it is by then.
@@ -278,7 +284,7 @@ def _moving(want: Wish, now: ClusterState, member: Member, turns: Sequence[str])
     return MoveMember(via, name, member.id, url, etcdctl)
 
 
-def _awaits_first_start(now: ClusterState, node: NodeSpec, want: Wish) -> bool:
+def _awaits_first_start(now: ClusterState, node: NodeSpec, want: DesiredState) -> bool:
     """A founding member that never started: listed under the id bootstrap gave it, no data, no marker."""
     host = now.hosts[node.name]
     if host.data is Data.MEMBER or host.marker:
@@ -287,7 +293,7 @@ def _awaits_first_start(now: ClusterState, node: NodeSpec, want: Wish) -> bool:
     return any(member.id == founding and not member.started for member in now.members)
 
 
-def _still_awaited(want: Wish, nodes: Collection[str]) -> Gate:
+def _still_awaited(want: DesiredState, nodes: Collection[str]) -> Gate:
     """The members still wait for the first start of every one of `nodes`, and none is marked."""
 
     def gate(later: ClusterState) -> str | None:
@@ -306,7 +312,7 @@ def _still_awaited(want: Wish, nodes: Collection[str]) -> Gate:
     return gate
 
 
-def _may_begin(want: Wish, now: ClusterState, start: Iterable[Step]) -> Gate:
+def _may_begin(want: DesiredState, now: ClusterState, start: Iterable[Step]) -> Gate:
     """Nobody would begin anew beside members that don't wait for it, and no data has come or gone.
 
     What systemd, or a start that a killed run left behind, began meanwhile is what we were about to do.
@@ -324,7 +330,9 @@ def _may_begin(want: Wish, now: ClusterState, start: Iterable[Step]) -> Gate:
     return gate
 
 
-def data_stayed(want: Wish, now: ClusterState, nodes: Collection[str], also: Gate | None = None) -> Gate:
+def data_stayed(
+    want: DesiredState, now: ClusterState, nodes: Collection[str], also: Gate | None = None
+) -> Gate:
     """No data of `nodes` has come or gone since the plan was made, and `also` holds.
 
     The question may have stood unanswered for minutes: what is there is proven when it is acted on.
@@ -337,7 +345,7 @@ def data_stayed(want: Wish, now: ClusterState, nodes: Collection[str], also: Gat
     return gate
 
 
-def _joins(want: Wish, step: Step, later: ClusterState) -> bool:
+def _joins(want: DesiredState, step: Step, later: ClusterState) -> bool:
     """Whether a start does no harm beside members that have a leader: a restart needs its own gate."""
     host = later.hosts[step.host]
     begun = host.data is Data.MEMBER or host.unit.running
@@ -345,7 +353,7 @@ def _joins(want: Wish, step: Step, later: ClusterState) -> bool:
     return isinstance(step, StartEtcd) and (begun or _awaits_first_start(later, node, want))
 
 
-def _changed(want: Wish, name: str, now: ClusterState, later: ClusterState) -> str | None:
+def _changed(want: DesiredState, name: str, now: ClusterState, later: ClusterState) -> str | None:
     """Say what became of a host's data directories, unless its own etcd made or went on with them."""
     if name not in later.hosts:
         return f"{name}: {later.unreachable.get(name, 'not observed')}"
@@ -363,7 +371,7 @@ def _changed(want: Wish, name: str, now: ClusterState, later: ClusterState) -> s
     return None
 
 
-def imagined(want: Wish, now: ClusterState) -> ClusterState:
+def as_deployed(want: DesiredState, now: ClusterState) -> ClusterState:
     """Imagine every host as wanted, its member restarted."""
     hosts = {}
     for name, host in now.hosts.items():
@@ -381,5 +389,5 @@ def as_written(host: HostState, spec: HostSpec) -> HostState:
     return replace(host, paths={**host.paths, **as_paths(spec)}, user_exists=True, unit=unit)
 
 
-def _title(want: Wish) -> str:
+def _title(want: DesiredState) -> str:
     return f"deploy {want.cluster.name}: etcd {want.cluster.version} on {len(want.cluster.nodes)} nodes"

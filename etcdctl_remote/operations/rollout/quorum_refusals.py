@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from ...errors import Refused
 from ...observed import auth
-from ...observed.data_loss import rescue, scattered, way_back
+from ...observed.data_loss import majority_readdressed, rescue, way_back
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import gates
-from .desired_state import Wish
+from .desired_state import DesiredState
 
 
-def denied(want: Wish, now: ClusterState) -> Refused:
+def denied(want: DesiredState, now: ClusterState) -> Refused:
     """Say that nobody sees who has caught up: so members cannot be restarted one after the other."""
     return Refused(
         f"{want.cluster.name}: members have to restart, and etcd's auth does not let us see how they fare; "
@@ -20,7 +20,7 @@ def denied(want: Wish, now: ClusterState) -> Refused:
     )
 
 
-def lost_quorum(want: Wish, now: ClusterState) -> Refused:
+def lost_quorum(want: DesiredState, now: ClusterState) -> Refused:
     """Say who is silent and why, and whose task that is; what cannot be told is said to be so."""
     reasons = {name: why for name in sorted(now.hosts) if (why := gates.silence(now, name))}
     if now.uncertain:
@@ -32,7 +32,7 @@ def lost_quorum(want: Wish, now: ClusterState) -> Refused:
             hint,
             reasons,
         )
-    if scattered(want.cluster, now):
+    if majority_readdressed(want.cluster, now):
         hint = way_back(want.cluster, now)
         return Refused(f"{want.cluster.name} has lost its quorum; nothing was changed", hint, reasons)
     alive = sum(host.data is Data.MEMBER for host in now.hosts.values())

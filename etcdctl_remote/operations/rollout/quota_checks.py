@@ -7,10 +7,10 @@ from ...errors import Refused
 from ...observed.quota import FLAG, LARGEST, quota, quota_of
 from ...observed.state import ClusterState
 from ...quantities import size
-from .desired_state import Wish
+from .desired_state import DesiredState
 
 
-def outgrown(want: Wish, now: ClusterState) -> dict[str, str]:
+def outgrown(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A quota that is lowered below what a database has already: no member would take a write any more."""
     seen = {}
     for node in want.cluster.nodes:

@@ -10,10 +10,10 @@ from ...desired.inventory.model import Version
 from ...observed.advice import together
 from ...observed.state import ClusterState, Data, HostState
 from ...plan import agreed
-from .desired_state import Wish
+from .desired_state import DesiredState
 
 
-def other_release(want: Wish, now: ClusterState) -> dict[str, str]:
+def other_release(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Another release, also one that was put there by hand: an older one cannot read what a newer one wrote."""
     link, wanted = f"{want.cluster.paths.bin}/etcd", str(want.cluster.version)
     odd = unreleased(want, now)
@@ -35,7 +35,7 @@ def other_release(want: Wish, now: ClusterState) -> dict[str, str]:
     return seen
 
 
-def unlike_others(names: Collection[str], want: Wish, now: ClusterState) -> dict[str, str]:
+def unlike_others(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A new member begins with a release of the oldest line that others run, also while they are on their way.
 
     etcd takes nobody below the version of the cluster, which is the lowest line of all members.
@@ -53,7 +53,7 @@ def unlike_others(names: Collection[str], want: Wish, now: ClusterState) -> dict
     return dict.fromkeys(names, seen)
 
 
-def amid_downgrade(names: Collection[str], want: Wish, now: ClusterState) -> dict[str, str]:
+def amid_downgrade(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
     """During a downgrade etcd rejects a new member of the newer line, when the old member is removed already."""
     line = agreed.line_of(agreed.going_back(now))
     if line in ("", want.cluster.version.line):
@@ -66,7 +66,7 @@ def amid_downgrade(names: Collection[str], want: Wish, now: ClusterState) -> dic
     return dict.fromkeys(names, seen)
 
 
-def unreleased(want: Wish, now: ClusterState) -> dict[str, str]:
+def unreleased(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Name members that run what is no release: a release candidate, or somebody's own build."""
     link = f"{want.cluster.paths.bin}/etcd"
     runs = {name: release_of(link, host) for name, host in now.hosts.items()}

@@ -43,7 +43,7 @@ def in_turn(
     )
 
 
-def turn(
+def restart_stages(
     name: str,
     now: ClusterState,
     prepare: Iterable[Step],
@@ -119,7 +119,7 @@ def led_by_another(name: str, now: ClusterState, happens: str) -> Iterator[Stage
         )
 
 
-def telling(step: MoveMember, now: ClusterState, mended: Collection[str] = ()) -> Iterator[Stage]:
+def peer_url_stages(step: MoveMember, now: ClusterState, mended: Collection[str] = ()) -> Iterator[Stage]:
     """Hand leadership over, then tell the members where one of them moves to: its restart there comes next.
 
     Until then the others look for it where it is not yet.

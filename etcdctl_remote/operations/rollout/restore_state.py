@@ -22,7 +22,7 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.node import ASIDE, Remove, WriteFiles
 from ...plan.steps.restore import IDENTITY
 from ...remote.host import Command
-from ..ownership import kept_path
+from ..ownership import restore_note_path
 from ..session import Session
 
 TASKS = {"restore": "restore", "recover": "recovery", "readdress": "move"}
@@ -79,13 +79,13 @@ def marked_back(note: RestoreNote, now: ClusterState) -> bool:
 
 
 def read_note(cluster: ClusterSpec, now: ClusterState) -> RestoreNote | None:
-    """Return the newest note; None if no host has one. Needs `kept_path` observed."""
-    files = {name: host.paths.get(kept_path(cluster)) for name, host in now.hosts.items()}
+    """Return the newest note; None if no host has one. Needs `restore_note_path` observed."""
+    files = {name: host.paths.get(restore_note_path(cluster)) for name, host in now.hosts.items()}
     return _newest({name: file.text or "" for name, file in files.items() if file})
 
 
 def unfinished(cluster: ClusterSpec, now: ClusterState) -> RestoreNote | None:
-    """Return the newest note unless it is done. Needs `kept_path` observed."""
+    """Return the newest note unless it is done. Needs `restore_note_path` observed."""
     note = read_note(cluster, now)
     return None if note is None or note.done else note
 
@@ -117,7 +117,7 @@ def _words(text: str) -> list[str]:
 
 def _write_note(cluster: ClusterSpec, node: str, note: RestoreNote) -> WriteFiles:
     """Note on a host where what there was before is kept, and whether it has ended well."""
-    path = kept_path(cluster)
+    path = restore_note_path(cluster)
     title = f"note in {path} {'that it is done' if note.done else 'where what was there before is kept'}"
     text = f"{note.stamp} {note.task}{' done' * note.done}{f' {_UNDONE}{note.undone:x}' if note.undone else ''}\n"
     return WriteFiles(node, title, (FileSpec(path, text.encode()),))
@@ -135,7 +135,7 @@ def ending(cluster: ClusterSpec, note: RestoreNote) -> Stage:
 
 def forgetting(cluster: ClusterSpec, note: RestoreNote, title: str) -> Stage:
     """Remove the notes: there is nothing to go back to."""
-    path = kept_path(cluster)
+    path = restore_note_path(cluster)
     return Stage(title, tuple(Remove(name, f"remove {path}", (path,)) for name in note.hosts))
 
 
@@ -195,7 +195,7 @@ def refuse_task(session: Session, task: str) -> None:
         return
     read = Command(
         scripts.load("restore/read_note"),
-        (kept_path(session.cluster),),
+        (restore_note_path(session.cluster),),
         about="read the note of a restore",
         writes=False,
     )
@@ -208,7 +208,7 @@ def refuse_task(session: Session, task: str) -> None:
 def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
     """Refuse if there is a note and it is not done."""
     if note and not note.done:
-        path = kept_path(cluster)
+        path = restore_note_path(cluster)
         raise Refused(
             f"{note} has not finished; nothing was changed",
             f"{advice(cluster, note)}. If `start` refuses and names `deploy`, first run `sudo mv {path} {path}.aside` "

@@ -10,7 +10,7 @@ from ...errors import Refused, Unreachable, unchanged
 from ...observed.data_loss import HOLDS, data_paths
 from ...observed.state import ClusterState
 from . import host_checks, lost_certificates
-from .desired_state import Wish
+from .desired_state import DesiredState
 from .identity_checks import (
     foreign_data,
     foreign_process,
@@ -28,16 +28,16 @@ from .quota_checks import outgrown
 from .release_checks import amid_downgrade, other_release, unlike_others, unreleased
 from .restore_state import read_note, refuse_unfinished
 
-Check = Callable[[Wish, ClusterState], Mapping[str, str]]
+Check = Callable[[DesiredState, ClusterState], Mapping[str, str]]
 """Returns a sentence for every host that fails it: what was seen, and what to do."""
 
 
-def refuse_unsafe(want: Wish, now: ClusterState, *, any_release: bool = False) -> None:
+def refuse_unsafe(want: DesiredState, now: ClusterState, *, any_release: bool = False) -> None:
     """Refuse foreign data, another cluster, wiped members, version and membership differences.
 
     Whoever comes to change what members run takes `any_release` of them, and moves nobody to another port.
     """
-    refuse_unseen(now)
+    refuse_unreachable(now)
     lost_certificates.refuse_lost(want, now)
     refuse_vanished(want, now)
     refuse_unfinished(want.cluster, read_note(want.cluster, now))
@@ -60,16 +60,16 @@ def refuse_unsafe(want: Wish, now: ClusterState, *, any_release: bool = False) -
     _refuse(f"deploy to {want.cluster.name} would be unsafe", checks, want, now)
 
 
-def refuse_strange(want: Wish, now: ClusterState) -> None:
+def refuse_non_members(want: DesiredState, now: ClusterState) -> None:
     """Refuse to give certificates to a host that is not, or not yet, a member of this cluster."""
     checks = (undeployed, foreign_process, other_cluster, two_clusters, misplaced)
     _refuse(f"not every host is a member of {want.cluster.name}", checks, want, now)
 
 
-def refuse_unfit_hosts(want: Wish, now: ClusterState, names: Collection[str]) -> None:
+def refuse_unfit_hosts(want: DesiredState, now: ClusterState, names: Collection[str]) -> None:
     """Refuse to make members of hosts where something of another cluster, or of a former life, lies or runs."""
     if unseen := {name: now.unreachable.get(name, "not observed") for name in names if name not in now.hosts}:
-        refuse_unseen(replace(now, unreachable=unseen))
+        refuse_unreachable(replace(now, unreachable=unseen))
     lost_certificates.refuse_lost(want, now)
     title = f"{', '.join(names)} cannot become a member of {want.cluster.name} so"
     own = (foreign_process, foreign_data, other_cluster, misplaced, *host_checks.SETUP)
@@ -78,25 +78,25 @@ def refuse_unfit_hosts(want: Wish, now: ClusterState, names: Collection[str]) ->
     _refuse(title, (*checks, *known, two_clusters, unreleased), want, now)
 
 
-def refuse_wiped(want: Wish, now: ClusterState) -> None:
+def refuse_wiped(want: DesiredState, now: ClusterState) -> None:
     """Refuse members without their data before anything is said of where they are: a blank host tells nothing."""
     _refuse(f"not every member of {want.cluster.name} has its data", (wiped,), want, now)
 
 
-def refuse_unrestorable(want: Wish, now: ClusterState) -> None:
+def refuse_unrestorable(want: DesiredState, now: ClusterState) -> None:
     """Refuse hosts on which a restore would touch what is not this cluster's; own data may be lost, or torn."""
-    refuse_unseen(now)
+    refuse_unreachable(now)
     lost_certificates.refuse_lost(want, now)
     checks = (foreign_process, foreign_to_restore, misplaced, *host_checks.SETUP, unreleased, other_release)
     _refuse(f"{want.cluster.name} cannot be restored onto these hosts", checks, want, now)
 
 
-def _among(check: Check, names: Collection[str], want: Wish, now: ClusterState) -> Mapping[str, str]:
+def _among(check: Check, names: Collection[str], want: DesiredState, now: ClusterState) -> Mapping[str, str]:
     """Ask a check about these hosts only."""
     return check(want, replace(now, hosts={name: now.hosts[name] for name in names}))
 
 
-def _refuse(message: str, checks: Iterable[Check], want: Wish, now: ClusterState) -> None:
+def _refuse(message: str, checks: Iterable[Check], want: DesiredState, now: ClusterState) -> None:
     seen: dict[str, list[str]] = {}
     for check in checks:
         for host, what in check(want, now).items():
@@ -106,7 +106,7 @@ def _refuse(message: str, checks: Iterable[Check], want: Wish, now: ClusterState
         raise unchanged(Refused(message, "each line names what to do", hosts))
 
 
-def refuse_unseen(now: ClusterState) -> None:
+def refuse_unreachable(now: ClusterState) -> None:
     """Go no further when a host was lost since we connected: nothing is known of it."""
     if now.unreachable:
         lost = dict(sorted(now.unreachable.items()))
@@ -114,7 +114,7 @@ def refuse_unseen(now: ClusterState) -> None:
         raise unchanged(Unreachable("not every host could be observed", ways, lost))
 
 
-def refuse_vanished(want: Wish, now: ClusterState) -> None:
+def refuse_vanished(want: DesiredState, now: ClusterState) -> None:
     """A cluster that has served, and of which no host knows, is lost or not mounted: never new."""
     ran = want.generation.formed
     if ran is None or now.formed:

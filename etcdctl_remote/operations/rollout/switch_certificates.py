@@ -20,7 +20,7 @@ from ...plan import gates
 from ...plan.reconcile import files
 from ...plan.step import Gate, Plan, Stage, StageKind
 from ...plan.steps.node import WriteFiles
-from .desired_state import Wish
+from .desired_state import DesiredState
 
 DEADLINE = 60.0
 """Seconds until a member shows what lies on its disk: it does so at the next connection."""
@@ -28,7 +28,7 @@ DEADLINE = 60.0
 BUNDLES = ("ca.crt", "peer-ca.crt")
 
 
-def split_off_pki(want: Wish, spec: HostSpec) -> tuple[HostSpec, HostSpec]:
+def split_off_pki(want: DesiredState, spec: HostSpec) -> tuple[HostSpec, HostSpec]:
     """Part what a host should hold into its certificates and all the rest."""
     root = f"{want.cluster.paths.config}/pki"
 
@@ -46,7 +46,7 @@ def split_off_pki(want: Wish, spec: HostSpec) -> tuple[HostSpec, HostSpec]:
     return kept(True), kept(False)
 
 
-def write_steps(want: Wish, spec: HostSpec, host: HostState) -> tuple[WriteFiles, ...]:
+def write_steps(want: DesiredState, spec: HostSpec, host: HostState) -> tuple[WriteFiles, ...]:
     """Return the step that brings a host's certificates to what is wanted; none if they are."""
     steps = files(split_off_pki(want, spec)[0], host)
     return tuple(
@@ -54,7 +54,9 @@ def write_steps(want: Wish, spec: HostSpec, host: HostState) -> tuple[WriteFiles
     )
 
 
-def switch(want: Wish, node: NodeSpec, steps: tuple[WriteFiles, ...], serve: Collection[str]) -> Stage:
+def switch(
+    want: DesiredState, node: NodeSpec, steps: tuple[WriteFiles, ...], serve: Collection[str]
+) -> Stage:
     """Change one member's leaves while all of `serve` serve; done once it shows the new ones."""
     return Stage(
         f"Switch {node.name} to its new certificates",
@@ -97,29 +99,29 @@ def restarting(todo: Plan) -> tuple[str, ...]:
     )
 
 
-def shows(want: Wish, node: str) -> Gate:
+def shows(want: DesiredState, node: str) -> Gate:
     """The gate for a member that shows the wanted leaves."""
     return gates.shows(node, *_fingerprints(want, node))
 
 
-def not_shown(want: Wish, now: ClusterState, node: str) -> str:
+def not_shown(want: DesiredState, now: ClusterState, node: str) -> str:
     """Say why a member does not pass that gate; empty if it does."""
     return gates.not_shown(now, node, *_fingerprints(want, node))
 
 
-def _fingerprints(want: Wish, node: str) -> tuple[str, str]:
+def _fingerprints(want: DesiredState, node: str) -> tuple[str, str]:
     server, peer = (want.generation.leaf(node, kind).fingerprint for kind in (Kind.SERVER, Kind.PEER))
     return server, peer
 
 
-def linked_to(want: Wish, spec: HostSpec, host: HostState) -> bool:
+def linked_to(want: DesiredState, spec: HostSpec, host: HostState) -> bool:
     """Whether the host's link names the wanted certificates, whatever became of the files."""
     current = f"{want.cluster.paths.config}/pki/current"
     wanted = {link.path: link.target for link in spec.links}[current]
     return host.paths[current].target == wanted if current in host.paths else False
 
 
-def damaged(want: Wish, spec: HostSpec, host: HostState) -> Iterator[str]:
+def damaged(want: DesiredState, spec: HostSpec, host: HostState) -> Iterator[str]:
     """Name the files of the wanted certificates that are not as they were issued."""
     if linked_to(want, spec, host):
         for file in split_off_pki(want, spec)[0].files:
@@ -133,7 +135,7 @@ def damaged(want: Wish, spec: HostSpec, host: HostState) -> Iterator[str]:
                 yield f"{name} has the rights {found.mode:04o} {found.owner}:{found.group}"
 
 
-def other_bundle(want: Wish, node: str, host: HostState) -> bool:
+def other_bundle(want: DesiredState, node: str, host: HostState) -> bool:
     """Whether the CA bundles in use on a host are known, and others than are wanted."""
     current, wanted = f"{want.cluster.paths.config}/pki/current", want.generation.node_files(node)
     found = {name: host.paths.get(f"{current}/{name}") for name in BUNDLES}
@@ -143,7 +145,7 @@ def other_bundle(want: Wish, node: str, host: HostState) -> bool:
     )
 
 
-def running_with_other_cas(want: Wish, now: ClusterState) -> tuple[str, ...]:
+def running_with_other_cas(want: DesiredState, now: ClusterState) -> tuple[str, ...]:
     """Name the members that run with other CA bundles than are wanted: they would have to restart.
 
     While a CA is replaced that is everybody who was started with something else than is wanted now.
@@ -168,7 +170,7 @@ def lists_in_use(now: ClusterState) -> dict[str, list[str]]:
     }
 
 
-def refuse_lost_revocations(want: Wish, now: ClusterState) -> None:
+def refuse_lost_revocations(want: DesiredState, now: ClusterState) -> None:
     """Refuse a store without the list of revoked certificates that members were started with.
 
     While it is missing they refuse everybody, and without it they would accept what was revoked.
@@ -185,7 +187,7 @@ def refuse_lost_revocations(want: Wish, now: ClusterState) -> None:
     _refuse_older(want, now)
 
 
-def _refuse_older(want: Wish, now: ClusterState) -> None:
+def _refuse_older(want: DesiredState, now: ClusterState) -> None:
     """Refuse a store that does not know of all that nodes refuse: by its list it would be accepted again."""
     lost = {
         name: {
@@ -209,7 +211,7 @@ def _refuse_older(want: Wish, now: ClusterState) -> None:
         )
 
 
-def _import_advice(want: Wish, now: ClusterState) -> str:
+def _import_advice(want: DesiredState, now: ClusterState) -> str:
     """Say how the lists of the nodes come into a store that lacks something of them: all in one run."""
     there = {
         file: frozenset(serial for host in now.hosts.values() for serial in refused(want, host, file))
@@ -229,7 +231,7 @@ def _import_advice(want: Wish, now: ClusterState) -> str:
     )
 
 
-def refused(want: Wish, host: HostState, file: str) -> frozenset[str]:
+def refused(want: DesiredState, host: HostState, file: str) -> frozenset[str]:
     """Return the serials of a host's list; none where there is no list, or none that can be read."""
     found = host.paths.get(list_path(want, file))
     try:
@@ -238,17 +240,17 @@ def refused(want: Wish, host: HostState, file: str) -> frozenset[str]:
         return frozenset()
 
 
-def list_path(want: Wish, file: str) -> str:
+def list_path(want: DesiredState, file: str) -> str:
     """Name the path by which a member reads a list of revoked certificates."""
     return f"{want.cluster.paths.config}/pki/current/{file}"
 
 
-def bundle_paths(want: Wish) -> tuple[str, ...]:
+def bundle_paths(want: DesiredState) -> tuple[str, ...]:
     """Name the paths that `other_bundle` wants observed."""
     return tuple(f"{want.cluster.paths.config}/pki/current/{name}" for name in BUNDLES)
 
 
-def _title(want: Wish, spec: HostSpec, host: HostState) -> str:
+def _title(want: DesiredState, spec: HostSpec, host: HostState) -> str:
     current = f"{want.cluster.paths.config}/pki/current"
     wanted = {link.path: link.target for link in spec.links}[current]
     bad = list(damaged(want, spec, host))

@@ -13,7 +13,7 @@ from ...observed.state import Data, HostState
 from ...plan.step import Step
 from ...plan.steps.node import ForgetUnit, MoveAside, Remove
 from ...plan.steps.timer import ForgetTimer
-from ..ownership import identity_path, kept_path
+from ..ownership import identity_path, restore_note_path
 from . import pending_change
 
 OURS = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)
@@ -28,7 +28,7 @@ def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
         *(f"{bin}/{name}" for name in names),
         f"{config}/pki/current",
         f"{config}/etcdctl.env",
-        kept_path(cluster),
+        restore_note_path(cluster),
         pending_change.PATH,
         UNIT_PATH,
         f"{config}/member",
@@ -38,7 +38,7 @@ def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
     return {node.name: paths for node in cluster.nodes}
 
 
-def taking(cluster: ClusterSpec, host: HostState, stamp: str, delete_data: bool) -> list[Step]:
+def uninstall_steps(cluster: ClusterSpec, host: HostState, stamp: str, delete_data: bool) -> list[Step]:
     """Return the steps that clear one host. Data goes first and the unit last: a killed run can go on."""
     steps: list[Step] = [*leaving(cluster, host)]
     for path, data in data_paths(cluster, host):

@@ -10,14 +10,14 @@ from ...desired.host.hostspec import LISTS
 from ...errors import Failed, Refused
 from ...observed.data_loss import silence, silent
 from ...observed.state import ClusterState, HostState
-from ...plan.execute import Everybody
+from ...plan.execute import AllLinks
 from ...plan.may import Risk
 from ...plan.permit import UNNAMED, within
 from ...plan.step import Plan
-from ..ownership import kept_path
+from ..ownership import restore_note_path
 from ..session import Session
 from . import pending_change
-from .desired_state import Wish
+from .desired_state import DesiredState
 from .planner import plan
 from .stability import settled
 from .switch_certificates import bundle_paths, list_path
@@ -26,7 +26,9 @@ ROUNDS = 2
 """How often what is left after a run is done as well, before it is an error."""
 
 
-def seen(want: Wish, session: Session, before: Wish | None = None, *, links: bool = False) -> ClusterState:
+def observe_settled(
+    want: DesiredState, session: Session, before: DesiredState | None = None, *, links: bool = False
+) -> ClusterState:
     """Observe the hosts and the paths whose state decides anything, once they stand still.
 
     Whoever also plans for what was wanted `before` has to see the paths of that. With `links` the
@@ -35,11 +37,11 @@ def seen(want: Wish, session: Session, before: Wish | None = None, *, links: boo
     asked = paths(want)
     if before:
         asked = {name: tuple(dict.fromkeys((*asked[name], *more))) for name, more in paths(before).items()}
-    dials = Everybody(session.fleet.hosts) if links else ()
+    dials = AllLinks(session.fleet.hosts) if links else ()
     return settled(lambda: session.observe(asked, dials), len(want.cluster.nodes))
 
 
-def paths(want: Wish) -> dict[str, tuple[str, ...]]:
+def paths(want: DesiredState) -> dict[str, tuple[str, ...]]:
     """Name the paths whose state decides anything, by node; also the notes that interrupted tasks leave."""
     specs = [want.spec(node, HostState(node.name), formed=True) for node in want.cluster.nodes]
     return {
@@ -48,14 +50,14 @@ def paths(want: Wish) -> dict[str, tuple[str, ...]]:
             *(list_path(want, name) for name in LISTS.values()),
             *bundle_paths(want),
             *schedule.installed(want.cluster),
-            kept_path(want.cluster),
+            restore_note_path(want.cluster),
             pending_change.PATH,
         )
         for spec in specs
     }
 
 
-def prove(want: Wish, session: Session, agreed: Collection[Risk] = ()) -> ClusterState:
+def converge(want: DesiredState, session: Session, agreed: Collection[Risk] = ()) -> ClusterState:
     """Observe again and return what was seen: success is said only when nothing is left to do.
 
     What happened meanwhile may have left something: systemd tried a crashed member again just
@@ -88,9 +90,9 @@ def refuse_silent(now: ClusterState) -> None:
         raise Failed("the deploy ran, but not every member serves", "each line names what to do", found)
 
 
-def _left(want: Wish, session: Session) -> tuple[ClusterState, Plan]:
+def _left(want: DesiredState, session: Session) -> tuple[ClusterState, Plan]:
     """Observe, and plan what is left; a refusal says that the deploy ran."""
-    now = seen(want, session)
+    now = observe_settled(want, session)
     try:
         return now, plan(want, now)
     except Refused as refusal:

@@ -21,7 +21,7 @@ from ...plan import bearing
 from ...preflight import checks
 from ...remote.host import Host
 from ..deploy.former_backups import backed_up
-from ..ownership import kept_path
+from ..ownership import restore_note_path
 from ..rollout import lost_certificates, pending_change, restore_state
 from ..rollout.membership_checks import misnamed
 from ..rollout.stability import GLANCE, settled
@@ -35,7 +35,7 @@ def status(session: Session) -> Status:
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
     cluster = session.cluster
-    paths = {node.name: (kept_path(cluster), pending_change.PATH) for node in cluster.nodes}
+    paths = {node.name: (restore_note_path(cluster), pending_change.PATH) for node in cluster.nodes}
     dials = _dials(session)
     now = settled(lambda: session.observe(paths, dials), len(cluster.nodes), GLANCE)
     days = session.fleet.each(lambda host: _days(session, host), doing="read certificates")

@@ -11,7 +11,7 @@ from ...errors import Refused, none_reached
 from ...observed.advice import together, under_way
 from ...observed.state import ClusterState
 from ..rollout.release_checks import release_of, unreleased_advice, version_of
-from ..rollout.safety_checks import refuse_unseen
+from ..rollout.safety_checks import refuse_unreachable
 from ..session import Session
 
 
@@ -54,7 +54,7 @@ def looked_up(session: Session) -> Versions:
     link = f"{cluster.paths.bin}/etcd"
     now = session.observe({node.name: (link,) for node in cluster.nodes})
     if not now.hosts:
-        refuse_unseen(now)
+        refuse_unreachable(now)
     nodes = []
     for node in cluster.nodes:
         host = now.hosts.get(node.name)

@@ -28,7 +28,7 @@ from ...remote.host import Command
 from ..consent import Consent
 from ..laptop_clock import denied, refuse_wrong_clock
 from ..rollout import membership
-from ..rollout.lost_certificates import kept
+from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..session import Session
 from . import revision_times
@@ -50,7 +50,7 @@ class Wanted:
 
 def compact(session: Session, consent: Consent, wanted: Wanted) -> Plan:
     """Compact to a revision, or to what was current at an age; return what was planned."""
-    held = kept(session)
+    held = require_certificates(session)
     now = observe_members(session, held)
     current, revision, by = _revision(session, now, wanted)
     todo = Plan(f"compact {session.cluster.name} to revision {revision}{by}")

@@ -22,8 +22,8 @@ from ...plan.step import Fact, Plan
 from ...quantities import size
 from ..consent import Consent
 from ..rollout import membership
-from ..rollout.canary import watched
-from ..rollout.lost_certificates import kept
+from ..rollout.canary import with_canary
+from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..session import Session
 from . import defrag_time
@@ -66,7 +66,7 @@ def defrag(
     session: Session, consent: Consent, worth: Worth, budget: float, nodes: Collection[str] = ()
 ) -> Plan:
     """Defragment who is worth it, of all members or of those named; return what was planned."""
-    held = kept(session)
+    held = require_certificates(session)
     now = observe_members(session, held)
     asked = nodes or [node.name for node in session.cluster.nodes]
     at = sight(session, now, asked, Known.of(session, budget))
@@ -77,7 +77,7 @@ def defrag(
         refuse_long(due, at.known)
     if not todo or not consent.given(todo):
         return todo
-    with watched(session, todo):
+    with with_canary(session, todo):
         if tidy := Plan(todo.title, tuple(tidying(at))):
             session.execute(tidy)
         names = [each.host for each in due]

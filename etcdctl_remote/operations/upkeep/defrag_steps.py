@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from ...desired.etcd import advisories
 from ...desired.inventory.model import Version
 from ...errors import Failed, Problem, Refused, gather
-from ...observed.data_loss import doomed, gone, hollow
+from ...observed.data_loss import gone, runs_without_data, runs_without_data_advice
 from ...observed.database_copies import Beside, look
 from ...observed.state import ClusterState, HostState
 from ...plan import gates
@@ -63,9 +63,9 @@ def sight(session: Session, now: ClusterState, nodes: Collection[str], known: Kn
     """
     cluster = session.cluster
     if removed := {
-        name: doomed(name, gone(cluster, host))
+        name: runs_without_data_advice(name, gone(cluster, host))
         for name, host in sorted(now.hosts.items())
-        if name in nodes and hollow(cluster, host)
+        if name in nodes and runs_without_data(cluster, host)
     }:
         raise Refused(
             f"the data of {', '.join(removed)} was removed while etcd runs; nobody was defragmented",

@@ -32,7 +32,7 @@ from ...plan.steps.upkeep import DisarmAlarms, ProveWrites
 from ...quantities import size
 from ..consent import Consent
 from ..rollout import membership
-from ..rollout.lost_certificates import kept
+from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..rollout.restart_member import order
 from ..session import Session
@@ -55,7 +55,7 @@ class Case:
 
 def resolve(session: Session, consent: Consent) -> Plan:
     """Resolve every alarm that stands; return what was planned."""
-    held = kept(session)
+    held = require_certificates(session)
     now = observe_members(session, held)
     case = judged(session.cluster, now)
     if not case.kinds:

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.observed.clusters import another, inventorys, others
+from etcdctl_remote.observed.clusters import another, inventory_cluster_id, others
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Marker
 from tests.unit.observed.test_report import cluster, healthy, installed
@@ -59,7 +59,7 @@ def marked(now: ClusterState, **ids: int | None) -> ClusterState:
 )
 def test_which_is_the_inventorys(now: ClusterState, own: int | None) -> None:
     """A guess is none: whoever is told to stop and to move data aside must be the wrong one for certain."""
-    assert inventorys(now, 3) == own
+    assert inventory_cluster_id(now, 3) == own
 
 
 def test_status_says_what_to_do_with_the_other() -> None:

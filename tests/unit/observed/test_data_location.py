@@ -13,7 +13,7 @@ from etcdctl_remote.observed import wal
 from etcdctl_remote.observed.data_loss import lacking
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.observe import Question, command
-from etcdctl_remote.observed.state import Astray, Data, HostState
+from etcdctl_remote.observed.state import Data, HostState, WrongDataDir
 from tests.shells import runs, sh
 from tests.unit.observed.test_observe_script import NODE, SYSTEMCTL
 
@@ -97,7 +97,7 @@ def test_a_unit_that_names_another_directory(tmp_path: Path, there: str) -> None
         Data.MEMBER,
         (),
     )
-    assert seen.astray == Astray(f"{tmp_path}/data and {log}" if log else f"{tmp_path}/wrong")
+    assert seen.astray == WrongDataDir(f"{tmp_path}/data and {log}" if log else f"{tmp_path}/wrong")
     assert seen.missing[-1] == "the right --data-dir or --wal-dir in etcd.service"
     assert lacking(seen).endswith(f"and its data is in {tmp_path}/data; `deploy` puts that right")
 
@@ -108,7 +108,7 @@ def test_a_drop_in_that_names_another_directory(tmp_path: Path) -> None:
     seen = look(tmp_path, f"{tmp_path}/data", dropin=f"--name=n1 --data-dir={tmp_path}/wrong")
     assert seen.told is not None
     assert (seen.told.data, seen.data) == (f"{tmp_path}/data", Data.MEMBER)
-    assert seen.astray == Astray(f"{tmp_path}/wrong", f"{tmp_path}/mine.conf")
+    assert seen.astray == WrongDataDir(f"{tmp_path}/wrong", f"{tmp_path}/mine.conf")
     assert f"`sudo mv {tmp_path}/mine.conf {tmp_path}/mine.conf.off` on n1; then `deploy`" in lacking(seen)
 
 

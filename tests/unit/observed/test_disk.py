@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdctl_remote.observed.data_loss import silence
-from etcdctl_remote.observed.disk import crowded_out, disk, mounts
+from etcdctl_remote.observed.disk import disk, failing_on_full_disk, mounts
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, Disk, UnitState
 from etcdctl_remote.plan.explain import explain
@@ -43,8 +43,8 @@ def test_a_member_that_comes_and_goes_on_a_full_disk() -> None:
     """Seen while it serves it is not well either: nobody is told that there is nothing to do."""
     host = healthy()["n3"]
     fell = replace(host, unit=replace(host.unit, fell=3), disk=disk(DF))
-    assert set(crowded_out(ClusterState({**healthy(), "n3": fell}))) == {"n3"}
-    assert crowded_out(ClusterState({**healthy(), "n3": replace(fell, disk=None)})) == {}
+    assert set(failing_on_full_disk(ClusterState({**healthy(), "n3": fell}))) == {"n3"}
+    assert failing_on_full_disk(ClusterState({**healthy(), "n3": replace(fell, disk=None)})) == {}
 
 
 def test_a_disk_that_is_not_mounted() -> None:

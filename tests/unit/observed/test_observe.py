@@ -28,7 +28,7 @@ from etcdctl_remote.observed.state import (
     Marker,
     Member,
     PathState,
-    Told,
+    UnitConfig,
     UnitState,
 )
 from etcdctl_remote.plan.execute import FRESH
@@ -139,7 +139,7 @@ def test_what_the_installed_unit_says() -> None:
         "members=n1=https://[::1]:2380,n2=https://10.0.0.2:2380",
     )
     told = parse("n1", "\n@@told\n" + "\n".join(lines)).told
-    assert told == Told(
+    assert told == UnitConfig(
         "/d",
         "",
         "/etc/etcd",

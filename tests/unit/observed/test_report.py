@@ -17,14 +17,14 @@ from etcdctl_remote.observed.state import (
     HostState,
     Marker,
     Member,
-    Told,
+    UnitConfig,
     UnitState,
 )
 
 NAMES = ("n1", "n2", "n3")
 IDS = {"n1": 0xA1, "n2": 0xA2, "n3": 0xA3, "n4": 0xA4}
 RUNNING = UnitState("active", "running", pid=7)
-TOLD = Told("/data", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://127.0.0.1:2379", "t0")
+TOLD = UnitConfig("/data", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://127.0.0.1:2379", "t0")
 
 
 def cluster(*names: str) -> ClusterSpec:

@@ -17,7 +17,7 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import CommandFailed, Refused
 from etcdctl_remote.observed.state import ClusterState, Endpoint, HostState, Wire
 from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.release import (
@@ -208,7 +208,9 @@ def founded(folder: Path, version: str, size: int = 3, settings: str = "") -> To
     cluster, now = reader.load(path), datetime.now(UTC)
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, now))
-    want = Wish(cluster, store.prepare(cluster, now), {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
+    want = DesiredState(
+        cluster, store.prepare(cluster, now), {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)}
+    )
     world = Lineage(bare(want).machines, clock=now)
     run(planner.plan(want, world.observe()), world)
     world.write("first")

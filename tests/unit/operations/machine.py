@@ -12,7 +12,7 @@ from cryptography import x509
 
 from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.host.identity import Marker as MarkerFile
-from etcdctl_remote.observed.state import Data, Marker, PathState, Told, UnitState
+from etcdctl_remote.observed.state import Data, Marker, PathState, UnitConfig, UnitState
 from etcdctl_remote.pki import chain
 
 MARKER = "/etc/etcd/member"
@@ -101,9 +101,9 @@ class Machine:
             return "active" if self.ready or self.loading else "activating"
         return "activating" if self.looping else "failed" if self.failed else "inactive"
 
-    def told(self) -> Told:
+    def told(self) -> UnitConfig:
         """As the unit's command line tells it."""
-        return Told(
+        return UnitConfig(
             self.flag("data-dir"),
             self.flag("wal-dir").removesuffix("/wal"),
             self.flag("cert-file").removesuffix("/pki/current/server.crt"),

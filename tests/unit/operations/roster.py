@@ -14,7 +14,7 @@ from dataclasses import dataclass, field, replace
 from etcdctl_remote.desired.host.identity import Marker, cluster_id, member_id
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.observed.state import HostState, Member, quorum
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan as deploy_plan
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, MoveMember, PromoteMember, RemoveMember
@@ -240,7 +240,7 @@ class Peopled(World):
         return seen
 
 
-def founded(want: Wish, extra: Sequence[Wish] = ()) -> Peopled:
+def founded(want: DesiredState, extra: Sequence[DesiredState] = ()) -> Peopled:
     """A deployed cluster with a write that was acknowledged; and the bare hosts of wider wishes."""
     world = Peopled(
         {node.name: Machine(node.name, want.cluster.peer_url(node)) for node in want.cluster.nodes}

@@ -20,7 +20,7 @@ from etcdctl_remote.operations.certificates.replace_ca import Task, replace_ca
 from etcdctl_remote.operations.certificates.roll_back import roll_back
 from etcdctl_remote.operations.certificates.rotate import rotate
 from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Due, Generation, State
@@ -137,7 +137,7 @@ class Town:
         """What a deploy does once its preflight is content."""
         session = self.session()
         generation = session.prepare()
-        todo = planner.plan(Wish(self.cluster, generation, {}), self.world.observe())
+        todo = planner.plan(DesiredState(self.cluster, generation, {}), self.world.observe())
         if todo:
             session.save(generation)
             session.execute(todo)
@@ -163,7 +163,7 @@ class Town:
         now = self.world.observe()
         assert all(host.serving for host in now.hosts.values())
         assert all(machine.log == self.world.acknowledged for machine in self.world.machines.values())
-        assert not planner.plan(Wish(self.cluster, self.session().prepare(), {}), now)
+        assert not planner.plan(DesiredState(self.cluster, self.session().prepare(), {}), now)
         for name, machine in self.world.machines.items():
             for file, content in self.held.node_files(name).items():
                 if isinstance(content, bytes):
@@ -185,7 +185,7 @@ def town(
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, born or now))
     generation = store.prepare(cluster, born or now)
-    want = Wish(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
+    want = DesiredState(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
     world = bare(want)
     world.clock = born or now
     run(planner.plan(want, world.observe()), world)

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, url
-from etcdctl_remote.observed.answers import Answers, Lines
+from etcdctl_remote.observed.answers import Answers, MemberConnections
 from etcdctl_remote.observed.observe import Question
-from etcdctl_remote.observed.state import HostState, Told
+from etcdctl_remote.observed.state import HostState, UnitConfig
 from etcdctl_remote.operations import session as sessions
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.remote.fleet import Fleet
@@ -18,7 +18,7 @@ from etcdctl_remote.remote.host import Host
 from tests.unit.operations.rollout.test_planner import deployed, wish
 
 
-class Said(Lines):
+class Said(MemberConnections):
     """Members that say what they are told to, or nothing."""
 
     def __init__(self, answers: Answers | None) -> None:
@@ -36,7 +36,7 @@ class Looked:
         want = wish(folder)
         self.whole = replace(deployed(want).observe().hosts["n1"], listed_by=(1, 2))
         endpoint = url(want.cluster.node("n1").bind, want.cluster.ports.client)
-        self.told = Told("", "", "", "", endpoint, "", ("n1=",) * 3)
+        self.told = UnitConfig("", "", "", "", endpoint, "", ("n1=",) * 3)
         self.seen = replace(self.whole, told=self.told, endpoint=None, members=None, listed_by=None)
         assert self.whole.endpoint
         assert self.whole.members

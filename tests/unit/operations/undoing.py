@@ -10,14 +10,14 @@ from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.observed.wal import State, Tail
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.deploy.start_stop import plan_start
-from etcdctl_remote.operations.ownership import kept_path
+from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.recovery import restore, undo_renames
 from etcdctl_remote.operations.recovery.rebuild import Rebuild
 from etcdctl_remote.operations.recovery.resume import to_continue
 from etcdctl_remote.operations.recovery.revisions import raising_command
 from etcdctl_remote.operations.recovery.surviving_logs import Survivor, furthest
 from etcdctl_remote.operations.recovery.undo import old_members, plan
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import ended_by, is_back, moved_aside, read_note
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unrestorable
 from etcdctl_remote.operations.rollout.verify import paths
@@ -50,28 +50,32 @@ def logs(world: Archive, now: ClusterState) -> dict[str, Survivor]:
     }
 
 
-def seen(want: Wish, world: Archive) -> ClusterState:
+def seen(want: DesiredState, world: Archive) -> ClusterState:
     """What the operation asks for, and what it refuses."""
-    now = world.observe({name: (*known, kept_path(want.cluster)) for name, known in paths(want).items()})
+    now = world.observe(
+        {name: (*known, restore_note_path(want.cluster)) for name, known in paths(want).items()}
+    )
     refuse_unrestorable(want, now)
     return now
 
 
-def job(want: Wish, now: ClusterState, snapshot: Path, at: datetime = AT, task: str = "restore") -> Rebuild:
+def job(
+    want: DesiredState, now: ClusterState, snapshot: Path, at: datetime = AT, task: str = "restore"
+) -> Rebuild:
     """Set up a rebuild as the operations do, where no log can be read."""
     command = raising_command(want.cluster, now, None, at)
     return Rebuild(task, want, now, snapshot, command, at, to_continue(want.cluster, now, {}, at))
 
 
-def plan_restore(want: Wish, now: ClusterState, backup: FetchedBackup, at: datetime = AT) -> Plan:
+def plan_restore(want: DesiredState, now: ClusterState, backup: FetchedBackup, at: datetime = AT) -> Plan:
     return restore.plan(job(want, now, backup.path, at), backup, None)
 
 
-def opened(want: Wish, world: Archive) -> Session:
+def opened(want: DesiredState, world: Archive) -> Session:
     return Worldly(want.cluster, Fleet({}), None, Ways(), world=world)
 
 
-def undoing(want: Wish, world: Archive, at: datetime) -> Plan:
+def undoing(want: DesiredState, world: Archive, at: datetime) -> Plan:
     """Plan as `undo` does."""
     cluster, now = want.cluster, seen(want, world)
     note = read_note(cluster, now)
@@ -84,7 +88,7 @@ def undoing(want: Wish, world: Archive, at: datetime) -> Plan:
     return plan(again, before, furthest(logs(world, before)))
 
 
-def undo(want: Wish, world: Archive, at: datetime) -> None:
+def undo(want: DesiredState, world: Archive, at: datetime) -> None:
     """Carry it out, and start the members that renames put back."""
     run(undoing(want, world, at), world)
     assert read_note(want.cluster, seen(want, world)) is None

@@ -13,13 +13,13 @@ import pytest
 from etcdctl_remote.backups.drill import Restored
 from etcdctl_remote.backups.manifest import Content, Drill
 from etcdctl_remote.errors import CommandFailed, ConnectionLost, Problem
-from etcdctl_remote.observed.state import ClusterState, HostState, Told
+from etcdctl_remote.observed.state import ClusterState, HostState, UnitConfig
 from etcdctl_remote.operations.backups.drill import DrillSite, compared
 from etcdctl_remote.remote.host import Command, Result
 from tests.unit.operations.here import said, session
 
 MINE = Content(revision=100, compacted=10, keys=5, hash=7)
-SOURCE = HostState("n1", told=Told("", "", "", "etcdctl", ""))
+SOURCE = HostState("n1", told=UnitConfig("", "", "", "etcdctl", ""))
 
 
 @dataclass

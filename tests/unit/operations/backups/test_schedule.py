@@ -30,7 +30,7 @@ from etcdctl_remote.operations.backups.schedule import (
 )
 from etcdctl_remote.operations.deploy import destroy
 from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.keyring import Keyring
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
@@ -49,7 +49,7 @@ def manifest(at: datetime) -> Manifest:
     return Manifest(name_of("demo", at), "demo", 1, "n1", 2, "3.6.14", at, 9, "", 9, "")
 
 
-def seen(want: Wish, world: World, at: datetime = AT) -> Seen:
+def seen(want: DesiredState, world: World, at: datetime = AT) -> Seen:
     """Look at the world as the operation does; a backup is there once the nodes were told to take one."""
     cluster = want.cluster
     paths = (schedule.folder(cluster), *schedule.installed(cluster))
@@ -66,18 +66,18 @@ def seen(want: Wish, world: World, at: datetime = AT) -> Seen:
     return Seen(now, kept, at, want.generation.token)
 
 
-def planned(want: Wish, world: World, wanted: Wanted = NOTHING) -> Plan:
+def planned(want: DesiredState, world: World, wanted: Wanted = NOTHING) -> Plan:
     return plan(want.cluster, seen(want, world), wanted)
 
 
-def scheduled(want: Wish, wanted: Wanted = NOTHING) -> World:
+def scheduled(want: DesiredState, wanted: Wanted = NOTHING) -> World:
     """A deployed cluster whose nodes take backups."""
     world = deployed(want)
     run(planned(want, world, wanted), world)
     return world
 
 
-def had(want: Wish, world: World) -> set[Schedule | None]:
+def had(want: DesiredState, world: World) -> set[Schedule | None]:
     return {each.schedule for each in seen(want, world).kept.values()}
 
 

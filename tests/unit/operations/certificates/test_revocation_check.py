@@ -12,7 +12,7 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.certificates.acceptance import Acceptance
 from etcdctl_remote.operations.certificates import revocation_check
 from etcdctl_remote.operations.certificates.revocation import RevokeOptions
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.inspect import read_leaf
 from tests.unit.operations.here import Canned, session
@@ -21,7 +21,9 @@ from .test_revoke import app, elsewhere, targets, wish
 
 
 def proving(
-    want: Wish, monkeypatch: pytest.MonkeyPatch, answers: dict[tuple[str, bool, str], Sequence[Acceptance]]
+    want: DesiredState,
+    monkeypatch: pytest.MonkeyPatch,
+    answers: dict[tuple[str, bool, str], Sequence[Acceptance]],
 ) -> list[Credential]:
     """Answer by (node, whether revoked, protocol): refused if revoked, else accepted, unless said otherwise."""
     good = [c.certificate_pem for c in want.generation.credentials.values()]
@@ -41,7 +43,7 @@ def proving(
     return shown
 
 
-def prove(want: Wish, wanted: RevokeOptions) -> None:
+def prove(want: DesiredState, wanted: RevokeOptions) -> None:
     opened = session(*(Canned(node.name) for node in want.cluster.nodes), spec=want.cluster)
     revocation_check.prove(opened, want.generation, targets(want, wanted))
 

@@ -22,7 +22,7 @@ from etcdctl_remote.operations.certificates.revoke import FIRST, LATER, OPEN
 from etcdctl_remote.operations.certificates.revoke import plan as plan_revocation
 from etcdctl_remote.operations.rollout import planner as converge
 from etcdctl_remote.operations.rollout import switch_certificates
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki import crl
 from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Authority, load_key
@@ -46,21 +46,21 @@ nodes: {{n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}}
 """
 
 
-def wish(tmp_path: Path, version: str = "3.6.14", extra: str = "") -> Wish:
+def wish(tmp_path: Path, version: str = "3.6.14", extra: str = "") -> DesiredState:
     """What a deploy wants, with a saved store."""
     cluster = reader.parse(INVENTORY.format(version=version, extra=extra), tmp_path / "inventory.yaml")
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, NOW))
-    return Wish(cluster, held(Wish(cluster, store.prepare(cluster, NOW), {})), {})
+    return DesiredState(cluster, held(DesiredState(cluster, store.prepare(cluster, NOW), {})), {})
 
 
-def held(want: Wish) -> Generation:
+def held(want: DesiredState) -> Generation:
     kept = Store.beside(want.cluster).load()
     assert kept is not None
     return kept
 
 
-def deployed(want: Wish) -> World:
+def deployed(want: DesiredState) -> World:
     world = bare(want)
     with_archive = replace(want, archives={"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
     run(converge.plan(with_archive, world.observe()), world)
@@ -68,11 +68,11 @@ def deployed(want: Wish) -> World:
     return world
 
 
-def app(want: Wish, name: str = "app") -> Issued:
+def app(want: DesiredState, name: str = "app") -> Issued:
     return issue(want.cluster, IssueOptions(name), NOW).certificate
 
 
-def targets(want: Wish, wanted: RevokeOptions, now: datetime = NOW) -> Any:
+def targets(want: DesiredState, wanted: RevokeOptions, now: datetime = NOW) -> Any:
     return found(Store.beside(want.cluster).root, held(want), wanted, now)
 
 
@@ -80,7 +80,7 @@ def planner(before: Generation, chosen: Any) -> Any:
     return partial(plan_revocation, held=before, targets=chosen)
 
 
-def revoking(want: Wish, wanted: RevokeOptions) -> tuple[Wish, Any]:
+def revoking(want: DesiredState, wanted: RevokeOptions) -> tuple[DesiredState, Any]:
     """What is wanted then, saved, and what is revoked."""
     before, chosen = held(want), targets(want, wanted)
     later = replace(before, revocations=listed(before, chosen, wanted, NOW), issued=("revoked",))
@@ -280,7 +280,7 @@ def test_by_name_all_that_has_not_ended_is_revoked(tmp_path: Path) -> None:
 # -- a CA whose key is elsewhere -------------------------------------------------------------------
 
 
-def elsewhere(want: Wish) -> tuple[Wish, Authority]:
+def elsewhere(want: DesiredState) -> tuple[DesiredState, Authority]:
     """The same, without the key of the CA for clients; and the CA with it."""
     kept = held(want)
     ca = kept.authorities.client

@@ -9,7 +9,7 @@ import pyrage
 import pytest
 
 from etcdctl_remote.operations.recovery import recover, restore, undo
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.plan_notes import SEALED
 from tests.unit.operations.certificates.test_store import consent
 from tests.unit.operations.recovery.test_restore import BACKUP
@@ -50,7 +50,7 @@ def test_a_leaf_that_is_due_and_a_key_that_is_sealed(
         monkeypatch.setattr(each, "read_logs", lambda session, now: logs(world, now))
     monkeypatch.setattr(restore, "trial_restore", lambda *given, **more: None)
     monkeypatch.setattr(recover, "refuse_full", lambda *given: None)
-    want = Wish(found.cluster, found.session().prepare(), {})
+    want = DesiredState(found.cluster, found.session().prepare(), {})
     run(plan_restore(want, world.observe(), BACKUP), world)
 
     found.cluster = spec(tmp_path, pki=f"{sealing}, names: [db.example.org]")

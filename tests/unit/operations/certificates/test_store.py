@@ -12,7 +12,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.observed.state import ClusterState, HostState, Told
+from etcdctl_remote.observed.state import ClusterState, HostState, UnitConfig
 from etcdctl_remote.operations.consent import Consent
 from etcdctl_remote.operations.deploy.destroy import destroy
 from etcdctl_remote.operations.deploy.start_stop import start, stop
@@ -81,7 +81,7 @@ def test_certificates_of_other_nodes_say_nothing_about_these(
 def test_hosts_that_carry_our_token_are_ours_wherever_they_are(spec: ClusterSpec) -> None:
     """Their addresses changed under them: they can still be stopped, and destroyed."""
     other = elsewhere(spec)
-    told = Told("/var/lib/etcd", "", "/etc/etcd", "etcdctl", "https://10.0.0.1:2379", held(spec).token)
+    told = UnitConfig("/var/lib/etcd", "", "/etc/etcd", "etcdctl", "https://10.0.0.1:2379", held(spec).token)
     with pytest.raises(Refused):
         refuse_other_store(other, held(spec), ClusterState({"n1": HostState("n1")}))
     refuse_other_store(other, held(spec), ClusterState({"n1": HostState("n1", told=told)}))

@@ -13,7 +13,7 @@ from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.state import Data, PathState
 from etcdctl_remote.operations.deploy.destroy import plan
 from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.uninstall import installed
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import ForgetUnit, MoveAside, Remove, StopEtcd
@@ -23,7 +23,7 @@ from tests.unit.operations.world import IDENTITY, MARKER, Crash, Machine, World,
 AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
 
 
-def planned(want: Wish, world: World, *, delete_data: bool = False) -> Plan:
+def planned(want: DesiredState, world: World, *, delete_data: bool = False) -> Plan:
     """Plan from what the operation itself asks for, and from nothing more."""
     return plan(
         want.cluster,

@@ -14,7 +14,7 @@ from etcdctl_remote.observed.state import ClusterState, Data, HostState, UnitSta
 from etcdctl_remote.operations.deploy.start_stop import plan_start, plan_stop, stop
 from etcdctl_remote.operations.ownership import identity_path
 from etcdctl_remote.operations.rollout import planner as converge
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import StartEtcd
@@ -26,16 +26,16 @@ from tests.unit.operations.rollout.test_planner import bare, deployed, wish
 from tests.unit.operations.world import Crash, Machine, World, run
 
 
-def seen(want: Wish, world: World) -> ClusterState:
+def seen(want: DesiredState, world: World) -> ClusterState:
     """What the operations ask for."""
     return world.observe({name: (identity_path(want.cluster),) for name in world.machines})
 
 
-def starting(want: Wish, world: World) -> Plan:
+def starting(want: DesiredState, world: World) -> Plan:
     return plan_start(want.cluster, seen(want, world))
 
 
-def stopping(want: Wish, world: World) -> Plan:
+def stopping(want: DesiredState, world: World) -> Plan:
     return plan_stop(want.cluster, seen(want, world))
 
 
@@ -74,7 +74,7 @@ def test_interrupted_anywhere_the_rest_is_planned(tmp_path: Path) -> None:
         assert all(machine.running for machine in world.machines.values())
 
 
-def hollowed(want: Wish, *names: str) -> ClusterState:
+def hollowed(want: DesiredState, *names: str) -> ClusterState:
     """All serve, and the data of some was removed under them."""
     now = seen(want, deployed(want))
     gone = {name: replace(now.hosts[name], data=Data.EMPTY) for name in names}
@@ -93,7 +93,7 @@ class Seeing(Session):
         return next(self.states)
 
 
-def seeing(want: Wish, *states: ClusterState) -> Seeing:
+def seeing(want: DesiredState, *states: ClusterState) -> Seeing:
     return Seeing(want.cluster, Fleet({}), None, Ways(), states=iter(states))
 
 

@@ -13,7 +13,7 @@ from etcdctl_remote.operations.members.add import missing, plan, with_unreachabl
 from etcdctl_remote.operations.members.join import CatchUp
 from etcdctl_remote.operations.members.new_hosts import refuse_unfit
 from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
 from tests.unit.operations.members.test_replace import planned as replacing
@@ -22,21 +22,21 @@ from tests.unit.operations.roster import Entry, Peopled, founded
 from tests.unit.operations.world import Crash, run
 
 
-def grown(tmp_path: Path, start: int, end: int) -> tuple[Wish, Peopled]:
+def grown(tmp_path: Path, start: int, end: int) -> tuple[DesiredState, Peopled]:
     """A cluster of `start` members, and a wish for `end` of them."""
     few = wish(tmp_path, start)
     many = wish(tmp_path, end)
     return many, founded(few, [many])
 
 
-def add(want: Wish, world: Peopled) -> None:
+def add(want: DesiredState, world: Peopled) -> None:
     """Add all that are missing, as one run does."""
     now = world.observe()
     refuse_unfit_hosts(want, now, missing(want, now))
     run(plan(want, now, missing(want, now)), world)
 
 
-def settled(want: Wish, world: Peopled) -> None:
+def settled(want: DesiredState, world: Peopled) -> None:
     """Assert that nothing is left to do: all vote and serve, and a deploy finds everything as wanted."""
     now = world.observe()
     assert not plan(want, now, missing(want, now))

@@ -16,7 +16,7 @@ from etcdctl_remote.operations.members import readdress, relocate, ssh_address
 from etcdctl_remote.operations.members.relocate import staying
 from etcdctl_remote.operations.recovery.recover import refuse_startable
 from etcdctl_remote.operations.rollout import apply, stability
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.operations.session import Ways
 from etcdctl_remote.pki.profiles import Kind
@@ -37,7 +37,7 @@ from tests.unit.operations.world import Crash, run
 NAMES = ("n1", "n2", "n3", "n4", "n5")
 
 
-def begun(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[Wish, Peopled]:
+def begun(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[DesiredState, Peopled]:
     """A cluster that serves, and the wish to have some of its members elsewhere."""
     want = wish(tmp_path, size)
     world = founded(want)
@@ -45,7 +45,7 @@ def begun(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[Wish, People
     return to(want, **addresses), world
 
 
-def to(want: Wish, **addresses: str) -> Wish:
+def to(want: DesiredState, **addresses: str) -> DesiredState:
     nodes = tuple(
         replace(node, address=addresses.get(node.name, node.address)) for node in want.cluster.nodes
     )
@@ -255,7 +255,7 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
         again = replace(session, cluster=reader.load(source))
         relocate.relocate(again, consent([]), tmp_path, "")
         assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
-        assert not plan(Wish(again.cluster, again.prepare(), {}), world.observe()), cut
+        assert not plan(DesiredState(again.cluster, again.prepare(), {}), world.observe()), cut
 
 
 def test_the_inventory_stays_until_the_certificates_are_signed(

@@ -12,10 +12,10 @@ import pytest
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import PathState
 from etcdctl_remote.operations.deploy.start_stop import plan_start
-from etcdctl_remote.operations.ownership import kept_path
+from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.recovery import recover
 from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import stamp_of
 from tests.unit.operations.certificates.test_store import consent
 from tests.unit.operations.machine import DATA, Machine
@@ -107,7 +107,7 @@ def test_one_that_was_cut_off_before_its_last_note(
     """All serve: the next run notes that it is done, however late; no member is stopped."""
     found = scattered(tmp_path, monkeypatch)
     readdress(found, tmp_path)
-    began, path = datetime.now(UTC) - timedelta(hours=hours), kept_path(found.cluster)
+    began, path = datetime.now(UTC) - timedelta(hours=hours), restore_note_path(found.cluster)
     for machine in found.world.machines.values():
         machine.paths[path] = PathState("file", text=f"{stamp_of(began)} readdress\n")
         machine.paths[f"{DATA}/moved-aside.{stamp_of(began)}/whole"] = PathState("other")
@@ -121,7 +121,7 @@ def test_members_that_are_only_stopped(tmp_path: Path, monkeypatch: pytest.Monke
     """Started where they were they keep their ids; once that was in vain, the move that makes them anew is named."""
     found = scattered(tmp_path, monkeypatch)
     found.world.stop_all()
-    want = Wish(found.cluster, opened(found).prepare(), {})
+    want = DesiredState(found.cluster, opened(found).prepare(), {})
     for way in ("`start`, then `readdress`:", "`readdress --confirm demo`"):
         with pytest.raises(Refused) as caught:
             planner.plan(want, found.world.observe())

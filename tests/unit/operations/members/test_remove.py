@@ -18,7 +18,7 @@ from etcdctl_remote.operations.members.leave import Leaver
 from etcdctl_remote.operations.members.remove import plan
 from etcdctl_remote.operations.members.target import find
 from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.status.members import _rows
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.may import Risk
@@ -32,11 +32,11 @@ from tests.unit.operations.world import Crash, run
 AT = datetime(2026, 11, 22, tzinfo=UTC)
 
 
-def leaver(want: Wish, now: ClusterState, name: str) -> Leaver:
+def leaver(want: DesiredState, now: ClusterState, name: str) -> Leaver:
     return Leaver(want.cluster, want.generation, find(want.cluster, now, name), AT)
 
 
-def planned(want: Wish, now: ClusterState, name: str) -> Plan:
+def planned(want: DesiredState, now: ClusterState, name: str) -> Plan:
     return plan(leaver(want, now, name), now)
 
 
@@ -44,7 +44,7 @@ def without(cluster: ClusterSpec, name: str) -> ClusterSpec:
     return replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name != name))
 
 
-def settled(want: Wish, world: Peopled, name: str) -> None:
+def settled(want: DesiredState, world: Peopled, name: str) -> None:
     """Assert that it is gone from list, host and units, its data kept, and the others are as wanted."""
     left = replace(want, cluster=without(want.cluster, name))
     machine = world.machines[name]
@@ -132,7 +132,7 @@ def test_never_by_a_part_of_an_address(tmp_path: Path) -> None:
     other.mkdir()
     store = Store(other / "certs")
     store.save(store.prepare(cluster, AT))
-    want = Wish(cluster, store.prepare(cluster, AT), base.archives)
+    want = DesiredState(cluster, store.prepare(cluster, AT), base.archives)
     for name in ("a", "b", "c"):
         world = founded(want)
         run(planned(want, world.observe(), name), world)

@@ -15,7 +15,7 @@ from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.add import plan as growth
 from etcdctl_remote.operations.members.replace import plan, refuse, replacement
 from etcdctl_remote.operations.rollout import pending_change, planner
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.permit import risks
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, RemoveMember
@@ -26,7 +26,7 @@ from tests.unit.operations.roster import Peopled, founded
 from tests.unit.operations.world import Crash, World, run
 
 
-def planned(want: Wish, now: ClusterState, name: str, by: str) -> Plan:
+def planned(want: DesiredState, now: ClusterState, name: str, by: str) -> Plan:
     change = replacement(want, now, leaver(want, now, name), want.cluster.node(by or name))
     refuse(want, now, change)
     return plan(want, now, change)
@@ -47,7 +47,7 @@ def lose(world: Peopled, name: str, *, all_of_it: bool = False) -> None:
         world.settle()
 
 
-def settled(want: Wish, world: Peopled, gone: str = "") -> None:
+def settled(want: DesiredState, world: Peopled, gone: str = "") -> None:
     """Assert that all who should be are voters that hold everything, and a deploy finds nothing to do."""
     left = replace(want, cluster=without(want.cluster, gone))
     now = world.observe()
@@ -67,7 +67,7 @@ CASES = [
 ]
 
 
-def begun(tmp_path: Path, by: str, lost: str) -> tuple[Wish, Peopled]:
+def begun(tmp_path: Path, by: str, lost: str) -> tuple[DesiredState, Peopled]:
     want = wish(tmp_path, 4) if by else wish(tmp_path)
     world = founded(wish(tmp_path), [want])
     world.leader = "n3" if lost else "n1"

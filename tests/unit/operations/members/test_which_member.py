@@ -17,7 +17,7 @@ from etcdctl_remote.operations.members.leave import listed_as
 from etcdctl_remote.operations.members.new_hosts import refuse_unfit
 from etcdctl_remote.operations.members.target import find
 from etcdctl_remote.operations.rollout import membership
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from tests.unit.operations.members.test_remove import planned
 from tests.unit.operations.members.test_replace import planned as replacing
 from tests.unit.operations.rollout.test_planner import wish
@@ -33,7 +33,7 @@ def named(cluster: ClusterSpec, who: str, **changes: str | None) -> ClusterSpec:
     return replace(cluster, nodes=nodes)
 
 
-def rebuilt(tmp_path: Path) -> tuple[Wish, Peopled]:
+def rebuilt(tmp_path: Path) -> tuple[DesiredState, Peopled]:
     """n5 is dead for good; a bare host has its name, another address, and stands in the inventory."""
     want = wish(tmp_path, 5)
     world = founded(want)

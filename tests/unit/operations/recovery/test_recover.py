@@ -13,8 +13,8 @@ import pytest
 from invoke.exceptions import Exit
 
 from etcdctl_remote.errors import Failed, Refused
-from etcdctl_remote.observed.state import ClusterState, Data, HostState, PathState, Served, Told
-from etcdctl_remote.operations.ownership import kept_path
+from etcdctl_remote.observed.state import ClusterState, Data, HostState, PathState, Served, UnitConfig
+from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.recovery import other_members, resume, undo_renames
 from etcdctl_remote.operations.recovery import recover as module
 from etcdctl_remote.operations.recovery.rebuild import hint_on_failure, undo_hint
@@ -28,7 +28,7 @@ from etcdctl_remote.operations.recovery.recover import (
 from etcdctl_remote.operations.recovery.revisions import PACE
 from etcdctl_remote.operations.recovery.surviving_logs import Survivor, choose, furthest, read_logs
 from etcdctl_remote.operations.rollout import apply
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import MovedAside, RestoreNote, moved_aside
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.pki.authority import Credential
@@ -52,7 +52,7 @@ from tests.unit.operations.world import Crash, run
 AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
 
 
-def struck(want: Wish, gone: int = 2) -> Archive:
+def struck(want: DesiredState, gone: int = 2) -> Archive:
     """A cluster of which so many lost their data and their programs, for good."""
     world = Archive(**vars(deployed(want)))
     for machine in list(world.machines.values())[len(world.machines) - gone :]:
@@ -61,18 +61,18 @@ def struck(want: Wish, gone: int = 2) -> Archive:
     return world
 
 
-def refuse_alive(want: Wish, now: ClusterState, node: str) -> None:
+def refuse_alive(want: DesiredState, now: ClusterState, node: str) -> None:
     refuse_quorum(want.cluster, now)
     refuse_startable(want.cluster, now, node)
 
 
-def planned(want: Wish, now: ClusterState, found: Mapping[str, Survivor], at: datetime = AT) -> Plan:
+def planned(want: DesiredState, now: ClusterState, found: Mapping[str, Survivor], at: datetime = AT) -> Plan:
     best = furthest(found)
     recovery = job(want, now, Path("recovered.db"), at, "recover")
     return plan(recovery, found, best, lost(want.cluster, now, found, best))
 
 
-def recovering(want: Wish, world: Archive, at: datetime = AT) -> Plan:
+def recovering(want: DesiredState, world: Archive, at: datetime = AT) -> Plan:
     now = seen(want, world)
     if note := resume.to_continue(want.cluster, now, {}, at):
         now = resume.with_old_data(now, note, moved_aside(want.cluster, note, world.observe))
@@ -179,7 +179,7 @@ def test_a_quorum_is_not_recovered(tmp_path: Path) -> None:
 def test_one_that_was_cut_off_while_its_members_started(tmp_path: Path) -> None:
     """It serves by then. The next run starts who is left, and notes that it is done; the one after has nothing to do."""
     cluster = town(tmp_path)
-    path = kept_path(cluster.cluster)
+    path = restore_note_path(cluster.cluster)
     stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%S}"
     for machine in cluster.world.machines.values():
         machine.paths[path] = PathState("file", text=f"{stamp} recover\n")
@@ -385,7 +385,7 @@ def test_logs_are_read_where_they_are(tmp_path: Path, apart: bool) -> None:
     before = Log().entry(2, 1).entry(2, 2)
     (place / "0.wal").write_bytes(before.file)
     (place / "1.wal").write_bytes(Log(before.crc).state(2, 0, 1).file)
-    told = Told(str(tmp_path / "data"), str(tmp_path / "log") if apart else "", "", "", "")
+    told = UnitConfig(str(tmp_path / "data"), str(tmp_path / "log") if apart else "", "", "", "")
     holding = HostState("n1", told=told, data=Data.MEMBER)
     now = ClusterState(
         {
@@ -413,7 +413,7 @@ def test_a_host_whose_log_has_no_end(tmp_path: Path, answers: str) -> None:
                 (out if answers == "out" else err)(b"x" * (1 << 20))
             return 1
 
-    told = Told(str(tmp_path), "", "", "", "")
+    told = UnitConfig(str(tmp_path), "", "", "", "")
     said: list[str] = []
     opened = replace(session(Endless("n1")), ways=Ways(tell=said.append))
     tracemalloc.start()
@@ -442,7 +442,7 @@ def test_a_log_that_cannot_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPat
 
 def test_what_a_run_has_made_is_used_since(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It was cut off, and its members elected a leader all the same: by their log, which a snapshot begins at term 1."""
-    told = Told(str(tmp_path), "", "", "", "")
+    told = UnitConfig(str(tmp_path), "", "", "", "")
     now = ClusterState({"n1": HostState("n1", told=told, data=Data.MEMBER), "n2": HostState("n2")})
     note = RestoreNote("20261121T050000", ("n1", "n2"), done=False, task="recover")
     monkeypatch.setattr(resume, "interrupted_run", lambda *given: note)

@@ -13,7 +13,7 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState, Data, PathState
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.ownership import kept_path
+from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.recovery import backup_checks, undo_renames
 from etcdctl_remote.operations.recovery.backup_checks import refuse_newer, refuse_other_cluster
 from etcdctl_remote.operations.recovery.rebuild import cleanup_on_failure
@@ -23,7 +23,7 @@ from etcdctl_remote.operations.recovery.revisions import JUMP, raising_command
 from etcdctl_remote.operations.recovery.undo import old_members
 from etcdctl_remote.operations.recovery.verify_members import verify_members
 from etcdctl_remote.operations.rollout import apply, pending_change
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import (
     MovedAside,
     advice,
@@ -49,7 +49,7 @@ AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
 BACKUP = FetchedBackup(Path("demo.db"), "demo.db")
 
 
-def archive(want: Wish, *, live: bool = True) -> Archive:
+def archive(want: DesiredState, *, live: bool = True) -> Archive:
     """A cluster that has a backup of `first`, and went on; or blank hosts."""
     world = Archive(**vars(deployed(want) if live else bare(want)), snapshots={BACKUP.path: ["first"]})
     if live:
@@ -57,7 +57,7 @@ def archive(want: Wish, *, live: bool = True) -> Archive:
     return world
 
 
-def restoring(want: Wish, world: Archive, at: datetime = AT) -> Plan:
+def restoring(want: DesiredState, world: Archive, at: datetime = AT) -> Plan:
     return plan_restore(want, seen(want, world), BACKUP, at)
 
 
@@ -104,7 +104,7 @@ def test_killed_after_any_step(tmp_path: Path, live: bool) -> None:
             assert world.holds() == [["first", "second"]] * 3, f"killed at step {cut}"
 
 
-def restored(want: Wish) -> Archive:
+def restored(want: DesiredState) -> Archive:
     """A cluster after a restore, in use since."""
     world = archive(want)
     run(restoring(want, world), world)
@@ -272,11 +272,13 @@ def test_who_cannot_go_back(tmp_path: Path, noted: bool) -> None:
         world = restored(want)
         for machine in world.machines.values():
             if not noted:
-                machine.paths[kept_path(want.cluster)] = PathState("file", text=f"{AT:%Y%m%dT%H%M%S}\n")
+                machine.paths[restore_note_path(want.cluster)] = PathState(
+                    "file", text=f"{AT:%Y%m%dT%H%M%S}\n"
+                )
         return world
 
     world = without(used(), "n3")
-    del world.machines["n3"].paths[kept_path(want.cluster)]
+    del world.machines["n3"].paths[restore_note_path(want.cluster)]
     for each in (world, without(used(), "n3")):
         with pytest.raises(
             Refused, match="nothing from before the last restore of demo is left on n3"
@@ -323,7 +325,7 @@ def test_hosts_of_others_are_left_alone(tmp_path: Path) -> None:
         refuse_unrestorable(want, replace(now, hosts={**now.hosts, "n2": replace(host, data=lost)}))
 
 
-def raised(want: Wish, now: ClusterState, revision: int | None, at: datetime) -> int:
+def raised(want: DesiredState, now: ClusterState, revision: int | None, at: datetime) -> int:
     """Return the revision at which a restored cluster begins."""
     words = raising_command(want.cluster, now, revision, at)
     assert words[-1] == "--mark-compacted"
@@ -488,7 +490,7 @@ def test_a_restore_that_was_cut_off_and_a_node_that_came_since(tmp_path: Path) -
         run(restoring(want, world), world)
     world.budget = None
     world.write("third")
-    del world.machines["n3"].paths[kept_path(want.cluster)]
+    del world.machines["n3"].paths[restore_note_path(want.cluster)]
     run(restoring(want, world, LATER), world)
     undo(want, world, LAST)
     assert world.holds() == [["first", "third"]] * 3

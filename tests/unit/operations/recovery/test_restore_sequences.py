@@ -17,7 +17,7 @@ from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery.restore import plan
 from etcdctl_remote.operations.recovery.resume import to_continue
 from etcdctl_remote.operations.recovery.surviving_logs import RESTORED, Survivor
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import ended_by, refuse_half_swapped
 from etcdctl_remote.plan.step import Plan
 from tests.unit.operations.recovery.test_restore import AT, BACKUP, archive
@@ -55,7 +55,7 @@ class Ageing(Archive):
 class Story:
     """What an operator does, and what he was promised."""
 
-    want: Wish
+    want: DesiredState
     world: Ageing
     promised: list[str] | None = None
     """What an undo puts back, by the plan of the last restore."""
@@ -123,7 +123,7 @@ MINUTES = st.sampled_from((1, 50, 90, 3000))
 
 
 @pytest.fixture(scope="module")
-def want(tmp_path_factory: pytest.TempPathFactory) -> Wish:
+def want(tmp_path_factory: pytest.TempPathFactory) -> DesiredState:
     folder: Path = tmp_path_factory.mktemp("wish")
     return wish(folder)
 
@@ -131,7 +131,7 @@ def want(tmp_path_factory: pytest.TempPathFactory) -> Wish:
 @pytest.mark.long
 @settings(max_examples=600)
 @given(deeds=st.lists(st.tuples(DEEDS, MINUTES, st.none() | st.integers(0, 24)), min_size=3, max_size=10))
-def test_any_order(want: Wish, deeds: list[tuple[str, int, int | None]]) -> None:
+def test_any_order(want: DesiredState, deeds: list[tuple[str, int, int | None]]) -> None:
     """Every write lies somewhere; one cluster runs; an undo gives back what served when it was promised."""
     story = Story(want, Ageing(**vars(archive(want))))
     written = {"first", "second"}

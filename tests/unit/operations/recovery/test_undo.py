@@ -10,10 +10,10 @@ import pytest
 
 from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.ownership import kept_path
+from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.recovery import undo as module
 from etcdctl_remote.operations.recovery.surviving_logs import Survivor
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import ended_by, read_note
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.plan.step import Plan, Step
@@ -64,7 +64,7 @@ def restored(
 
     monkeypatch.setattr(module, "read_logs", read)
     monkeypatch.setattr(module, "verify_members", lambda *given: None)
-    want = Wish(found.cluster, found.session().prepare(), {})
+    want = DesiredState(found.cluster, found.session().prepare(), {})
     run(plan_restore(want, world.observe(), BACKUP), world)
     world.write("since")
     return found, world
@@ -156,7 +156,7 @@ def test_killed_before_anything_was_swapped(tmp_path: Path, monkeypatch: pytest.
         module.undo(found.session(), consent([], confirm="demo"), tmp_path)
     world.budget = None
     assert world.holds() == [["since"]] * 3
-    session, path = found.session(), kept_path(found.cluster)
+    session, path = found.session(), restore_note_path(found.cluster)
 
     def now() -> ClusterState:
         return world.observe(dict.fromkeys(world.machines, (path,)))

@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import CommandFailed, Failed, Problem, Refused, Unreachable
 from etcdctl_remote.operations.releases import steps as road
 from etcdctl_remote.operations.releases import upgrade as up
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
 from etcdctl_remote.operations.status.versions import looked_up
 from etcdctl_remote.plan.steps.node import InstallRelease, RestartEtcd
@@ -276,7 +276,7 @@ def test_no_member_is_replaced_during_a_downgrade(at: Found) -> None:
     """etcd would let the old member go and reject the new one; after the cancellation nothing is refused."""
     town = at("3.7.1")
     cut_off(town, "n1", lambda: downgrade(town, "3.6"), EnableDowngrade)
-    want = Wish(town.cluster, town.held, {})
+    want = DesiredState(town.cluster, town.held, {})
     with pytest.raises(Refused) as error:
         refuse_unfit_hosts(want, town.world.observe(), ["n2"])
     assert "cancel it by `upgrade --to 3.7.1`" in error.value.hosts["n2"]

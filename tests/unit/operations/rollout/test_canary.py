@@ -15,7 +15,7 @@ import pytest
 from etcdctl_remote.errors import ConnectionLost, Failed
 from etcdctl_remote.observed.gateway import STATUS, Gateway, decoded
 from etcdctl_remote.operations.rollout import canary as operation
-from etcdctl_remote.operations.rollout.canary import EXPIRED, Canary, election_timeout, watched
+from etcdctl_remote.operations.rollout.canary import EXPIRED, Canary, election_timeout, with_canary
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage
@@ -157,7 +157,7 @@ def sung(canary: Canary, more: int = 5) -> None:
 def test_it_sings_while_a_plan_runs(store: Store, session: Callable[..., Session]) -> None:
     """Through one member as long as that answers; then all is gone, keys and lease, and it was told."""
     heard: list[Event] = []
-    with watched(session(heard), RESTARTS) as canary:
+    with with_canary(session(heard), RESTARTS) as canary:
         sung(canary)
     assert heard == [Watched(canary.report)]  # type: ignore[arg-type]
     assert canary.report
@@ -170,9 +170,9 @@ def test_it_sings_while_a_plan_runs(store: Store, session: Callable[..., Session
 @pytest.mark.parametrize(
     "kept",
     [
-        partial(watched, todo=LOADS),
-        partial(watched, todo=Plan("nothing")),
-        partial(watched, todo=RESTARTS, on=False),
+        partial(with_canary, todo=LOADS),
+        partial(with_canary, todo=Plan("nothing")),
+        partial(with_canary, todo=RESTARTS, on=False),
     ],
 )
 def test_a_plan_that_nobody_notices_has_none(
@@ -188,7 +188,7 @@ def test_a_plan_that_nobody_notices_has_none(
 def test_it_can_be_left_out(store: Store, session: Callable[..., Session]) -> None:
     """`--no-canary`."""
     heard: list[Event] = []
-    with watched(session(heard, canary=False), RESTARTS) as canary:
+    with with_canary(session(heard, canary=False), RESTARTS) as canary:
         pass
     assert (canary.report, heard, store.dialled) == (None, [], [])
 
@@ -198,7 +198,7 @@ def test_the_next_member_takes_over(
     store: Store, session: Callable[..., Session], trouble: Exception
 ) -> None:
     """Whatever became of the first; once it is back it is asked again when another goes."""
-    with watched(session([]), RESTARTS) as canary:
+    with with_canary(session([]), RESTARTS) as canary:
         for name in ("n1", "n2", "n3"):
             sung(canary)
             store.away[name] = trouble
@@ -215,7 +215,7 @@ def test_the_next_member_takes_over(
 
 def test_a_link_that_is_lost_is_not_made_again(store: Store, session: Callable[..., Session]) -> None:
     """No connection is made twice in a run; of that member nothing is said."""
-    with watched(session([]), RESTARTS) as canary:
+    with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
         store.away["n1"] = ConnectionLost("n1: lost the SSH connection")
         sung(canary)
@@ -231,7 +231,7 @@ def test_a_link_that_is_lost_is_not_made_again(store: Store, session: Callable[.
 def test_what_a_member_carries_out_late_takes_no_write(store: Store, session: Callable[..., Session]) -> None:
     """A member whose disk stalled does what it was asked after others have answered: no write goes by that."""
     store.stalled.add("n1")
-    with watched(session([]), RESTARTS) as canary:
+    with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
         while not store.later:
             sung(canary, 1)
@@ -245,7 +245,7 @@ def test_what_a_member_carries_out_late_takes_no_write(store: Store, session: Ca
 
 def test_a_lease_that_ran_out_is_no_loss(store: Store, session: Callable[..., Session]) -> None:
     """A laptop that slept keeps no lease: what was written is gone by that, and nobody lost it."""
-    with watched(session([]), RESTARTS) as canary:
+    with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
         with store.lock:
             store.leases.clear()
@@ -258,7 +258,7 @@ def test_a_lease_that_ran_out_is_no_loss(store: Store, session: Callable[..., Se
 
 def test_what_is_missing_is_lost(store: Store, session: Callable[..., Session]) -> None:
     """Or stale, where the reader comes by; a key of somebody else below the prefix counts for nothing."""
-    with watched(session([]), RESTARTS) as canary:
+    with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
         with store.lock:
             del store.keys[min(store.keys, key=decoded)]
@@ -272,7 +272,7 @@ def test_a_read_that_misses_a_write_is_stale(
 ) -> None:
     """It was acknowledged before the read began."""
     monkeypatch.setattr(operation, "READ", 0.001)
-    with watched(session([]), RESTARTS) as canary:
+    with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
         store.blind = True
         while store.blind:
@@ -286,7 +286,7 @@ def test_an_sshd_that_forwards_nothing_is_asked_once(store: Store, session: Call
     """What it said is the reason that there was none."""
     said = "to 10.0.0.1 port 2379: sshd forbids forwarding"
     store.away = dict.fromkeys(("n1", "n2", "n3"), PermissionError(1, said))
-    with watched(session([]), RESTARTS) as canary:
+    with with_canary(session([]), RESTARTS) as canary:
         until(lambda: len(store.dialled) == 3 and canary.trouble)
     assert canary.report
     assert canary.report.why == "n1: to 10.0.0.1 port 2379: sshd forbids forwarding"
@@ -298,7 +298,7 @@ def test_a_plan_that_fails_is_watched_to_its_end(store: Store, session: Callable
     heard: list[Event] = []
 
     def fail() -> None:
-        with watched(session(heard), RESTARTS) as canary:
+        with with_canary(session(heard), RESTARTS) as canary:
             sung(canary)
             raise Failed("the step")
 
@@ -314,7 +314,7 @@ def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..
     opened, waited = session(heard), list[float]()
 
     def press() -> None:
-        with watched(opened, RESTARTS) as canary:
+        with with_canary(opened, RESTARTS) as canary:
             sung(canary)
             store.away = dict.fromkeys(("n1", "n2", "n3"), OSError("Socket is closed"))
             opened.fleet.stopping.set()
@@ -333,7 +333,7 @@ def test_an_interrupted_run_waits_for_nothing(store: Store, session: Callable[..
 def test_no_thread_outlives_it(store: Store, session: Callable[..., Session]) -> None:
     """Soon after the end there is none left, and none would have held the program."""
     others = threading.enumerate()  # what an interrupted one left a moment ago may not have ended
-    with watched(session([]), RESTARTS) as canary:
+    with with_canary(session([]), RESTARTS) as canary:
         sung(canary)
         mine = [
             each for each in threading.enumerate() if each.name.startswith("canary-") and each not in others
@@ -350,7 +350,7 @@ def test_nobody_answers(store: Store, session: Callable[..., Session]) -> None:
     """It is told why there was none."""
     store.away = dict.fromkeys(("n1", "n2", "n3"), ConnectionRefusedError("refused"))
     heard: list[Event] = []
-    with watched(session(heard), RESTARTS) as canary:
+    with with_canary(session(heard), RESTARTS) as canary:
         until(lambda: canary.trouble)
     assert canary.report
     assert (canary.report.acknowledged, canary.report.why) == (0, "n1: refused")
@@ -360,7 +360,7 @@ def test_nobody_answers(store: Store, session: Callable[..., Session]) -> None:
 def test_denied_is_denied(store: Store, session: Callable[..., Session]) -> None:
     """It does not ask for ever where the answer is no."""
     store.away = dict.fromkeys(("n1", "n2", "n3"), PermissionError("etcd's auth denies it"))
-    with watched(session([]), RESTARTS) as canary:
+    with with_canary(session([]), RESTARTS) as canary:
         until(lambda: canary.trouble)
     assert canary.report
     assert "auth denies" in canary.report.why

@@ -12,7 +12,7 @@ from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.operations.releases import put_back
 from etcdctl_remote.operations.releases.steps import ReleaseChange
 from etcdctl_remote.operations.rollout import stability, verify
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.may import Act, Intent, Risk
 from etcdctl_remote.plan.permit import permit, risks, within
 from etcdctl_remote.plan.step import Plan, Stage
@@ -35,11 +35,11 @@ def two(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Town:
     return founded(tmp_path, "3.6.14", size=2)
 
 
-def slower(town: Town) -> Wish:
+def slower(town: Town) -> DesiredState:
     """What is left after a run: one member has another setting."""
     first, *others = town.cluster.nodes
     nodes = (replace(first, settings={**first.settings, "heartbeat-interval": "200"}), *others)
-    return Wish(replace(town.cluster, nodes=nodes), town.session().prepare(), {})
+    return DesiredState(replace(town.cluster, nodes=nodes), town.session().prepare(), {})
 
 
 def test_a_plan_keeps_what_was_agreed_to_and_nothing_else() -> None:
@@ -50,9 +50,9 @@ def test_what_is_left_after_a_run_costs_no_outage_unasked(two: Town) -> None:
     """It says so, and restarts nobody; where that was agreed to, it is done."""
     before = two.starts()
     with pytest.raises(Refused, match="not so when the plan was agreed to"):
-        verify.prove(slower(two), two.session())
+        verify.converge(slower(two), two.session())
     assert two.starts() == before
-    verify.prove(slower(two), two.session(), (Risk.OUTAGE,))
+    verify.converge(slower(two), two.session(), (Risk.OUTAGE,))
     assert two.starts()["n1"] == before["n1"] + 1
 
 

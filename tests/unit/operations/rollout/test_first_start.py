@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.observed.state import ClusterState, Data, UnitState
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import data_stayed, plan
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import SetAside, StartEtcd, StopEtcd
@@ -19,7 +19,7 @@ LOOPING = UnitState(active="activating", sub="auto-restart", enabled="enabled")
 NAMES = ("n1", "n2", "n3")
 
 
-def left(want: Wish, data: Data, unit: UnitState | None = None, on: str = "n1") -> ClusterState:
+def left(want: DesiredState, data: Data, unit: UnitState | None = None, on: str = "n1") -> ClusterState:
     """Installed hosts, one of them with what its first start left."""
     now = first_stage_done(want)[0].observe()
     host = replace(now.hosts[on], data=data)
@@ -53,7 +53,7 @@ def test_no_record_and_no_marker_is_set_aside(
     assert titles.index("Start all members together") == len(titles) - 1
 
 
-def formed_without(want: Wish, name: str) -> World:
+def formed_without(want: DesiredState, name: str) -> World:
     """Two members that serve, and a founding one that ends at each start."""
     world = first_stage_done(want)[0]
     world.machines[name].stuck = True

@@ -24,12 +24,12 @@ from etcdctl_remote.observed.state import (
     Marker,
     Member,
     PathState,
-    Told,
+    UnitConfig,
     UnitState,
 )
 from etcdctl_remote.operations.members import initial_cluster, relocate
 from etcdctl_remote.operations.members.target import find
-from etcdctl_remote.operations.ownership import kept_path
+from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.rollout import data_checks, membership, restore_state
 from etcdctl_remote.operations.status import logs
 from etcdctl_remote.operations.upkeep import compact
@@ -49,7 +49,9 @@ OURS = [
     for name, id in IDS.items()
 ]
 URLS = st.lists(st.just("https://10.9.9.9:2380") | hostile.TEXT, max_size=3)
-TOLD = Told("/var/lib/etcd", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://10.0.0.1:2379", "token")
+TOLD = UnitConfig(
+    "/var/lib/etcd", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://10.0.0.1:2379", "token"
+)
 
 
 def listed(*more: dict[str, object]) -> tuple[Member, ...]:
@@ -211,7 +213,7 @@ def test_the_note_before_a_restore(text: str) -> None:
     """Its stamp becomes part of a path: it is one as we write it, or there is no note."""
     now = state(listed())
     host = now.hosts["n2"]
-    paths = {**host.paths, kept_path(CLUSTER): PathState("file", text=text)}
+    paths = {**host.paths, restore_note_path(CLUSTER): PathState("file", text=text)}
     found = restore_state.read_note(
         CLUSTER, replace(now, hosts={**now.hosts, "n2": replace(host, paths=paths)})
     )

@@ -34,7 +34,7 @@ from etcdctl_remote.operations.deploy import restart
 from etcdctl_remote.operations.members import add as add_node
 from etcdctl_remote.operations.members import promote
 from etcdctl_remote.operations.members import remove as remove_node
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan import execute
 from etcdctl_remote.plan import permit as permits
 from etcdctl_remote.plan.may import Act, Intent
@@ -211,12 +211,12 @@ def missed(step: RemoveMember) -> RemoveMember:
     return replace(step, member_id=0xBAD)
 
 
-def without(want: Wish, now: ClusterState, name: str) -> Plan:
+def without(want: DesiredState, now: ClusterState, name: str) -> Plan:
     """The plan to remove a node."""
     return remove_node.plan(leaver(want, now, name), now)
 
 
-def learning(tmp_path: Path) -> tuple[Wish, Peopled]:
+def learning(tmp_path: Path) -> tuple[DesiredState, Peopled]:
     """A cluster of one, and a learner that has caught up with it."""
     want = wish(tmp_path, 2)
     world = founded(wish(tmp_path, 1), [want])

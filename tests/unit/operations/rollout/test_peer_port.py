@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.membership import MoveMember
@@ -18,7 +18,7 @@ from tests.unit.operations.roster import Peopled, founded
 from tests.unit.operations.world import Crash, run
 
 
-def begun(tmp_path: Path, size: int, **ports: int) -> tuple[Wish, Peopled]:
+def begun(tmp_path: Path, size: int, **ports: int) -> tuple[DesiredState, Peopled]:
     """A cluster that serves, and the wish to have it on other ports."""
     want = wish(tmp_path, size)
     world = founded(want)

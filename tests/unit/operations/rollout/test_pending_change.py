@@ -15,7 +15,7 @@ from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.members.remove import remove_node
 from etcdctl_remote.operations.members.replace import replace_node
 from etcdctl_remote.operations.rollout import lost_certificates, pending_change
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.session import Session, Ways
 from etcdctl_remote.operations.status.members import members
 from etcdctl_remote.operations.status.status import status
@@ -40,7 +40,7 @@ OFF_THE_LIST = 3
 
 
 @pytest.fixture
-def want(tmp_path: Path) -> Wish:
+def want(tmp_path: Path) -> DesiredState:
     """Three nodes, with their inventory and their certificates on disk."""
     found = wish(tmp_path)
     found.cluster.source.write_text(PLAIN)
@@ -50,18 +50,18 @@ def want(tmp_path: Path) -> Wish:
     return found
 
 
-def opened(want: Wish, world: Peopled) -> Worldly:
+def opened(want: DesiredState, world: Peopled) -> Worldly:
     """Open a session on the inventory as it is now, without a journal."""
     cluster = reader.load(want.cluster.source)
     fleet = Fleet({node.name: Deleting(node.name, world) for node in cluster.nodes})
     return Worldly(cluster, fleet, None, Ways(), world=world)
 
 
-def remove(want: Wish, world: Peopled, name: str) -> Plan:
+def remove(want: DesiredState, world: Peopled, name: str) -> Plan:
     return remove_node(opened(want, world), consent([], confirm="demo"), name)
 
 
-def half_removed(want: Wish) -> Peopled:
+def half_removed(want: DesiredState) -> Peopled:
     world = founded(want)
     world.budget = OFF_THE_LIST
     with pytest.raises(Crash):
@@ -75,7 +75,7 @@ def commands(world: Peopled) -> list[str]:
     return [change.command for change in pending_change.read(world.observe())]
 
 
-def test_members_and_deploy_advise_to_finish_a_removal(want: Wish) -> None:
+def test_members_and_deploy_advise_to_finish_a_removal(want: DesiredState) -> None:
     """Its node is off the list and in the inventory: the usual advice would add it again."""
     world = half_removed(want)
     assert [row.fix for row in members(opened(want, world)).rows] == ["", "", REMOVAL]
@@ -85,7 +85,7 @@ def test_members_and_deploy_advise_to_finish_a_removal(want: Wish) -> None:
     assert caught.value.hosts["n3"].startswith(REMOVAL)
 
 
-def test_status_says_the_same_first(want: Wish, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_status_says_the_same_first(want: DesiredState, monkeypatch: pytest.MonkeyPatch) -> None:
     """An operator who follows its first line finishes what was asked for."""
     world = half_removed(want)
     monkeypatch.setattr(Session, "observe", lambda self, *asked: world.observe(*asked))
@@ -94,7 +94,7 @@ def test_status_says_the_same_first(want: Wish, monkeypatch: pytest.MonkeyPatch)
     assert status(session(*map(Canned, world.machines), spec=want.cluster)).advice[0] == REMOVAL
 
 
-def test_the_note_goes_when_the_removal_is_done(want: Wish) -> None:
+def test_the_note_goes_when_the_removal_is_done(want: DesiredState) -> None:
     """Not in a dry run. A script may then ask once more; a name that never was a node is still a mistake."""
     world = half_removed(want)
     remove_node(opened(want, world), consent([], dry_run=True), "n3")
@@ -113,7 +113,7 @@ def test_the_note_goes_when_the_removal_is_done(want: Wish) -> None:
 
 
 def test_the_note_stays_while_the_node_is_in_the_inventory(
-    want: Wish, monkeypatch: pytest.MonkeyPatch
+    want: DesiredState, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Without it `members` would advise to add the node again."""
     world = half_removed(want)
@@ -136,7 +136,7 @@ def test_the_note_stays_while_the_node_is_in_the_inventory(
     assert commands(world) == []
 
 
-def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(want: Wish) -> None:
+def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(want: DesiredState) -> None:
     """It was killed before it removed the member. Followed, its note would take the node out for good."""
     world = founded(want)
     world.leader, world.budget = "n3", 1
@@ -149,7 +149,7 @@ def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(want: W
     assert pending_change.advice(want.cluster, world.observe())["n2"].startswith("`replace-node --name n2`")
 
 
-def test_a_node_that_is_only_off_the_list_is_not_called_removed(want: Wish) -> None:
+def test_a_node_that_is_only_off_the_list_is_not_called_removed(want: DesiredState) -> None:
     """It was taken out of the inventory by hand: its etcd may still run."""
     world = half_removed(want)
     want.cluster.source.write_text(PLAIN.replace("  n3: 10.0.0.3 # third\n", ""))
@@ -158,7 +158,7 @@ def test_a_node_that_is_only_off_the_list_is_not_called_removed(want: Wish) -> N
     assert "put n3 back into" in caught.value.hint
 
 
-def test_a_replacement_that_did_all_its_steps_only_deletes_its_note(want: Wish) -> None:
+def test_a_replacement_that_did_all_its_steps_only_deletes_its_note(want: DesiredState) -> None:
     """The same words, with the cluster's name, do not replace the new member."""
     world = founded(want)
     run(planned(want, world.observe(), "n2", ""), world)
@@ -193,14 +193,14 @@ def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
         "",
     ],
 )
-def test_a_note_that_is_stale_or_damaged_gives_no_advice(want: Wish, text: str) -> None:
+def test_a_note_that_is_stale_or_damaged_gives_no_advice(want: DesiredState, text: str) -> None:
     """It is about a voter, or about no node, or it is no note."""
     world = half_removed(want)
     world.write_files("n1", [FileSpec(pending_change.PATH, text.encode())])
     assert pending_change.advice(want.cluster, world.observe()) == {}
 
 
-def test_destroy_takes_the_note_along(want: Wish) -> None:
+def test_destroy_takes_the_note_along(want: DesiredState) -> None:
     """The next cluster on these hosts does not inherit it."""
     world = half_removed(want)
     now = world.observe(destroy.installed(want.cluster))

@@ -17,7 +17,7 @@ from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import Data, PathState
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
@@ -34,7 +34,7 @@ settings: {{{settings}}}
 """
 
 
-def wish(tmp_path: Path, size: int = 3, settings: str = "") -> Wish:
+def wish(tmp_path: Path, size: int = 3, settings: str = "") -> DesiredState:
     """A wish for n1 … nN; the certificates are the same for the same folder."""
     nodes = ", ".join(f"n{i}: 10.0.0.{i}" for i in range(1, size + 1))
     text = INVENTORY.format(nodes=nodes, settings=settings)
@@ -43,15 +43,15 @@ def wish(tmp_path: Path, size: int = 3, settings: str = "") -> Wish:
     generation = store.prepare(cluster, datetime(2026, 11, 21, tzinfo=UTC))
     store.save(generation)
     generation = store.prepare(cluster, datetime(2026, 11, 21, tzinfo=UTC))
-    return Wish(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
+    return DesiredState(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
 
 
-def bare(want: Wish) -> World:
+def bare(want: DesiredState) -> World:
     """Fresh hosts."""
     return World({node.name: Machine(node.name, want.cluster.peer_url(node)) for node in want.cluster.nodes})
 
 
-def deployed(want: Wish) -> World:
+def deployed(want: DesiredState) -> World:
     """Hosts after a deploy, with a write that was acknowledged."""
     world = bare(want)
     run(plan(want, world.observe()), world)
@@ -167,7 +167,7 @@ def test_interrupted_after_every_step_the_rest_is_planned(tmp_path: Path, size: 
         assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
-def first_stage_done(want: Wish) -> tuple[World, Plan]:
+def first_stage_done(want: DesiredState) -> tuple[World, Plan]:
     """Fresh hosts after the first stage of a deploy, and what is left of its plan."""
     world = bare(want)
     todo = plan(want, world.observe())

@@ -12,7 +12,7 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.target import find
 from etcdctl_remote.operations.rollout import planner
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.status.members import _rows
 from etcdctl_remote.operations.status.status import status
@@ -21,7 +21,7 @@ from tests.unit.operations.rollout.test_planner import wish
 from tests.unit.operations.roster import founded
 
 
-def renamed(tmp_path: Path, **names: str) -> tuple[Wish, ClusterState]:
+def renamed(tmp_path: Path, **names: str) -> tuple[DesiredState, ClusterState]:
     """A cluster of n1, n2 and n3, whose inventory was edited since."""
     want = wish(tmp_path)
     now = founded(want).observe()

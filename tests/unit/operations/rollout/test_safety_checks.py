@@ -10,13 +10,13 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import PathsSpec
 from etcdctl_remote.errors import Refused, Unreachable
-from etcdctl_remote.observed.clusters import inventorys
+from etcdctl_remote.observed.clusters import inventory_cluster_id
 from etcdctl_remote.observed.data_loss import HOLDS
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, PathState, UnitState
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan
-from etcdctl_remote.operations.rollout.safety_checks import refuse_unsafe, refuse_unseen
+from etcdctl_remote.operations.rollout.safety_checks import refuse_unreachable, refuse_unsafe
 from etcdctl_remote.pki.generation import Formed
 from etcdctl_remote.pki.store import Store
 from tests.unit.operations.rollout.test_planner import bare, deployed, wish
@@ -37,13 +37,13 @@ def test_a_host_lost_since_we_connected(tmp_path: Path, fresh: bool) -> None:
 
 def test_only_who_is_missing_is_a_refusal() -> None:
     """With everybody seen there is nothing to say; one host less, and it is named."""
-    refuse_unseen(ClusterState({}))
+    refuse_unreachable(ClusterState({}))
     with pytest.raises(Unreachable) as caught:
-        refuse_unseen(ClusterState({}, unreachable={"n2": "no route to host"}))
+        refuse_unreachable(ClusterState({}, unreachable={"n2": "no route to host"}))
     assert caught.value.hosts == {"n2": "no route to host"}
     barred = {"n1": "sudo asks", "n2": "sudo asks"}
     with pytest.raises(Unreachable) as caught:
-        refuse_unseen(ClusterState({}, barred, ways_out=dict.fromkeys(barred, "allow NOPASSWD")))
+        refuse_unreachable(ClusterState({}, barred, ways_out=dict.fromkeys(barred, "allow NOPASSWD")))
     assert caught.value.hint == "allow NOPASSWD"
 
 
@@ -184,7 +184,7 @@ def test_two_clusters_are_refused(tmp_path: Path) -> None:
     assert other.endpoint
     hosts = {**now.hosts, "n3": replace(other, endpoint=replace(other.endpoint, cluster_id=0xBAD))}
     now = replace(now, hosts=hosts)
-    own = inventorys(now, 3)
+    own = inventory_cluster_id(now, 3)
     assert own == now.hosts["n1"].cluster_id
     for id in (own, None):
         with pytest.raises(Refused) as caught:
@@ -223,7 +223,7 @@ def test_a_restored_cluster_has_a_way_back(tmp_path: Path) -> None:
 SERVED = Formed(0xABC123, datetime(2026, 11, 21, tzinfo=UTC))
 
 
-def served(want: Wish) -> Wish:
+def served(want: DesiredState) -> DesiredState:
     """The same, with certificates that remember the cluster."""
     return replace(want, generation=replace(want.generation, formed=SERVED))
 
@@ -271,7 +271,7 @@ def test_what_is_remembered_hinders_nothing_else(tmp_path: Path) -> None:
 # -- in the world: what would happen otherwise --------------------------------------------------
 
 
-def refused(want: Wish, world: World) -> Refused:
+def refused(want: DesiredState, world: World) -> Refused:
     """The refusal; nothing may have been done."""
     before = list(world.done)
     with pytest.raises(Refused) as caught:

@@ -10,7 +10,7 @@ import pytest
 from etcdctl_remote.desired.host.spec import HostSpec
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.rollout import switch_certificates
-from etcdctl_remote.operations.rollout.desired_state import Wish
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.generation import Generation
 from tests.unit.operations.rotating import FORCED, Town, damage, scribble
 
@@ -19,10 +19,10 @@ Found = Callable[..., Town]
 
 def looked(
     town: Town, node: str = "n1", generation: Generation | None = None
-) -> tuple[Wish, HostSpec, HostState]:
+) -> tuple[DesiredState, HostSpec, HostState]:
     """What is wanted of a node, and what is seen of it."""
     host = town.world.observe().hosts[node]
-    want = Wish(town.cluster, generation or town.held, {})
+    want = DesiredState(town.cluster, generation or town.held, {})
     return want, want.spec(want.cluster.node(node), host, formed=True), host
 
 

@@ -9,8 +9,8 @@ import pytest
 
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.rollout.desired_state import Wish
-from etcdctl_remote.operations.rollout.verify import prove
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
+from etcdctl_remote.operations.rollout.verify import converge
 from etcdctl_remote.plan.may import Risk
 from tests.unit.operations.rotating import Town, Worldly
 
@@ -38,10 +38,10 @@ def test_what_is_left_takes_no_risk_of_its_own(found: Callable[..., Town], agree
     )
     cluster = replace(town.cluster, nodes=nodes)
     later = Changing(cluster, before.fleet, None, before.ways, world=town.world)
-    want = Wish(cluster, later.prepare(), {})
+    want = DesiredState(cluster, later.prepare(), {})
     if agreed:
-        prove(want, later, agreed)
+        converge(want, later, agreed)
     else:
         with pytest.raises(Refused, match=r"just a quorum.*that was not so when the plan was agreed to"):
-            prove(want, later)
+            converge(want, later)
     assert town.starts() == {"n1": 2 if agreed else 1, "n2": 1, "n3": 1, "n4": 1, "n5": 1}
