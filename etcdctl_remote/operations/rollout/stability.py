@@ -61,7 +61,7 @@ def _moves(now: ClusterState, nodes: int) -> bool:
     running = sum(host.unit.running and not host.missing for host in now.hosts.values())
     waited = [name for name in silent(now) if not now.hosts[name].missing]
     if now.has_quorum:
-        return bool(waited)
+        return bool(waited) or any(map(_tries_again, now.hosts.values()))
     doubtful = {name for name in now.uncertain if name in waited and now.hosts[name].marker}
     return running >= quorum(nodes) or bool(doubtful)
 
@@ -69,3 +69,8 @@ def _moves(now: ClusterState, nodes: int) -> bool:
 def _begins(host: HostState) -> bool:
     """Whether etcd runs and has not made its log yet: its database comes first."""
     return host.unit.running and host.data is not Data.MEMBER and host.marker is None
+
+
+def _tries_again(host: HostState) -> bool:
+    """Whether systemd is about to repeat a failed first start: if its cause is gone, the next try succeeds."""
+    return host.unit.active == "activating" and host.data is Data.NO_LOG and host.marker is None

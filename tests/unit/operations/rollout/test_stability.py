@@ -51,6 +51,14 @@ def test_an_answer_an_election_and_a_first_log_are_awaited(now: ClusterState) ->
         assert looks(moving, now, now) == (now, 1)
 
 
+def test_a_first_start_that_systemd_repeats_is_awaited(now: ClusterState) -> None:
+    """Its disk has room again: a plan to stop it would be overtaken by its next try."""
+    failed = changed(silent(now, "n3"), "n3", data=Data.NO_LOG, marker=None, unit=UnitState(active="failed"))
+    again = changed(failed, "n3", unit=UnitState(active="activating", sub="auto-restart"))
+    assert looks(again, now, now) == (now, 1)
+    assert looks(failed, now) == (failed, 1)
+
+
 def test_one_late_answer_is_no_member_that_hangs(now: ClusterState, monkeypatch: pytest.MonkeyPatch) -> None:
     """`status` does not advise to restart a member for one answer that a busy host gave too late."""
     left = [silent(now, "n1"), now]
