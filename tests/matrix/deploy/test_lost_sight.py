@@ -70,10 +70,14 @@ def test_data_is_found_where_it_was_put(lab3: Lab) -> None:
 
 
 def test_a_member_that_has_gone_on_where_it_was_sent(lab3: Lab) -> None:
-    """With another leader it joins from there, as one that has forgotten all: its former data is too old now."""
+    """With another leader it joins from there, as one that has forgotten all: its former data is too old now.
+
+    Its unit says `existing`, as that of a member that joined or was deployed by the released commit.
+    """
     kept.serve(lab3)
     first, _, third = lab3.nodes
     drive.put(first, "precious", "kept")
+    execute(third, f"sed -i s/cluster-state=new/cluster-state=existing/ {UNIT}")
     execute(third, SEND, f"{DATA}/default")
     execute(lab3.node(drive.document(lab3, "status")["leader"]), "systemctl restart etcd")
     until(lambda: bool(execute(third, "etcdctl.sh endpoint health >/dev/null 2>&1 && echo yes; true")))
