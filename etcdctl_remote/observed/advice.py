@@ -32,16 +32,21 @@ CERT_DAYS = 30
 
 
 def advise(
-    cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow], served: str = ""
+    cluster: ClusterSpec,
+    now: ClusterState,
+    rows: Sequence[StatusRow],
+    served: str = "",
+    pending: Collection[str] = (),
 ) -> tuple[str, ...]:
     """Return every line worth an operator's time; nothing for a healthy cluster.
 
     `served` is what the laptop remembers of a cluster of which no host knows. Members whose certificates have expired
     look dead, and are not: they go on over the connections they have, until somebody restarts them.
+    `pending` are the nodes of an unfinished removal or replacement: any other task for them could undo it.
     """
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
     mute = {row.node for row in expired} & {*silent(now)}
-    found = diagnose(cluster, now)
+    found = [each for each in diagnose(cluster, now) if each.row.node not in pending]
     return (
         *_certificates(expired),
         *_told(found, Fault.DATA_GONE),
@@ -49,6 +54,7 @@ def advise(
         *_denied(cluster, now),
         *_told([each for each in found if each.row.node not in mute], Fault.DOWN),
         *(_upkeep(cluster, now, rows, found) if now.has_quorum or now.denied else ()),
+        *(_even(now) if (now.has_quorum or now.denied) and not pending else ()),
         *_certificates([row for row in rows if row not in expired]),
     )
 
@@ -66,15 +72,18 @@ def _upkeep(
     if away := moved(cluster, now):
         yield f"the inventory has other addresses than {', '.join(away)} serve at: `readdress` takes them there"
     yield from _told(found, Fault.MEMBERSHIP)
+    yield from _versions(cluster, now)
+    yield from _room(cluster, now)
+    yield from _lag(rows)
+
+
+def _even(now: ClusterState) -> Iterator[str]:
     voters = len(now.voters)
     if voters and voters % 2 == 0:
         yield (
             f"{voters} voters bear the loss of {voters - quorum(voters)}, no more than {voters - 1} do: name another "
             "node in the inventory, then `add-node`"
         )
-    yield from _versions(cluster, now)
-    yield from _room(cluster, now)
-    yield from _lag(rows)
 
 
 def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 
 from ..desired.inventory.model import ClusterSpec
@@ -55,9 +55,13 @@ class Health:
 
 
 def status(
-    cluster: ClusterSpec, now: ClusterState, cert_days: Mapping[str, int | None], served: str = ""
+    cluster: ClusterSpec,
+    now: ClusterState,
+    cert_days: Mapping[str, int | None],
+    served: str = "",
+    pending: Collection[str] = (),
 ) -> Status:
-    """Compute the whole report. `cert_days` is by node; None or absent means not seen. `served`: see `advise`."""
+    """Compute the whole report. `cert_days` is by node; None or absent means not seen. The rest: see `advise`."""
     members = rows(cluster, now, cert_days)
     return Status(
         cluster=cluster.name,
@@ -66,7 +70,7 @@ def status(
         leader=_leader(now),
         tolerates=None if _out_of_sight(cluster, now) else now.tolerates,
         members=members,
-        advice=advise(cluster, now, members, served),
+        advice=advise(cluster, now, members, served, pending),
     )
 
 

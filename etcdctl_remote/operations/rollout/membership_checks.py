@@ -17,6 +17,12 @@ def interrupted(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return {name: line for name, line in pending.items() if name in undeployable(want, now)}
 
 
+def unexplained(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """Return the differences that no unfinished task explains: the usual advice could undo such a task."""
+    pending = interrupted(want, now)
+    return {name: what for name, what in undeployable(want, now).items() if name not in pending}
+
+
 def undeployable(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Return the differences that the plan does not resolve; a wrong address comes before all others."""
     going = moving(want, now)

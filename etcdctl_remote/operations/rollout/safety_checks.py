@@ -22,7 +22,7 @@ from .identity_checks import (
     undeployed,
     wiped,
 )
-from .membership_checks import differences, interrupted, undeployable
+from .membership_checks import differences, interrupted, unexplained
 from .misplaced_data import misplaced
 from .quota_checks import outgrown
 from .release_checks import amid_downgrade, other_release, unlike_others, unreleased
@@ -55,7 +55,7 @@ def refuse_unsafe(want: DesiredState, now: ClusterState, *, any_release: bool = 
         outgrown,
         unreleased,
         *(() if any_release else (other_release,)),
-        differences if any_release else undeployable,
+        differences if any_release else unexplained,
     )
     _refuse(f"deploy to {want.cluster.name} would be unsafe", checks, want, now)
 

@@ -39,14 +39,15 @@ def status(session: Session) -> Status:
     dials = _dials(session)
     now = settled(lambda: session.observe(paths, dials), len(cluster.nodes), GLANCE)
     days = session.fleet.each(lambda host: _days(session, host), doing="read certificates")
-    found = report(cluster, now, days, _served(session, now))
+    pending = pending_change.advice(cluster, now)
+    found = report(cluster, now, days, _served(session, now), pending)
     if found.tolerates is not None:
         found = replace(found, tolerates=bearing.bears(now))
     advice = () if restore_state.unfinished(cluster, now) else found.advice
     if theirs := [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]:
         # with nothing of ours there yet, what brings a cluster up would come in the place of theirs
         advice = advice if now.formed else tuple(" ".join(line.split()) for line in theirs)
-    advice = (*pending_change.advice(cluster, now).values(), *advice)
+    advice = (*dict.fromkeys(pending.values()), *advice)
     return replace(found, advice=(*_first(session, now), *_apart(session, now), *advice, *_waiting(session)))
 
 

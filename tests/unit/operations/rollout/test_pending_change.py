@@ -82,16 +82,16 @@ def test_members_and_deploy_advise_to_finish_a_removal(want: DesiredState) -> No
     with pytest.raises(Refused) as caught:
         deploy(opened(want, world), consent([], dry_run=True))
     assert list(caught.value.hosts) == ["n3"]
-    assert caught.value.hosts["n3"].startswith(REMOVAL)
+    assert caught.value.hosts["n3"] == REMOVAL
 
 
-def test_status_says_the_same_first(want: DesiredState, monkeypatch: pytest.MonkeyPatch) -> None:
-    """An operator who follows its first line finishes what was asked for."""
+def test_status_says_the_same_and_no_more(want: DesiredState, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Neither to add the node again, nor another one for an odd number of voters."""
     world = half_removed(want)
     monkeypatch.setattr(Session, "observe", lambda self, *asked: world.observe(*asked))
     monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
     monkeypatch.setattr(lost_certificates, "gone", lambda session: False)
-    assert status(session(*map(Canned, world.machines), spec=want.cluster)).advice[0] == REMOVAL
+    assert status(session(*map(Canned, world.machines), spec=want.cluster)).advice == (REMOVAL,)
 
 
 def test_the_note_goes_when_the_removal_is_done(want: DesiredState) -> None:
