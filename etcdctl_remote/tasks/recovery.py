@@ -35,12 +35,10 @@ def restore(
     from ..desired.inventory import reader
     from ..errors import UsageError
     from ..operations.backups.fetch import Fetcher, located
-    from ..operations.recovery.backup_checks import refuse_newer
     from ..operations.recovery.rebuild import hint_on_lost_host
+    from ..operations.recovery.restore import accept
     from ..operations.recovery.restore import restore as operation
-    from ..operations.recovery.restore_certificates import restore_certificates
     from ..operations.recovery.undo import undo as back
-    from ..operations.rollout.quota_checks import refuse_beyond_quota
     from ..operations.session import spool_dir
     from ..pki.store import Store
     from .flags import inventory_path
@@ -70,12 +68,8 @@ def restore(
         with arriving(out, "fetch the backup") as sent:
             fetching = Fetcher(cluster, stores, folder, sent, foreign=foreign)
             source = fetching.take(name, with_pki=Store.beside(cluster).load() is None)
-        refuse_newer(cluster, source)
-        refuse_beyond_quota(cluster, source.name, source.path.stat().st_size)
         consent = consent_on(out, yes=asked.yes, dry_run=asked.dry_run)
-        # No host was looked at yet: no answer comes too late.
-        insisting = replace(consent, show=told, confirm=asked.confirm, clock=lambda: 0.0)
-        if done := restore_certificates(cluster, source, insisting):
+        if done := accept(cluster, source, replace(consent, show=told, confirm=asked.confirm)):
             out.note(done)
         run = functools.partial(operation, backup=source)
         done = "every member serves what the backup holds. Next: `health`, `backup`"

@@ -1,5 +1,7 @@
 """Restore a whole cluster from one snapshot, onto the same hosts or blank ones.
 
+The task fetches the backup (`backups/fetch`), has `accept` judge it before any host is dialled, and then runs `restore`.
+
 Dangers, and what is done about them:
 
 - Writes after the backup are lost to the cluster. The plan says from when on, and takes the cluster's name.
@@ -19,6 +21,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...backups.drill import Restored
+from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...pki.generation import refuse_other_nodes
 from ...plan.step import Plan
@@ -28,14 +31,24 @@ from ..consent import Consent
 from ..rollout import apply
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
+from ..rollout.quota_checks import refuse_beyond_quota
 from ..rollout.restore_state import ending, noting
 from ..rollout.safety_checks import refuse_unrestorable
 from ..session import Session, resolved
 from . import backup_checks, other_members, rebuild, revisions
 from .rebuild import Rebuild
+from .restore_certificates import restore_certificates
 from .resume import interrupted_run
 from .trial_restore import trial_notes, trial_restore
 from .verify_members import verify_members
+
+
+def accept(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str:
+    """Refuse a backup that this cluster cannot run. A laptop without certificates takes the backup's: say so."""
+    backup_checks.refuse_newer(cluster, backup)
+    refuse_beyond_quota(cluster, backup.name, backup.path.stat().st_size)
+    timeless = replace(consent, clock=lambda: 0.0)  # no host was observed yet, so no answer is stale
+    return restore_certificates(cluster, backup, timeless)
 
 
 def restore(session: Session, consent: Consent, backup: FetchedBackup) -> Plan:

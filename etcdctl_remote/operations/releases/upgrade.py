@@ -91,19 +91,26 @@ def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
         with with_canary(session, todo, on=now.has_quorum), progress_reported(session, cluster, now):
             refuse_unready(session, change, now, todo)
             session.execute(first)
-            for stop in stops:
-                _enter_line(session, change, stop)
-                if not restart_members(session, change, stop):
-                    return _paused(todo)
-                verify(session, change, stop)
-                if stop != target:
-                    _record_stop_over(session, stop)
-                if stop != target and request.pause:
-                    session.ways.tell(f"paused: all members run {stop}")
-                    return _paused(todo)
+            if not _restart_by_release(session, change):
+                return _paused(todo)
     if not consent.dry_run:
         record_version(session, target)
     return todo
+
+
+def _restart_by_release(session: Session, change: ReleaseChange) -> bool:
+    """Restart all members on each release in turn, and verify each; False if it paused before the end."""
+    for stop in change.stops:
+        _enter_line(session, change, stop)
+        if not restart_members(session, change, stop):
+            return False
+        verify(session, change, stop)
+        if stop != change.stops[-1]:
+            _record_stop_over(session, stop)
+            if change.pause:
+                session.ways.tell(f"paused: all members run {stop}")
+                return False
+    return True
 
 
 def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:

@@ -72,7 +72,7 @@ def execute(session: Session, want: DesiredState, now: ClusterState, todo: Plan)
 
 
 def verify(session: Session, want: DesiredState, todo: Plan) -> ClusterState:
-    """Observe again; fail unless nothing is left to do and every member serves."""
+    """Observe again, and do what has come up meanwhile; fail unless then nothing is left and every member serves."""
     now = converge(want, session, risks(todo))
     session.remember(want.generation, now)
     refuse_silent(now)
