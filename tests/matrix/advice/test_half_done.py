@@ -44,9 +44,8 @@ def test_a_removal(lab3: Lab) -> None:
     assert obedient.obey(lab3) == ["add-node --name n3"]
 
     assert killed(lab3, MOVED_ASIDE, "after", *removal).code == KILLED
-    advice = drive.document(lab3, "status")["advice"]
-    assert advice[0].startswith("`remove-node --name n3` has not finished")
-    assert any("`replace-node --name n3` adds it" in line for line in advice[1:])
+    (advice,) = drive.document(lab3, "status")["advice"]
+    assert advice.startswith("`remove-node --name n3` has not finished")
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
     assert obedient.obey(lab3) == []
     assert {drive.get(node, "precious") for node in lab3.nodes} == {"kept"}
@@ -101,3 +100,5 @@ def test_an_unfinished_restore_where_start_needs_deploy(lab3: Lab) -> None:
         execute(node, command)
     drive.deploy(lab3)
     assert {drive.get(node, "before") for node in lab3.nodes} == {"kept"}
+    for node in lab3.nodes:
+        execute(node, "rm /etc/etcd/before-restore.aside")

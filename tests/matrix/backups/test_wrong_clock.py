@@ -67,11 +67,12 @@ def test_the_last_data_is_found(lab3: Lab, tmp_path: Path) -> None:
 
 
 def damage(lab: Lab, store: Path, name: str) -> None:
-    """Empty a manifest in one of two places, and spoil the journal; every task goes on, and says so."""
+    """Empty a manifest in one of two places, and spoil the journal; every task goes on, and those that read it say so."""
     (store / f"{name}.json").write_bytes(b"")
     with beside(lab.inventory).open("ab") as journal:
         journal.write(DAMAGED)
-    for words in (("members",), ("defrag", "-n"), ("audit",)):
+    drive.must(lab, "members")
+    for words in (("defrag", "-n"), ("audit",)):
         drive.tells(drive.must(lab, *words), "passed over a damaged line of the journal")
     told = f"no backup: {name}: {name}.json: is no manifest of a backup: it is empty"
     assert told in drive.must(lab, "backup.list").out
