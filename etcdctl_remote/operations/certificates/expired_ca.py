@@ -45,7 +45,7 @@ def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> 
     todo = with_unsigned(plan(want, now), want)
     if not (consent.dry_run or held.pending):
         refuse_unfit(want, now)
-    if not apply.confirm(consent, todo):
+    if not todo or not consent.given(todo):
         return todo
     if held.pending:
         want = apply.signed(session, want)

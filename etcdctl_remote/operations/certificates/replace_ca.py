@@ -129,7 +129,8 @@ def _conclude(session: Session, applications: Applications, *, waits: bool) -> N
 def _confirm(consent: Consent, todo: Plan, *, waits: bool) -> None:
     """Ask. Where a restart alone takes --confirm, name a command that does not also cut off applications."""
     try:
-        apply.confirm(consent, todo)
+        if todo:
+            consent.given(todo)
     except UsageError as error:
         if not waits or not any(risk.named for risk in risks(todo)):
             raise

@@ -30,7 +30,6 @@ from ..rollout.canary import with_canary
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import SEALED, with_unsigned
 from ..rollout.quorum_refusals import lost_quorum
-from ..rollout.verify import observe_settled
 from ..session import Session, resolved
 from .revocation import RevokeOptions, found, listed, where_listed
 from .revocation_check import prove
@@ -59,7 +58,7 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     targets = where_listed(held, targets, revocations, wanted)
     later = replace(held, revocations=revocations, issued=(*held.issued, *_lines(held, revocations)))
     want = DesiredState(cluster, later, {})
-    now = observe_settled(want, session, DesiredState(cluster, held, {}))
+    now = apply.observe(session, want, DesiredState(cluster, held, {}))
     apply.refuse(session, want, now)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
@@ -71,7 +70,7 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
         return todo
     if todo:
         apply.check(session, want, now, todo)
-        apply.confirm(consent.insisting(UNKNOWN), todo)
+        consent.insisting(UNKNOWN).given(todo)
         if sealed:
             want = replace(want, generation=replace(later, revocations=listed(held, targets, wanted, clock)))
         if sealed or later.pending:

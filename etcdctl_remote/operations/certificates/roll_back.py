@@ -49,7 +49,7 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     todo = replace(todo, title=title, notes=(*todo.notes, *_trust_changes(held, want.generation)))
     if not consent.dry_run:
         refuse_misfit(session, want, now, tuple(todo.hosts))
-    if not apply.confirm(consent, todo):
+    if not todo or not consent.given(todo):
         return todo
 
     with with_canary(session, todo, on=now.has_quorum):

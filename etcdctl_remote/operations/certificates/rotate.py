@@ -61,7 +61,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     todo = with_unsigned(plan(want, now, clock), want)
     if not (consent.dry_run or want.generation.pending):
         refuse_misfit(session, want, now, tuple(todo.hosts))
-    if not apply.confirm(consent, todo):
+    if not todo or not consent.given(todo):
         return todo
     if want.generation.pending:
         want = apply.signed(session, want)

@@ -39,7 +39,7 @@ def deploy(session: Session, consent: Consent) -> Plan:
         session.remember(want.generation, now)  # the run that started the cluster may have been killed
         return todo
     apply.check(session, want, now, todo)
-    if not apply.confirm(consent, todo):
+    if not todo or not consent.given(todo):
         return todo
     if want.generation.pending:
         want = apply.signed(session, want)

@@ -20,6 +20,7 @@ from ...plan import gates
 from ...plan.permit import refuse_hopeless
 from ...plan.step import Gate, Plan
 from ..consent import Consent
+from ..rollout import apply
 from ..rollout.canary import with_canary
 from ..rollout.check_links import refuse_cutting_off
 from ..rollout.desired_state import DesiredState
@@ -28,14 +29,13 @@ from ..rollout.lost_certificates import require_certificates
 from ..rollout.planner import data_stayed
 from ..rollout.restart_member import order, restart_stages
 from ..rollout.safety_checks import refuse_non_members
-from ..rollout.verify import observe_settled
 from ..session import Session, resolved
 
 
 def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     """Restart all members, or those named; return the plan that was carried out."""
     want = DesiredState(resolved(session.cluster), require_certificates(session), {})
-    now = observe_settled(want, session, links=True)
+    now = apply.observe(session, want, links=True)
     todo = plan(want, now, nodes)
     refuse_hopeless(todo)
     if todo and not consent.dry_run:

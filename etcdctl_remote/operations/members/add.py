@@ -27,7 +27,6 @@ from ..rollout import apply, membership, pending_change
 from ..rollout.desired_state import DesiredState
 from ..rollout.membership_checks import refuse_misplaced
 from ..rollout.plan_notes import with_unsigned
-from ..rollout.verify import observe_settled
 from ..session import Session
 from . import initial_cluster, new_hosts
 from .join import Joiner, join, unaddable
@@ -37,7 +36,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     """Add the nodes that are named; if none is, all of the inventory that are no voters yet."""
     new_hosts.refuse_unreachable(session, named)
     want = new_hosts.desired(session, named)
-    now = observe_settled(want, session, links=True)
+    now = apply.observe(session, want, links=True)
     names = named or missing(want, now)
 
     membership.refuse_no_quorum(want.cluster, now)
@@ -59,7 +58,7 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     want = new_hosts.issue_certificates(session, want)
     membership.execute(session, plan(want, now, names))
 
-    now = observe_settled(want, session)
+    now = apply.observe(session, want)
     membership.verify_done(plan(want, now, names), "not every node has become a member")
     pending_change.clear(session, now, names)
     return todo

@@ -21,10 +21,9 @@ from ...observed.state import ClusterState
 from ...plan.step import Plan
 from ...remote.host import Command
 from ..consent import Consent
-from ..rollout import membership
+from ..rollout import apply, membership
 from ..rollout.desired_state import DesiredState
 from ..rollout.safety_checks import refuse_unreachable
-from ..rollout.verify import observe_settled
 from ..session import Session, resolved
 from . import relocate, ssh_address
 
@@ -33,7 +32,7 @@ def readdress(session: Session, consent: Consent, name: str, address: str) -> Pl
     """Move a member to an address that the inventory does not have yet."""
     cluster = resolved(session.cluster)
     editing.refuse_uneditable(editing.set_address, cluster.source, name, address)
-    now = observe_settled(DesiredState(cluster, session.prepare(), {}), session)
+    now = apply.observe(session, DesiredState(cluster, session.prepare(), {}))
 
     node, there = cluster.node(name), moved(cluster, name, address)
     membership.refuse_no_quorum(cluster, now)

@@ -40,7 +40,6 @@ from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import unfinished
 from ..rollout.safety_checks import refuse_unreachable, refuse_wiped
-from ..rollout.verify import observe_settled
 from ..session import Session, resolved
 from .target import refuse_ambiguous
 
@@ -49,7 +48,7 @@ def relocate(session: Session, consent: Consent, folder: Path, name: str) -> Pla
     """Move the named member, or all, to where the inventory has them."""
     cluster = resolved(session.cluster)
     want = DesiredState(cluster, session.prepare(), {})
-    now = observe_settled(want, session)
+    now = apply.observe(session, want)
     begun = unfinished(cluster, now)
     cut_off = begun is not None and begun.task == MOVE
     session = _among(session, _members(cluster, now))

@@ -42,7 +42,6 @@ from ..rollout.lost_certificates import require_certificates
 from ..rollout.pending_change import PendingChange, Task
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.uninstall import OURS
-from ..rollout.verify import observe_settled
 from ..session import Session
 from . import initial_cluster, leave, new_hosts
 from .join import Joiner, join, unaddable
@@ -83,7 +82,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
     if old != new:
         editing.refuse_uneditable(editing.drop_node, session.cluster.source, old)
     want = new_hosts.desired(session, [new])
-    now = observe_settled(want, session, links=True)
+    now = apply.observe(session, want, links=True)
 
     membership.refuse_no_quorum(want.cluster, now)
     leaver = Leaver(want.cluster, held, _find(session, now, old, new), datetime.now(UTC))
@@ -102,7 +101,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
             return todo
         want = new_hosts.issue_certificates(session, want)
         membership.execute(session, plan(want, now, change))
-        now = observe_settled(want, session)
+        now = apply.observe(session, want)
 
     _verify(change, now)
     if leaver.target.node and not change.same_host:

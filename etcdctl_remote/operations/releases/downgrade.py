@@ -72,7 +72,7 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
     first = _preparation(change, target, now)
     todo = plan(change, first, now)
 
-    if apply.confirm(consent, todo):
+    if todo and consent.given(todo):
         change = replace(change, agreed=risks(todo))
         with with_canary(session, todo, on=now.has_quorum), progress_reported(session, cluster, now):
             refuse_unready(session, change, now, todo)

@@ -13,9 +13,10 @@ from ...plan import agreed, gates
 from ...plan.permit import within
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd
+from ..rollout import apply
 from ..rollout.planner import rolling
 from ..rollout.stability import awaited
-from ..rollout.verify import converge, observe_settled, refuse_silent
+from ..rollout.verify import converge, refuse_silent
 from ..session import Session
 from .put_back import fallback, put_back
 from .steps import GO_ON, ReleaseChange, installed, refuse_unfit, running_releases
@@ -52,7 +53,7 @@ def restart_members(session: Session, change: ReleaseChange, version: Version) -
 def observe_serving(session: Session, change: ReleaseChange, version: Version) -> ClusterState:
     """Observe again in the middle of a change; Refused unless all members serve and it is safe to go on."""
     want = change.desired(version)
-    now = observe_settled(want, session, links=True)
+    now = apply.observe(session, want, links=True)
     refuse_unfit(want, now)
     running_releases(change.cluster, now)
     return now

@@ -86,7 +86,7 @@ def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
     first = _preparation(change, now)
     todo = plan(change, first, now)
 
-    if apply.confirm(consent.insisting(advisories.cost(target)), todo):
+    if todo and consent.insisting(advisories.cost(target)).given(todo):
         change = replace(change, agreed=risks(todo))
         with with_canary(session, todo, on=now.has_quorum), progress_reported(session, cluster, now):
             refuse_unready(session, change, now, todo)

@@ -1,4 +1,7 @@
-"""The verbs that every change of the hosts shares: observe, refuse, check, confirm, execute, verify."""
+"""The verbs that every change of the hosts shares: observe, refuse, check, execute, verify.
+
+Between `check` and `execute` the operator confirms: `consent.given`.
+"""
 
 from __future__ import annotations
 
@@ -10,24 +13,35 @@ from ...acquire import Archive, acquire, look
 from ...desired.inventory.model import Version
 from ...errors import Problem, UsageError, refuse_mistakes
 from ...observed.state import ClusterState
+from ...plan.execute import AllLinks
 from ...plan.keys import refuse_recorded
 from ...plan.permit import risks
 from ...plan.step import Plan
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
-from ..consent import Consent
 from ..session import Session, cache_dir
 from .check_certificates import refuse_misfit
 from .check_settings import refuse_unstartable
 from .desired_state import DesiredState
 from .membership_checks import moving
 from .safety_checks import refuse_unsafe
+from .stability import settled
 from .switch_certificates import refuse_lost_revocations, restarting, switching
-from .verify import converge, observe_settled, refuse_silent
+from .verify import converge, paths, refuse_silent
 
 
-def observe(session: Session, want: DesiredState) -> ClusterState:
-    """Observe all hosts and the paths of `want`, once no election or start is under way."""
-    return observe_settled(want, session)
+def observe(
+    session: Session, want: DesiredState, before: DesiredState | None = None, *, links: bool = False
+) -> ClusterState:
+    """Observe the hosts and the paths whose state decides anything, once they stand still.
+
+    Whoever also plans for what was wanted `before` has to see the paths of that. With `links` the
+    members' links are seen, too: by them a gate may find risks that a plan should show.
+    """
+    asked = paths(want)
+    if before:
+        asked = {name: tuple(dict.fromkeys((*asked[name], *more))) for name, more in paths(before).items()}
+    dials = AllLinks(session.fleet.hosts) if links else ()
+    return settled(lambda: session.observe(asked, dials), len(want.cluster.nodes))
 
 
 def refuse(session: Session, want: DesiredState, now: ClusterState) -> None:
@@ -53,13 +67,8 @@ def check_leaves(session: Session, want: DesiredState, now: ClusterState, todo: 
         refuse_misfit(session, want, now, switching(todo), restarting(todo))
 
 
-def confirm(consent: Consent, todo: Plan) -> bool:
-    """Whether to execute the plan: never an empty one, never in a dry run. Declined if the answer is no."""
-    return bool(todo) and consent.given(todo)
-
-
 def signed(session: Session, want: DesiredState) -> DesiredState:
-    """Have the stand-in certificates really signed. Call it after `confirm`: a declined plan opens no key."""
+    """Have the stand-in certificates really signed. Call it after consent: a declined plan opens no key."""
     return replace(want, generation=session.signed(want.generation))
 
 

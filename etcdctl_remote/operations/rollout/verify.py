@@ -1,4 +1,4 @@
-"""Look before and after: a plan is made of hosts that stand still, and done when nothing is left to do."""
+"""Observe again after a change: a plan is done when nothing is left to do."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from ...desired.host.hostspec import LISTS
 from ...errors import Failed, Refused
 from ...observed.data_loss import silence, silent
 from ...observed.state import ClusterState, HostState
-from ...plan.execute import AllLinks
 from ...plan.may import Risk
 from ...plan.permit import UNNAMED, within
 from ...plan.step import Plan
@@ -24,21 +23,6 @@ from .switch_certificates import bundle_paths, list_path
 
 ROUNDS = 2
 """How often what is left after a run is done as well, before it is an error."""
-
-
-def observe_settled(
-    want: DesiredState, session: Session, before: DesiredState | None = None, *, links: bool = False
-) -> ClusterState:
-    """Observe the hosts and the paths whose state decides anything, once they stand still.
-
-    Whoever also plans for what was wanted `before` has to see the paths of that. With `links` the
-    members' links are seen, too: by them a gate may find risks that a plan should show.
-    """
-    asked = paths(want)
-    if before:
-        asked = {name: tuple(dict.fromkeys((*asked[name], *more))) for name, more in paths(before).items()}
-    dials = AllLinks(session.fleet.hosts) if links else ()
-    return settled(lambda: session.observe(asked, dials), len(want.cluster.nodes))
 
 
 def paths(want: DesiredState) -> dict[str, tuple[str, ...]]:
@@ -92,7 +76,7 @@ def refuse_silent(now: ClusterState) -> None:
 
 def _left(want: DesiredState, session: Session) -> tuple[ClusterState, Plan]:
     """Observe, and plan what is left; a refusal says that the deploy ran."""
-    now = observe_settled(want, session)
+    now = settled(lambda: session.observe(paths(want)), len(want.cluster.nodes))
     try:
         return now, plan(want, now)
     except Refused as refusal:
