@@ -39,6 +39,8 @@ pytestmark = pytest.mark.contract
 
 LAZY = ("--backend-batch-interval=1h", "--backend-batch-limit=100000")
 """Keeps etcd from writing to its database what is in its log: a crash leaves that to the log."""
+FRAME = 8
+"""Bytes before each record of a log."""
 
 
 def write(client: str, number: int) -> int:
@@ -237,12 +239,14 @@ def test_a_copy_that_falls_says_why(survivor: Survivor) -> None:
 
 
 def test_a_log_that_is_damaged(survivor: Survivor) -> None:
-    """Each release says so in its own way."""
-    tail, log = survivor.tail, bytearray(survivor.log)
-    log[tail.end // 2] ^= 1
-    survivor.cut(bytes(log))
-    with pytest.raises(Unreadable, match="crc mismatch"):
-        survivor.taken(tail)
+    """One bit of a written value, then the first byte of its record: each release says so in its own way."""
+    tail, whole = survivor.tail, survivor.log
+    value = whole.index(b"fresh/", tail.end // 2)
+    record = max(end for _, _, end in records(whole) if end < value) + FRAME
+    for at, why in ((value, "crc mismatch"), (record, "proto:")):
+        survivor.cut(whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :])
+        with pytest.raises(Unreadable, match=why):
+            survivor.taken(tail)
 
 
 @newest

@@ -15,6 +15,9 @@ from ..causes import DAMAGED
 from ..step import Progress
 from .snapshot import Incomplete, received
 
+_UNDECODABLE = r"proto:\s"
+"""How etcd ends at a record that is no protobuf message. The copy has no peers, so it came from the log."""
+
 
 class Unreadable(Failed):
     """The data of a survivor is damaged: to try it again is of no use."""
@@ -53,7 +56,7 @@ class TakeOut:
         try:
             received(host, Command(scripts.load("restore/revive"), values, about=str(self)), self.into, sent)
         except Incomplete as error:
-            if not re.search(DAMAGED, error.why):
+            if not re.search(f"{DAMAGED}|{_UNDECODABLE}", error.why):
                 raise
             raise Unreadable(
                 f"{self.host}: its data is damaged, and etcd cannot start with it: {error.why}",
