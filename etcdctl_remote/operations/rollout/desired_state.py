@@ -7,14 +7,12 @@ from dataclasses import dataclass, replace
 from typing import Literal
 
 from ...acquire import Archive
-from ...desired.host.hostspec import BOOTSTRAP_ONLY, UNIT_PATH, Membership, host_spec
+from ...desired.host.hostspec import BOOTSTRAP_ONLY, Membership, host_spec
 from ...desired.host.identity import Marker, cluster_id, member_id
 from ...desired.host.spec import HostSpec, Platform
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...observed.state import HostState, PathState, UnitState
 from ...pki.generation import Generation
-
-_FOUNDING = "--initial-cluster-state=new"
 
 
 @dataclass(frozen=True)
@@ -32,8 +30,7 @@ class DesiredState:
 
     def spec(self, node: NodeSpec, now: HostState, *, formed: bool) -> HostSpec:
         """Say what the host should look like: before its member's first start, or from then on."""
-        new = not formed or self._founded(now)
-        membership = self.membership(node, "new" if new else "existing")
+        membership = self.membership(node, "existing" if formed else "new")
         return self.spec_as(node, now, replace(membership, identity=self._marker(node, now)))
 
     def membership(self, node: NodeSpec, state: Literal["new", "existing"] = "existing") -> Membership:
@@ -43,15 +40,6 @@ class DesiredState:
     def spec_as(self, node: NodeSpec, now: HostState, membership: Membership) -> HostSpec:
         """Say what the host should look like with this membership."""
         return host_spec(self.cluster, node, membership, Platform(now.arch, now.systemd, now.dropins_hash))
-
-    def _founded(self, now: HostState) -> bool:
-        """Whether the host keeps the `--initial-cluster-state=new` of its first start.
-
-        etcd reads that flag only where it has no log, and the marker keeps such a member from starting.
-        """
-        unit, marker = now.paths.get(UNIT_PATH), now.paths.get(f"{self.cluster.paths.config}/member")
-        marked = marker is not None and marker.target == "identity"
-        return marked and unit is not None and _FOUNDING in (unit.text or "").split()
 
     def _marker(self, node: NodeSpec, now: HostState) -> bytes:
         """Remember the ids the member reports; before it runs, those bootstrap will give it."""

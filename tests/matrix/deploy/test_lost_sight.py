@@ -69,15 +69,23 @@ def test_data_is_found_where_it_was_put(lab3: Lab) -> None:
     all_kept(lab3)
 
 
-def test_a_member_that_has_gone_on_where_it_was_sent(lab3: Lab) -> None:
-    """With another leader it joins from there, as one that has forgotten all: its former data is too old now.
+def test_members_sent_to_an_empty_directory_start_no_empty_cluster(lab3: Lab) -> None:
+    """All at once, right after the first deploy, to a place where they can write."""
+    kept.serve(lab3)
+    drive.put(lab3.nodes[0], "precious", "kept")
+    each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
+    each(lab3.nodes, lambda node: execute(node, SEND, f"{DATA}/default"))
+    assert drive.run(lab3, "health").code != 0
+    assert f"etcd.service sends it to {DATA}/default, and its data is in {DATA}" in advice(lab3)
+    assert obey(lab3) == ["deploy"]
+    all_kept(lab3)
 
-    Its unit says `existing`, as that of a member that joined or was deployed by the released commit.
-    """
+
+def test_a_member_that_has_gone_on_where_it_was_sent(lab3: Lab) -> None:
+    """With another leader it joins from there, as one that has forgotten all: its former data is too old now."""
     kept.serve(lab3)
     first, _, third = lab3.nodes
     drive.put(first, "precious", "kept")
-    execute(third, f"sed -i s/cluster-state=new/cluster-state=existing/ {UNIT}")
     execute(third, SEND, f"{DATA}/default")
     execute(lab3.node(drive.document(lab3, "status")["leader"]), "systemctl restart etcd")
     until(lambda: bool(execute(third, "etcdctl.sh endpoint health >/dev/null 2>&1 && echo yes; true")))

@@ -13,7 +13,6 @@ import pytest
 
 from etcdctl_remote.acquire import Archive
 from etcdctl_remote.desired.host.hostspec import UNIT_PATH
-from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import Data, PathState
@@ -22,8 +21,7 @@ from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.leadership import MoveLeader
-from etcdctl_remote.plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
-from etcdctl_remote.plan.steps.trial_start import RehearseStart
+from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd
 from tests.unit.operations.world import MARKER, Crash, Machine, World, run
 
 INVENTORY = """
@@ -72,58 +70,22 @@ def test_converges_and_then_plans_nothing(tmp_path: Path, size: int) -> None:
     run(plan(want, world.observe()), world)
     assert world.has_quorum()
     assert all(machine.marker for machine in world.machines.values())
+    assert all(machine.flag("initial-cluster-state") == "existing" for machine in world.machines.values())
     assert not plan(want, world.observe())
 
 
-def test_a_first_deploy_writes_each_unit_once(tmp_path: Path) -> None:
-    """It keeps saying `new`; the marker keeps a member without its data from starting."""
+def test_after_a_first_deploy_no_unit_can_start_a_cluster(tmp_path: Path) -> None:
+    """The planned steps see to that, and the next deploy does if the run was killed before its last stage."""
     want = wish(tmp_path)
-    world = deployed(want)
-    assert sorted(host for host, step in world.done if UNIT_PATH in step) == ["n1", "n2", "n3"]
+    world = bare(want)
+    todo = plan(want, world.observe())
+    assert [(str(step), step.lint) for step in todo.stages[-1].steps] == [(f"write {UNIT_PATH}", False)] * 3
+    run(replace(todo, stages=todo.stages[:-1]), world)
     assert {machine.flag("initial-cluster-state") for machine in world.machines.values()} == {"new"}
-    world.stop("n2")
-    world.machines["n2"].log = None
-    world.start("n2")
-    assert not world.machines["n2"].running
-    with pytest.raises(Refused) as caught:
-        plan(want, world.observe())
-    assert "replace-node --name n2" in caught.value.hosts["n2"]
-
-
-@pytest.mark.parametrize(
-    ("settings", "dropins", "tried"),
-    [("", "", []), ("heartbeat-interval: 150", "", ["n1", "n2", "n3"]), ("", "0" * 64, ["n2"])],
-)
-def test_only_a_customised_unit_is_linted_and_tried(
-    tmp_path: Path, settings: str, dropins: str, tried: list[str]
-) -> None:
-    """By the inventory, or by a drop-in on its host."""
-    want = wish(tmp_path, settings=settings)
-    now = bare(want).observe()
-    now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], dropins_hash=dropins)})
-    steps = plan(want, now).stages[0].steps
-    assert [step.host for step in steps if isinstance(step, InstallUnit) and step.lint] == tried
-    assert [step.host for step in steps if isinstance(step, RehearseStart)] == tried
-
-
-def test_a_unit_that_says_existing_stays_so(tmp_path: Path) -> None:
-    """Earlier releases rewrote the unit after the first start: nothing is left to do there."""
-    want = wish(tmp_path)
-    world = deployed(want)
-    for name, machine in world.machines.items():
-        text = machine.unit.replace("--initial-cluster-state=new", "--initial-cluster-state=existing")
-        world.write_files(name, [FileSpec(UNIT_PATH, text.encode())])
-    assert not plan(want, world.observe())
-
-
-def test_a_unit_keeps_new_only_behind_a_marker(tmp_path: Path) -> None:
-    """A member that has lost its marker gets it back, and a unit that cannot found a cluster."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
-    paths = {path: state for path, state in now.hosts["n2"].paths.items() if path != MARKER}
-    spec = want.spec(want.cluster.node("n2"), replace(now.hosts["n2"], paths=paths), formed=True)
-    assert MARKER in [link.path for link in spec.links]
-    assert b"--initial-cluster-state=existing" in next(f.data for f in spec.files if f.path == UNIT_PATH)
+    left = plan(want, world.observe())
+    assert [str(step) for stage in left.stages for step in stage.steps] == [f"write {UNIT_PATH}"] * 3
+    run(left, world)
+    assert {machine.flag("initial-cluster-state") for machine in world.machines.values()} == {"existing"}
 
 
 def test_members_that_wait_for_their_first_quorum_are_not_done(tmp_path: Path) -> None:
@@ -134,7 +96,7 @@ def test_members_that_wait_for_their_first_quorum_are_not_done(tmp_path: Path) -
         machine.token = name  # they never meet
         world.start(name)
     todo = plan(want, world.observe())
-    assert [str(step) for stage in todo.stages for step in stage.steps] == ["start etcd"] * 3
+    assert [str(step) for step in todo.stages[0].steps] == ["start etcd"] * 3
     assert todo.stages[0].until
     assert todo.stages[0].until(world.observe())
 
