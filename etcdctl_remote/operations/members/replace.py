@@ -20,7 +20,7 @@ from datetime import UTC, datetime
 from ...desired.host.hostspec import UNIT_PATH
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
-from ...errors import Failed, Refused
+from ...errors import Failed, Refused, UsageError
 from ...observed.data_location import strayed
 from ...observed.data_loss import data_paths, way_back
 from ...observed.diagnosis import has_data_only
@@ -116,9 +116,23 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
 def _find(session: Session, now: ClusterState, old: str, new: str) -> Target:
     """Find the old member; an earlier run may have taken it out of the list and the inventory."""
     gone = is_unknown(session.cluster, now, old)
-    if gone and (_note(now, old, new) or was_node(session.store().root, old)):
+    if gone and _note(now, old, new):
+        return Target(old, None, None)
+    if gone and was_node(session.store().root, old):
+        _refuse_unless_done(session.cluster, now, old, new)
         return Target(old, None, None)
     return find(session.cluster, now, old)
+
+
+def _refuse_unless_done(cluster: ClusterSpec, now: ClusterState, old: str, new: str) -> None:
+    """Refuse a former node's name unless nothing is left to do: the member that was meant would stay."""
+    seen = f"{old} is no node and no member any more; nothing was changed"
+    if any(new in note.names for note in pending_change.read(now)):
+        raise UsageError(seen, f"another change of {new} has not finished: run that again; `audit` lists it")
+    if not _votes(cluster, now, cluster.node(new)):
+        raise UsageError(
+            seen, f"`members` lists those that can be replaced; `add-node --name {new}` only adds {new}"
+        )
 
 
 def _note(now: ClusterState, old: str, new: str) -> PendingChange | None:

@@ -25,6 +25,7 @@ from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.operations.carrying import Deleting
 from tests.unit.operations.certificates.test_store import consent
 from tests.unit.operations.here import Canned, session
+from tests.unit.operations.machine import Machine
 from tests.unit.operations.members.test_inventory_edits import PLAIN
 from tests.unit.operations.members.test_remove import AT
 from tests.unit.operations.members.test_replace import lose, planned
@@ -110,6 +111,32 @@ def test_the_note_goes_when_the_removal_is_done(want: DesiredState) -> None:
         remove(want, world, "n9")
     with pytest.raises(UsageError, match="no node and no member n9"):
         replace_node(opened(want, world), consent([]), "n9", "n2")
+
+
+def test_a_former_node_is_not_replaced_by_one_that_is_no_member(want: DesiredState) -> None:
+    """The task would only add a member, and the one that was meant would stay."""
+    world = founded(want)
+    remove(want, world, "n3")
+    want.cluster.source.write_text(PLAIN.replace("n3: 10.0.0.3", "n4: 10.0.0.4"))
+    del world.machines["n3"]
+    world.machines["n4"] = Machine("n4", "https://10.0.0.4:2380")
+    with pytest.raises(UsageError, match="n3 is no node and no member any more") as caught:
+        replace_node(opened(want, world), consent([], dry_run=True), "n3", "n4")
+    assert "`add-node --name n4`" in caught.value.hint
+
+
+def test_a_former_node_does_not_end_another_replacement(want: DesiredState) -> None:
+    """Without its note, the next run would replace the new member once more."""
+    world = founded(want)
+    run(planned(want, world.observe(), "n2", ""), world)
+    noted = {pending_change.PATH: world.machines["n2"].paths[pending_change.PATH]}
+    remove(want, world, "n3")
+    del world.machines["n3"]
+    world.machines["n2"].paths.update(noted)
+    with pytest.raises(UsageError, match="n3 is no node and no member any more") as caught:
+        replace_node(opened(want, world), consent([]), "n3", "n2")
+    assert caught.value.hint.startswith("another change of n2 has not finished")
+    assert commands(world) == ["replace-node --name n2"]
 
 
 def test_the_note_stays_while_the_node_is_in_the_inventory(
