@@ -98,8 +98,7 @@ def set_version(path: Path, version: Version, *, trial: bool = False) -> bool:
 def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
     """Take a node out; tell whether it was there.
 
-    Comments on its lines go with it, and one directly above that names it and no other node.
-    A `trial` writes nothing, and fails where the edit would.
+    Comments on its lines go with it. A `trial` writes nothing, and fails where the edit would.
     """
     document = read_document(path)
     if name not in document.data["nodes"]:
@@ -109,7 +108,8 @@ def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
         del data["nodes"][name]
 
     place, nodes = document.node(name), document.nodes
-    cuts = yamltext.dropped(document.text, nodes, name) if nodes and _find_entry(nodes, name) else []
+    entry = _find_entry(nodes, name)
+    cuts = [yamltext.dropped(document.text, nodes, entry)] if nodes and entry else []
     return _write(document, Edit(meant, cuts, place, f"`nodes` without `{name}`"), trial=trial)
 
 
@@ -151,15 +151,15 @@ def _readdressed(text: str, place: Entry, address: str, names: Sequence[str] | N
     if inner is None:
         new = f"{{address: {quoted(address)}, names: {listed}}}"
         return [Cut(place.value.start_mark.index, place.end, new)] if names else _reworded(place, address)
-    cuts = _reworded(_find_entry(inner, "address"), address)
-    if names is None:
+    old, found = _find_entry(inner, "address"), _find_entry(inner, "names")
+    cuts = _reworded(old, address)
+    if names is None or old is None:
         return cuts
-    found = _find_entry(inner, "names")
-    if found and not names:
-        return [*cuts, *yamltext.dropped(text, inner, "names")]
-    if found:
-        return [*cuts, *yamltext.relisted(text, found, listed)]
-    return [*cuts, *(yamltext.inserted(text, inner, f"names: {listed}") if names else ())]
+    if found is None:
+        return [*cuts, yamltext.inserted(text, inner, old, f"names: {listed}")]
+    if not names:
+        return [*cuts, yamltext.dropped(text, inner, found)]
+    return [*cuts, *yamltext.relisted(text, found, listed)]
 
 
 def line_of(path: Path, name: str) -> str:
@@ -247,7 +247,7 @@ def _edited(document: Document, edit: Edit) -> str:
         reader.parse(text, document.path)
     except errors.UsageError as error:
         raise _by_hand(document, edit, f"it would be no inventory: {error.message}") from error
-    if repr(yamltree.parse(text).data) != repr(wanted):
+    if yamltree.parse(text).data != wanted:
         raise _by_hand(document, edit, "it is written in a way that this change would alter more")
     return text
 

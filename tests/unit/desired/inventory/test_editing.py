@@ -162,7 +162,7 @@ def test_an_address_changes_and_the_old_one_stays_a_name(
         ("n1: 10.0.0.1  # rack A\n", "n1: {address: 10.0.0.7, names: [10.0.0.1]}  # rack A\n"),
         (
             "n1: {address: 10.0.0.1, host: a}\n",
-            "n1: {address: 10.0.0.7, host: a, names: [10.0.0.1]}\n",
+            "n1: {address: 10.0.0.7, names: [10.0.0.1], host: a}\n",
         ),
         (
             "n1:\n    names:\n      - db\n    address: 10.0.0.1\n",
@@ -172,7 +172,7 @@ def test_an_address_changes_and_the_old_one_stays_a_name(
     ],
 )
 def test_how_names_are_written(file: Callable[[str], Path], before: str, after: str) -> None:
-    """In one line, behind what is there."""
+    """In one line, behind the address."""
     path = file(f"nodes:\n  {before}")
     head = path.read_text().removesuffix(before)
     assert editing.set_address(path, "n1", "10.0.0.7", ["10.0.0.1"])
@@ -207,23 +207,18 @@ def test_the_example(tmp_path: Path) -> None:
     text = EXAMPLE.read_text()
     path.write_text(text)
     assert editing.drop_node(path, "kube-node2")
-    start, end = text.index("  kube-node2:"), text.index("  kube-node3:")
+    start, end = text.index("  kube-node2:"), text.index("\n  kube-node3:")
     assert path.read_text() == text[:start] + text[end:]
     assert editing.set_version(path, Version(3, 6, 13))
     assert path.read_text() == (text[:start] + text[end:]).replace('version: "3.6.14"', 'version: "3.6.13"')
 
 
-def test_comments_above(file: Callable[[str], Path]) -> None:
-    """A comment above goes only if it names the node and no other; a deeper one behind it goes."""
-    path = file(
-        "nodes:\n  # rack A\n  n1: 10.0.0.1\n  # n2: a slow disk,\n  # to be replaced\n  n2: 10.0.0.2\n"
-        "    # host: slow.example\n  # n2 and n3 share a switch\n  n3: 10.0.0.3\n"
-    )
+def test_comments_on_lines_of_their_own_stay(file: Callable[[str], Path]) -> None:
+    """Which node they are about would be a guess."""
+    path = file("nodes:\n  n1: 10.0.0.1\n  # n2: a slow disk\n  n2: 10.0.0.2  # rack B\n    # host: slow\n")
+    text = path.read_text()
     assert editing.drop_node(path, "n2")
-    assert "slow" not in path.read_text()
-    assert "share a switch" in path.read_text()
-    assert editing.drop_node(path, "n1")
-    assert "rack A" in path.read_text()
+    assert path.read_text() == text.replace("  n2: 10.0.0.2  # rack B\n", "")
 
 
 def test_a_second_time_is_no_change(file: Callable[[str], Path]) -> None:
