@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import copy
 import os
-import stat
 import tempfile
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -214,9 +213,9 @@ def read_document(path: Path) -> Document:
 
 def _write(document: Document, edit: Edit, *, trial: bool = False) -> bool:
     """Write the edited text if it means exactly what was meant; in a `trial` only see whether it could be."""
-    text = _edited(document, edit)
-    if trial and (why := _irreplaceable(document.path)):
-        raise _by_hand(document, edit, why)
+    text, folder = _edited(document, edit), document.path.resolve().parent
+    if not os.access(folder, os.W_OK):
+        raise _by_hand(document, edit, f"{folder} cannot be written to")
     if trial:
         return True
     try:
@@ -224,18 +223,6 @@ def _write(document: Document, edit: Edit, *, trial: bool = False) -> bool:
     except OSError as error:
         raise _by_hand(document, edit, error.strerror or str(error)) from error
     return True
-
-
-def _irreplaceable(path: Path) -> str:
-    """Say why no other file can be put in the place of this one; empty if one can."""
-    target = path.resolve()
-    folder = target.parent
-    if not os.access(folder, os.W_OK):
-        return f"{folder} cannot be written to"
-    above = folder.stat()
-    theirs = os.geteuid() not in (0, above.st_uid, target.stat().st_uid)
-    sticky = theirs and above.st_mode & stat.S_ISVTX
-    return f"{target} is somebody else's, in a folder where only its owner may replace it" if sticky else ""
 
 
 def _edited(document: Document, edit: Edit) -> str:

@@ -347,18 +347,14 @@ def test_a_file_of_somebody_else_becomes_ours(
     assert "n1" not in path.read_text()
 
 
-def test_a_trial_fails_where_only_the_owner_may_replace_a_file(
+def test_a_trial_fails_in_a_folder_that_cannot_be_written_to(
     file: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As in /tmp; root may."""
+    """The new text is written beside the file, and then renamed."""
     path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
-    path.parent.chmod(0o1777)
-    assert editing.drop_node(path, "n1", trial=True)
-    monkeypatch.setattr(os, "geteuid", lambda: path.stat().st_uid + 1)
-    with pytest.raises(Failed, match="somebody else's"):
+    monkeypatch.setattr(os, "access", lambda path, mode: False)  # root may write everywhere
+    with pytest.raises(Failed, match="cannot be written to"):
         editing.drop_node(path, "n1", trial=True)
-    path.parent.chmod(0o777)
-    assert editing.drop_node(path, "n1", trial=True)
 
 
 def test_somebody_else_writes_it(file: Callable[[str], Path], monkeypatch: pytest.MonkeyPatch) -> None:
