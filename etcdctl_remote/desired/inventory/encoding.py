@@ -1,7 +1,4 @@
-"""A file that a person saved: read whole, and in its characters, UTF-8, or UTF-16 as Windows has it, marked or not.
-
-YAML allows these (1.2.2, 5.2): the mark tells which, or where the first character, which is ASCII, has its zeros.
-"""
+"""Read a file that a person saved: up to a limit, in UTF-8, or in UTF-16 with a mark as Windows saves it."""
 
 from __future__ import annotations
 
@@ -13,8 +10,6 @@ from pathlib import Path
 from ...quantities import size
 
 _MARKS = (
-    (codecs.BOM_UTF32_LE, "utf-32-le"),  # begins as the mark of UTF-16 does
-    (codecs.BOM_UTF32_BE, "utf-32-be"),
     (codecs.BOM_UTF16_LE, "utf-16-le"),
     (codecs.BOM_UTF16_BE, "utf-16-be"),
     (codecs.BOM_UTF8, "utf-8"),
@@ -52,19 +47,10 @@ def decoded(content: bytes) -> tuple[str, Encoding]:
     for mark, name in _MARKS:
         if content.startswith(mark):
             return content[len(mark) :].decode(name), Encoding(name, mark)
-    found = Encoding(_unmarked(content[:4]))
-    return content.decode(found.name), found
+    return content.decode(), Encoding()
 
 
 def as_ascii(content: bytes) -> bytes:
     """Return what Windows saved as UTF-16 as the plain text it is: a request, certificates, sums. All else stays."""
     wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     return content.decode("utf-16", "replace").encode() if wide else content
-
-
-def _unmarked(first: bytes) -> str:
-    zeros = [byte == 0 for byte in first]
-    if len(zeros) < 4 or not any(zeros):
-        return "utf-8"
-    wide = "utf-32" if sum(zeros) == 3 else "utf-16"
-    return f"{wide}-{'be' if zeros[0] else 'le'}"

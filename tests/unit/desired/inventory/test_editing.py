@@ -380,9 +380,7 @@ def test_somebody_else_writes_it(file: Callable[[str], Path], monkeypatch: pytes
     [
         (b"\xff\xfe", "utf-16-le"),  # Out-File of Windows PowerShell
         (b"\xfe\xff", "utf-16-be"),
-        (b"", "utf-16-le"),
         (b"\xef\xbb\xbf", "utf-8"),
-        (b"\xff\xfe\0\0", "utf-32-le"),
     ],
 )
 def test_a_file_stays_in_its_encoding(mark: bytes, encoding: str, newline: str, tmp_path: Path) -> None:
