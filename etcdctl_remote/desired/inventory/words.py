@@ -22,9 +22,6 @@ USER = re.compile(r"[a-z_][a-z0-9_-]{0,31}")
 LOGIN = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._@\\-]{0,63}")
 REMOTE_PATH = re.compile(r"(/[A-Za-z0-9_+@.-]+)+")
 _MIRROR = re.compile(r"https?://([^\s/?#@]+@)?([\w.-]+|\[[0-9A-Fa-f:.]+\])(:\d{1,5})?(/[^\s?#]*)?")
-_WRAPPED = re.compile(
-    r"\s*([a-z]+://)?([^\s/@]+@)?(?P<host>\[[0-9A-Fa-f:.]+\]|[\w.-]+)(:[0-9]{1,5})?(/\S*)?\s*"
-)
 SHA256 = re.compile(r"[0-9A-Fa-f]{64}")
 SOURCE = re.compile(r"ask|env:[A-Za-z_][A-Za-z0-9_]*|fd:[0-9]{1,4}")
 RECIPIENT = re.compile(r"age1[a-z0-9]{20,}|ssh-(ed25519|rsa) [A-Za-z0-9+/]+={0,2}( [^\n]*)?")
@@ -64,11 +61,8 @@ def address(text: str) -> str:
     try:
         found = ipaddress.ip_address(text)
     except ValueError:
-        inner = _wrapped(text)
-        if _is_address(inner):
-            raise ValueError(f"{text!r} holds more than an address; expected only {inner}") from None
-        named = SSH_HOST.fullmatch(inner or text) and not _looks_numeric(inner or text)
-        hint = "; a name goes under `host` or `advertise`" if named else ""
+        named = SSH_HOST.fullmatch(text) and not _looks_numeric(text)
+        hint = "; a name goes under `host` or `advertise`" if named else ", without port or prefix"
         raise ValueError(f"{text!r} is not an IP address; expected IPv4 or IPv6{hint}") from None
     first = int(found) >> 24 if found.version == 4 else 1
     odd = found.is_unspecified or found.is_multicast or getattr(found, "scope_id", None)
@@ -85,15 +79,8 @@ def dialled(text: str) -> str:
         return str(ipaddress.ip_address(text))
     if "@" in text:
         raise ValueError(f"{text!r} holds a user; expected the host only, and the user under `ssh.user`")
-    if not SSH_HOST.fullmatch(text):
-        inner = _wrapped(text)
-        hint = (
-            f"only {inner}, and a port under `ssh.port`"
-            if inner
-            else "an address, a host name or an OpenSSH alias"
-        )
-        raise ValueError(f"{text!r} is not a host; expected {hint}")
-    return text
+    what = "a host; expected an address, a host name or an OpenSSH alias, and a port under `ssh.port`"
+    return _fits(SSH_HOST, text, what)
 
 
 def advertised(text: str) -> str:
@@ -114,8 +101,7 @@ def alternative(text: str) -> str:
 def host_name(text: str) -> str:
     """Check a DNS name."""
     if not HOST_NAME.fullmatch(text) or len(text) > 253:
-        hint = f"only {inner}" if (inner := _wrapped(text)) else "an IP address or a DNS name"
-        raise ValueError(f"{text!r} is not a host name; expected {hint}")
+        raise ValueError(f"{text!r} is not a host name; expected an IP address or a DNS name, without port")
     return text
 
 
@@ -239,16 +225,5 @@ def _is_address(text: str) -> bool:
 
 
 def _looks_numeric(text: str) -> bool:
-    """A colon or only digits and dots: meant as an address, whatever the typing mistake."""
-    inner = _wrapped(text)
-    if inner and not _is_address(inner):
-        return False
-    return ":" in text or re.fullmatch(r"[0-9.]+", text) is not None
-
-
-def _wrapped(text: str) -> str:
-    """Return the address or name in a URL, in `address:port`, `address/24` or blanks; nothing if there is none."""
-    found = _WRAPPED.fullmatch(text)
-    inner = found["host"].strip("[].") if found else ""
-    good = _is_address(inner) or (HOST_NAME.fullmatch(inner) and re.search("[A-Za-z]", inner))
-    return inner if good and inner != text else ""
+    """Whether it begins as IPv6 does, or has only digits and dots: meant as an address, even if mistyped."""
+    return re.fullmatch(r"[0-9A-Fa-f]*:.*|[0-9.]+", text) is not None

@@ -48,7 +48,7 @@ def test_marks_of_pages_and_merges() -> None:
 def test_what_stands_in_comments_and_elsewhere_is_no_cause() -> None:
     """A French comment hides no mistake, and a slip none on another line."""
     found = mistakes(GOOD.replace("10.0.0.11", "10.0.0  # n’est\u00a0: pas"))
-    assert found == ["i:4:7: '10.0.0' is not an IP address; expected IPv4 or IPv6"]
+    assert found == ["i:4:7: '10.0.0' is not an IP address; expected IPv4 or IPv6, without port or prefix"]
     both = mistakes(GOOD.replace('"3.6.14"', "“3.6.14”").replace("10.0.0.12", "10.0.0"))
     assert [line.split(":")[1] for line in both] == ["2", "5"]
 

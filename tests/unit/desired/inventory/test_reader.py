@@ -166,24 +166,24 @@ def test_sections_with_everything_commented_out() -> None:
         ("log-level: debug\n", "1:1: unknown key `log-level`; expected it under `settings`"),
         (
             "nodes: {n1: '10.0.0.1:2379'}\n",
-            "1:13: '10.0.0.1:2379' holds more than an address; expected only 10.0.0.1",
+            "1:13: '10.0.0.1:2379' is not an IP address; expected IPv4 or IPv6, without port or prefix",
         ),
         (
             "nodes: {n1: 'https://10.0.0.1'}\n",
-            "1:13: 'https://10.0.0.1' holds more than an address; expected only",
+            "1:13: 'https://10.0.0.1' is not an IP address",
         ),
-        ("nodes: {n1: 10.0.0.1.}\n", "1:13: '10.0.0.1.' holds more than an address; expected only 10.0.0.1"),
+        ("nodes: {n1: 10.0.0.1.}\n", "1:13: '10.0.0.1.' is not an IP address"),
         (
             "nodes: {n1: 'etcd1:2379'}\n",
-            "1:13: 'etcd1:2379' is not an IP address; expected IPv4 or IPv6; a name goes",
+            "1:13: 'etcd1:2379' is not an IP address; expected IPv4 or IPv6, without port",
         ),
         (
             "nodes: {n1: {address: 10.0.0.1, host: 'a:22'}}\n",
-            "1:39: 'a:22' is not a host; expected only a, and a port under `ssh.port`",
+            "1:39: 'a:22' is not a host; expected an address, a host name or an OpenSSH alias, and a port under `ssh.port`",
         ),
         (
             "nodes: {n1: {address: 10.0.0.1, advertise: 'https://a.b:2379'}}\n",
-            "1:44: 'https://a.b:2379' is not a host name; expected only a.b",
+            "1:44: 'https://a.b:2379' is not a host name; expected an IP address or a DNS name, without port",
         ),
         ("nodes: {}\n", "1:8: `nodes` is a map; expected at least one"),
         (
