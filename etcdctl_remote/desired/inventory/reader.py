@@ -6,10 +6,9 @@ names, addresses), and the checks across keys. Every mistake keeps its line and 
 
 from __future__ import annotations
 
-import copy
 import os
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -88,10 +87,12 @@ def _undecoded(error: UnicodeDecodeError) -> str:
 def parse(text: str, path: Path) -> ClusterSpec:
     """Read the text of an inventory; `path` names it in messages and anchors relative paths."""
     tree = yamltree.parse(text)
-    if tree.data is None or not isinstance(tree.data, Mapping):
+    if not isinstance(tree.data, dict):
         if not tree.mistakes:
             tree.mistakes.append(Mistake(1, 1, "not an inventory; expected `cluster`, `version` and `nodes`"))
         raise _usage(path, paste_errors.explained(tree.mistakes, text))
+    if number := tree.written.get(("version",)):
+        tree.data["version"] = number  # as it was typed: the advice to put 3.6 in quotes would not help
     model, wrong = _validate(tree)
     across, warnings = checks.mistakes(tree)
     found = tree.mistakes + wrong + across
@@ -143,27 +144,7 @@ def _mistake(tree: Tree, found: Any, model: type[schema.Inventory]) -> Mistake:
         return tree.mistake(loc, str(found["ctx"]["error"]), key="[key]" in found["loc"])
     while loc and loc not in tree.values:
         loc = loc[:-1]
-    if kind == "string_type" and (wrong := _wrong_in_quotes(tree, loc, model)):
-        return tree.mistake(loc, wrong)
     return tree.mistake(loc, f"{_seen(tree, loc)}; expected {_expected(found, tree.written.get(loc, ''))}")
-
-
-def _wrong_in_quotes(tree: Tree, loc: tuple[str | int, ...], model: type[schema.Inventory]) -> str:
-    """Say what is wrong with a number that should be text, were it text: quotes do not make a release of 3.6."""
-    import pydantic
-
-    if not tree.written.get(loc):
-        return ""
-    data = inside = copy.deepcopy(tree.data)
-    for part in loc[:-1]:
-        inside = inside[part]
-    inside[loc[-1]] = tree.written[loc]
-    try:
-        model.model_validate(data)
-    except pydantic.ValidationError as error:
-        left = (each for each in error.errors() if _place(tree, tuple(each["loc"]))[: len(loc)] == loc)
-        return next((str(each["ctx"]["error"]) for each in left if each["type"] == "value_error"), "")
-    return ""
 
 
 def _place(tree: Tree, loc: tuple[str | int, ...]) -> tuple[str | int, ...]:
@@ -215,15 +196,10 @@ def _expected(found: Any, seen: str) -> str:
         return words[kind]
     if kind == "literal_error":
         return str(context["expected"]).replace("'", "")
-    bounds = {
-        "greater_than_equal": "ge",
-        "less_than_equal": "le",
-        "greater_than": "gt",
-        "too_long": "max_length",
-    }
-    signs = {"ge": "at least", "le": "at most", "gt": "more than", "max_length": "at most"}
-    if kind in bounds:
-        return f"{signs[bounds[kind]]} {context[bounds[kind]]}"
+    bounds = {"ge": "at least", "le": "at most", "gt": "more than", "max_length": "at most"}
+    for bound, sign in bounds.items():
+        if bound in context:
+            return f"{sign} {context[bound]}"
     return str(found["msg"]).removeprefix("Input should be ")
 
 

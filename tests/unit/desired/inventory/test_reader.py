@@ -200,7 +200,7 @@ def test_sections_with_everything_commented_out() -> None:
         ("nodes: {n1: 10.0.0.256}\n", "1:13: '10.0.0.256' is not an IP address; expected IPv4 or IPv6"),
         ("nodes: {n1: {}}\n", "1:9: node `n1` has no address; expected `address` or `interface`"),
         ("nodes: {n1: }\n", "1:9: node `n1` has no address; expected an IPv4 or IPv6 address"),
-        ("nodes: {n1: 7}\n", "1:13: '7' is not an IP address; expected IPv4 or IPv6"),
+        ("nodes: {n1: 7}\n", "1:13: `n1` is 7; expected text"),
         ("nodes: {'a b': 10.0.0.1}\n", "1:9: 'a b' is not a name"),
         ("nodes: {1: 10.0.0.1}\n", '1:9: the key 1 is not text in YAML; expected it in quotes: "1"'),
         (
@@ -229,7 +229,7 @@ def test_sections_with_everything_commented_out() -> None:
             "nodes: {a: 127.0.0.1, b: 10.0.0.2}\n",
             "1:12: 127.0.0.1 is this host itself, the others cannot dial it",
         ),
-        ("nodes: {a: {address: 10.0.0.1, names: [x, 5]}}\n", "1:43: '5' is not an IP address; expected IPv4"),
+        ("nodes: {a: {address: 10.0.0.1, names: [x, 5]}}\n", "1:43: item 2 of `names` is 5; expected text"),
         (
             "nodes: {a: {address: 10.0.0.1, host: ops@h}}\n",
             "1:38: 'ops@h' holds a user; expected the host only",
@@ -309,7 +309,7 @@ def test_sections_with_everything_commented_out() -> None:
         ("backup: {to: []}\n", "1:14: `to` is a list; expected at least one"),
         ("backup: {to: [a, b, a/]}\n", "1:21: a/ is given twice; expected it once"),
         ("backup: {encrypt: [me]}\n", "1:20: 'me' is not a recipient; expected age1… or an SSH public key"),
-        ("backup: {max_age: 24}\n", "1:19: '24' is no span of time; expected "),
+        ("backup: {max_age: 24}\n", "1:19: `max_age` is 24; expected text"),
         ("backup: {max_age: '24'}\n", "1:19: '24' is no span of time; expected a whole number and a unit"),
         ("backup: {max_age: 0h}\n", "1:19: 0h is no time at all; expected a whole number from 1"),
         ("backup: {keep: {last: -1}}\n", "1:23: `last` is -1; expected at least 0"),
