@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     import yaml
 
-LIMIT_BYTES = 1 << 20
 LIMIT_DEPTH = 30
 LIMIT_NODES = 50_000
 """Bounds after aliases are followed: a file of one screen can name a billion nodes."""
@@ -71,9 +70,6 @@ def parse(text: str) -> Tree:
     import yaml
 
     tree = Tree()
-    if len(text.encode("utf-8", "replace")) > LIMIT_BYTES:
-        tree.mistakes.append(Mistake(1, 1, "the file is larger than 1 MiB; expected an inventory"))
-        return tree
     loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     try:
         _bound(yaml.parse(text, Loader=loader))

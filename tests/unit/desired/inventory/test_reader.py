@@ -362,7 +362,6 @@ def test_missing_keys_are_named() -> None:
         ("a: &a [*a]\n", "1:1: the aliases (`*name`) unfold to far too much"),
         ("[" * 5000, "1:1: nested more than 30 levels deep"),
         ("a: b\n---\nc: d\n", "2:1: not YAML: "),
-        ("x" * (1 << 21), "1:1: the file is larger than 1 MiB"),
         ("? [a]\n: 1\n", "1:3: a list or map as a key"),
         ("a: 'x\0'\n", "1:1: not YAML"),
     ],
