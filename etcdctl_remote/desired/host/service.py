@@ -11,7 +11,6 @@ import re
 from collections.abc import Iterator, Mapping
 
 from ..etcd.settings import Complaint, Value, as_text
-from ..inventory.suggest import nearest
 from . import sandbox
 
 DEFAULTS: dict[str, tuple[str, ...]] = {
@@ -52,7 +51,6 @@ DEFAULTS: dict[str, tuple[str, ...]] = {
 LINES = tuple(f"{key}={line}" for key, lines in DEFAULTS.items() for line in lines)
 """The defaults as they stand in the unit: an old systemd may not know each of them."""
 
-ADDED = ("Environment", "ReadWritePaths", "UnsetEnvironment")
 PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
 """Peer traffic would honour them (Go's ProxyFromEnvironment)."""
 UNSET = tuple(sorted(name for proxy in PROXIES for name in (proxy, proxy.lower())))
@@ -75,20 +73,6 @@ _UNIT = (
     "StartLimitAction StartLimitBurst StartLimitIntervalSec Wants"
 )
 UNIT = frozenset(_UNIT.split())
-_COMMON = (
-    "AmbientCapabilities AppArmorProfile BindPaths BindReadOnlyPaths CPUAffinity CPUQuota CPUWeight "
-    "CPUSchedulingPolicy CPUSchedulingPriority ExecStartPost ExecStartPre ExecStop ExecStopPost "
-    "FinalKillSignal InaccessiblePaths IOAccounting IOReadBandwidthMax IOWeight IOWriteBandwidthMax "
-    "IPAddressAllow IPAddressDeny KeyringMode KillMode KillSignal LimitCORE LimitMEMLOCK LimitNPROC "
-    "LogRateLimitBurst LogRateLimitIntervalSec LogsDirectory MemoryDenyWriteExecute MemoryHigh MemoryLow "
-    "MemoryMax MemoryMin MemorySwapMax NUMAMask NUMAPolicy OOMPolicy PrivateMounts PrivateNetwork "
-    "PrivateUsers ProcSubset ProtectProc ReadOnlyPaths RemainAfterExit RestartForceExitStatus "
-    "RestartMaxDelaySec RestartPreventExitStatus RestartSteps RuntimeDirectory RuntimeMaxSec "
-    "SELinuxContext SendSIGKILL Slice StandardError StandardOutput StateDirectory SuccessExitStatus "
-    "SyslogIdentifier TasksMax TemporaryFileSystem TimeoutAbortSec TimeoutSec WorkingDirectory"
-)
-COMMON = frozenset(_COMMON.split())
-"""Options one may meet beside the defaults; only to tell a typing mistake from a rare option."""
 
 
 def resolve(wish: Mapping[str, Value]) -> dict[str, tuple[str, ...]]:
@@ -124,10 +108,6 @@ def _check(key: str, value: Value) -> Iterator[Complaint]:
         yield Complaint(key, text)
     elif not re.fullmatch(r"[A-Z][A-Za-z0-9]*", key):
         yield Complaint(key, f"`{key}` is not an option of systemd; expected a name such as LimitNOFILE")
-    elif key not in DEFAULTS and key not in ADDED and key not in COMMON:
-        near = nearest(key, [*DEFAULTS, *ADDED, *COMMON])
-        if near:
-            yield Complaint(key, f"`{key}` is unusual; did you mean `{near}`?", warning=True)
     items = value if isinstance(value, list) else [value]
     if any(isinstance(item, Mapping | list) for item in items):
         yield Complaint(

@@ -397,7 +397,6 @@ def test_aliases_and_merge_keys_work() -> None:
         ("nodes: {a: 10.0.0.1, b: 10.0.0.2}\n", "2 members tolerate no more losses than 1"),
         ("user: root\n", "etcd needs no root"),
         ("settings: {unsafe-no-fsync: true}\n", "`unsafe-no-fsync: true` loses data"),
-        ("service: {LimitNOFLE: 4}\n", "`LimitNOFLE` is unusual; did you mean `LimitNOFILE`?"),
         ('version: "3.6.9"\n', "has known security holes; use 3.6.14 or newer"),
         ('version: "3.4.45"\n', "etcd 3.4 gets no more fixes"),
         (
