@@ -66,13 +66,12 @@ def _inventories(folder: Path) -> list[Path]:
 
 def _refuse_example(path: Path) -> None:
     """Refuse the example of a checkout, which lies where a task looks first, and copies of it."""
-    from ..desired.inventory.encoding import decoded, whole
     from ..desired.inventory.examples import example_host
-    from ..desired.inventory.reader import LARGEST
+    from ..desired.inventory.reader import load
 
     try:
-        host = example_host(decoded(whole(path, LARGEST))[0])
-    except (OSError, UnicodeDecodeError):
+        host = example_host(load(path))
+    except UsageError:
         return  # who reads it next says it at its place
     if host:
         labs = sorted(Path(".lab").glob(f"*/{DEFAULT}"))

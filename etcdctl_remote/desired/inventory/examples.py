@@ -3,31 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
 
-from . import yamltree
+from .model import ClusterSpec
 
 RESERVED = re.compile(r"(?i)(?:.*\.)?example\.?")
 """Names that are kept for examples (RFC 2606): no host has one, but in training labs below example.com."""
 
 
-def example_host(text: str) -> str:
-    """Return the first host in an inventory's text that SSH would dial and only examples have; empty if there is none."""
-    data = yamltree.parse(text).data
-    return next((host for host in _dialled(data) if RESERVED.fullmatch(host)), "")
-
-
-def _dialled(data: object) -> Iterator[str]:
-    if not isinstance(data, Mapping):
-        return
-    nodes = data.get("nodes")
-    parts = [data, *(nodes.values() if isinstance(nodes, Mapping) else ())]
-    for part in parts:
-        if not isinstance(part, Mapping):
-            continue
-        host, ssh = part.get("host"), part.get("ssh")
-        if isinstance(host, str):
-            yield host
-        hops = ssh.get("jump") if isinstance(ssh, Mapping) else None
-        for hop in [hops] if isinstance(hops, str) else hops if isinstance(hops, list) else ():
-            yield from (re.sub(r"^.*@|:\d+$", "", each.strip()) for each in str(hop).split(","))
+def example_host(cluster: ClusterSpec) -> str:
+    """Return the first host that SSH would dial and only examples have; empty if there is none."""
+    hops = (re.sub(r"^.*@|:\d+$", "", hop) for node in cluster.nodes for hop in node.ssh.jump)
+    dialled = (*hops, *(node.host for node in cluster.nodes))
+    return next((host for host in dialled if RESERVED.fullmatch(host)), "")
