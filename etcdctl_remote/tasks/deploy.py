@@ -34,11 +34,12 @@ def init(
 
     With --schema, write a JSON Schema for editors to standard output instead.
     """
+    from ..desired.inventory.init import json_schema
     from ..desired.inventory.reader import load
     from ..operations.deploy import init as operation
 
     if schema:
-        screen("json").result("", operation.json_schema())
+        screen("json").result("", json_schema())
         return
     path = operation.init(inventory, cluster=cluster, nodes=node, version=version, user=user)
     out = screen(output)

@@ -28,6 +28,7 @@ NO_USER = """\
 # ssh:                              # what is not said here comes from your OpenSSH configuration
 #   user: ops
 """
+EXAMPLE = "for example: --cluster demo --node n1=10.0.0.11; without --version it takes the newest release"
 SCHEMA = "http://json-schema.org/draft-07/schema#"
 
 
@@ -50,7 +51,7 @@ def new_inventory(
     if not nodes:
         mistakes.append("no nodes; expected --node NAME=ADDRESS, once for each")
     if mistakes:
-        raise errors.UsageError("\n".join(mistakes), _ways_out(mistakes))
+        raise errors.UsageError("\n".join(mistakes), EXAMPLE)
     return TEXT.format(
         count=len(pairs),
         member="member" if len(pairs) == 1 else "members",
@@ -70,18 +71,6 @@ def json_schema() -> dict[str, Any]:
     for holder in (found, found["$defs"]["Node"]):
         holder["properties"]["settings"]["propertyNames"] = flags
     return {"$schema": SCHEMA, **found}
-
-
-def _ways_out(mistakes: Sequence[str]) -> str:
-    """Say how it is written, of those flags alone that were wrong."""
-    release = [mistake for mistake in mistakes if mistake.startswith("--version: ")]
-    known = (
-        f"--version: X.Y.Z of a line that is known ({', '.join(versions.lines())}); without it, the newest"
-    )
-    ways = [known] if release else []
-    if len(mistakes) > len(release):
-        ways.append("for example: --cluster demo --node n1=10.0.0.11")
-    return "; ".join(ways)
 
 
 def _pair(text: str, mistakes: list[str]) -> tuple[str, str]:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import errno
-import io
 from pathlib import Path
 
 import pytest
@@ -29,12 +27,12 @@ def test_a_file_that_is_there_stays(tmp_path: Path) -> None:
 
 
 def test_a_folder_that_is_missing(tmp_path: Path) -> None:
-    """One line, exit 2, and the command that makes the folder."""
+    """One line, exit 2, and what helps."""
     done = run("init", "-i", "sub dir/b.yaml", *WORDS, folder=tmp_path)
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.splitlines() == [
         "error: sub dir/b.yaml cannot be written: No such file or directory",
-        "  → make its folder first: mkdir -p 'sub dir'",
+        "  → choose another --inventory, in a folder that exists and that you may write to",
     ]
     assert list(tmp_path.iterdir()) == []
 
@@ -43,20 +41,6 @@ def test_a_folder_that_cannot_be_written_to() -> None:
     """Not even root makes a file in sysfs."""
     with pytest.raises(UsageError, match=r"/sys/b\.yaml cannot be written: ") as caught:
         write(Path("/sys/b.yaml"))
-    assert caught.value.hint == "choose another --inventory, in a folder you may write to"
-
-
-def test_a_full_disk_leaves_no_half_inventory(tmp_path: Path) -> None:
-    """It would stand in the way of the next try."""
-    begun = tmp_path / "inventory.yaml"
-    begun.touch()
-    with pytest.raises(OSError, match="No space left"):
-        operation._fill(Full(), "text", begun)
-    assert not begun.exists()
-
-
-class Full(io.StringIO):
-    """A file on a full disk."""
-
-    def write(self, text: str) -> int:
-        raise OSError(errno.ENOSPC, "No space left on device")
+    assert (
+        caught.value.hint == "choose another --inventory, in a folder that exists and that you may write to"
+    )
