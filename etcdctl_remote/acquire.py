@@ -23,6 +23,7 @@ from .desired.etcd import release as names
 from .desired.inventory.encoding import as_ascii
 from .desired.inventory.model import ReleaseSpec, Version
 from .errors import Failed, Problem, UsageError
+from .quantities import size
 from .secret import Login
 
 CHUNK = 1 << 20
@@ -225,18 +226,14 @@ def _download(source: _Source, say: Say) -> Archive:
 def _copy(source: _Source, file: IO[bytes], say: Say) -> None:
     """Write the mirror's answer into a file, and say every few seconds how far it is."""
     with _open(source.url, source.login) as answer:
-        size, told = answer.length, time.monotonic()
+        length, told = answer.length, time.monotonic()
         while piece := answer.read1(CHUNK):
             file.write(piece)
             if time.monotonic() - told > NEWS:
                 told = time.monotonic()
-                say(f"{source.path.name}: {_mib(file.tell())}{f' of {_mib(size)}' if size else ''}")
-        if size is not None and file.tell() < size:
-            raise http.client.IncompleteRead(b"", size - file.tell())
-
-
-def _mib(size: int) -> str:
-    return f"{size / 2**20:.1f} MiB"
+                say(f"{source.path.name}: {size(file.tell())}{f' of {size(length)}' if length else ''}")
+        if length is not None and file.tell() < length:
+            raise http.client.IncompleteRead(b"", length - file.tell())
 
 
 def _open(url: str, login: Login | None, timeout: float = TIMEOUT) -> http.client.HTTPResponse:

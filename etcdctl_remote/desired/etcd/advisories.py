@@ -7,7 +7,7 @@ threads of etcd-io/etcd.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 
 from ..inventory.model import Version
@@ -265,11 +265,8 @@ class Hit:
 
 def hitting(running: Mapping[str, Version]) -> tuple[Hit, ...]:
     """List what concerns the releases that run, by node: security first."""
-    return tuple(_hits(running, sorted(ADVISORIES, key=lambda each: not each.security)))
-
-
-def _hits(running: Mapping[str, Version], known: Iterable[Advisory]) -> Iterable[Hit]:
-    for advisory in known:
-        nodes = tuple(name for name, version in sorted(running.items()) if advisory.hits(version))
-        if nodes:
-            yield Hit(advisory, nodes, advisory.way_out(min(running[name] for name in nodes)))
+    found = []
+    for advisory in sorted(ADVISORIES, key=lambda each: not each.security):
+        if nodes := tuple(name for name, version in sorted(running.items()) if advisory.hits(version)):
+            found.append(Hit(advisory, nodes, advisory.way_out(min(running[name] for name in nodes))))
+    return tuple(found)

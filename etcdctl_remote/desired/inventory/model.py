@@ -9,15 +9,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
-from functools import total_ordering
 from pathlib import Path
 from typing import Literal
 
 from ...secret import Login, parted
 
 
-@total_ordering
-@dataclass(frozen=True)
+@dataclass(frozen=True, order=True)
 class Version:
     """An etcd release, ordered as numbers: 3.10.0 is newer than 3.9.0."""
 
@@ -42,9 +40,6 @@ class Version:
     def line(self) -> str:
         """The minor line, `3.6` for 3.6.14."""
         return f"{self.major}.{self.minor}"
-
-    def __lt__(self, other: Version) -> bool:
-        return (self.major, self.minor, self.patch) < (other.major, other.minor, other.patch)
 
     def __str__(self) -> str:
         return f"{self.major}.{self.minor}.{self.patch}"

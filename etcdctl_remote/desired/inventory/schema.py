@@ -17,8 +17,6 @@ from . import places, words
 from .durations import parse_duration
 from .model import CaKeySpec, KeepSpec, PathsSpec, PkiSpec, PortsSpec, ReleaseSpec, SshSpec
 
-STRICT = ConfigDict(extra="forbid", frozen=True, strict=True)
-
 
 def _listed(value: object) -> object:
     """Take one jump host, or `none`, for a list of hops."""
@@ -110,10 +108,14 @@ Service = Annotated[
 ]
 
 
-class Ssh(BaseModel):
-    """How the hosts are reached; what is not said comes from your OpenSSH configuration."""
+class Section(BaseModel):
+    """A map of the inventory: no unknown keys, and no conversion of types."""
 
-    model_config = STRICT
+    model_config = ConfigDict(extra="forbid", frozen=True, strict=True)
+
+
+class Ssh(Section):
+    """How the hosts are reached; what is not said comes from your OpenSSH configuration."""
 
     user: Login | None = Field(None, description="login name")
     port: Port | None = Field(None, description="TCP port of sshd")
@@ -126,10 +128,8 @@ class Ssh(BaseModel):
     timeout: Seconds = Field(SshSpec().timeout, description="seconds for connecting, and for the login")
 
 
-class Release(BaseModel):
+class Release(Section):
     """Where the etcd archive comes from; its checksum is always verified."""
-
-    model_config = STRICT
 
     url: Url = Field(
         ReleaseSpec().url, description="the official layout or a mirror of it; http needs `sha256`"
@@ -142,10 +142,8 @@ class Release(BaseModel):
     )
 
 
-class Node(BaseModel):
+class Node(Section):
     """One member of the cluster."""
-
-    model_config = STRICT
 
     address: Address | None = Field(None, description="what etcd binds and advertises, IPv4 or IPv6")
     interface: Interface | None = Field(
@@ -165,10 +163,8 @@ class Node(BaseModel):
 Member = Annotated[Node, BeforeValidator(_mapped, json_schema_input_type=Address | Node)]
 
 
-class Paths(BaseModel):
+class Paths(Section):
     """Where things live on the nodes."""
-
-    model_config = STRICT
 
     bin: RemotePath = Field(PathsSpec().bin, description="symbolic links to the programs")
     config: OwnPath = Field(PathsSpec().config, description="certificates and etcdctl.env")
@@ -176,10 +172,8 @@ class Paths(BaseModel):
     wal: OwnPath | None = Field(None, description="the write-ahead log on a disk of its own")
 
 
-class Ports(BaseModel):
+class Ports(Section):
     """TCP ports, the same on every node."""
-
-    model_config = STRICT
 
     client: Port = Field(PortsSpec().client, description="clients")
     peer: Port = Field(PortsSpec().peer, description="members among themselves")
@@ -188,10 +182,8 @@ class Ports(BaseModel):
     )
 
 
-class CaKey(BaseModel):
+class CaKey(Section):
     """How the CA keys lie on this computer: `age` files, or in the clear for their owner only."""
-
-    model_config = STRICT
 
     protect: Literal["none", "passphrase", "age"] = Field(
         CaKeySpec().protect, description="what opens a CA key: nothing, a passphrase, an age identity"
@@ -207,10 +199,8 @@ class CaKey(BaseModel):
     )
 
 
-class External(BaseModel):
+class External(Section):
     """A CA whose key is not on this computer."""
-
-    model_config = STRICT
 
     trust: LocalPath = Field(description="PEM file of the root CA that clients and servers trust")
     peer_trust: LocalPath | None = Field(None, description="the same for peers, with `peer_ca: separate`")
@@ -223,10 +213,8 @@ class External(BaseModel):
     peer_command: Argv | None = Field(None, description="for peer certificates, if it is another one")
 
 
-class Pki(BaseModel):
+class Pki(Section):
     """What certificates look like."""
-
-    model_config = STRICT
 
     peer_ca: Literal["separate", "same"] = Field(
         PkiSpec().peer_ca, description="separate: a client certificate cannot speak raft"
@@ -243,10 +231,8 @@ class Pki(BaseModel):
     external: External | None = Field(None, description="who signs, if no CA key is on this computer")
 
 
-class Keep(BaseModel):
+class Keep(Section):
     """Which backups `backup.prune` leaves: the newest of each of so many periods, and the last ones."""
-
-    model_config = STRICT
 
     last: Count = Field(KeepSpec().last, description="so many of the newest")
     hourly: Count = Field(KeepSpec().hourly, description="one of each of so many hours")
@@ -255,10 +241,8 @@ class Keep(BaseModel):
     monthly: Count = Field(KeepSpec().monthly, description="one of each of so many months")
 
 
-class Backup(BaseModel):
+class Backup(Section):
     """Where backups of the cluster's data go, who can read them, and which ones stay."""
-
-    model_config = STRICT
 
     to: Places = Field(
         ["backups"], description="one place or several: a folder, sftp://, s3://, gs://, az://"
@@ -274,10 +258,8 @@ class Backup(BaseModel):
     max_age: Span = Field("24h", description="how old the newest drilled backup may be: 90m, 24h, 7d")
 
 
-class Inventory(BaseModel):
+class Inventory(Section):
     """An etcd cluster, as `etcdctl-remote` deploys and keeps it."""
-
-    model_config = STRICT
 
     cluster: Name = Field(description="the cluster's name: certificates, journal, token")
     version: Release_ = Field(description='etcd release, in quotes: "3.6.14"')
