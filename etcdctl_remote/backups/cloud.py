@@ -195,7 +195,7 @@ class Bucket:
 
         found = (fleet or Fleet({})).spread({"": ask}, lambda each: each())[""]
         if isinstance(found, BaseError | OSError):
-            raise told(f"{self.url}: {what}", found, self._options.get("endpoint", "")) from found
+            raise told(f"{self.url}: {what}", found) from found
         if isinstance(found, Exception):
             raise found
         return found

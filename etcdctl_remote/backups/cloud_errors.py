@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import ipaddress
 import re
-from urllib.parse import urlsplit
 
 from ..errors import Failed, Problem, Refused, Unreachable, UsageError
 
@@ -13,16 +11,11 @@ _WHO = ["InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidT
 """What a store answers where it does not believe who we are."""
 _SUMS = re.compile(r"Content-MD5|x-amz-(?:sdk-)?checksum-", re.I)
 _CERTIFICATE = re.compile(r"InvalidCertificate\(\s*(?:Other\(\s*OtherError\(\s*)?(\w+)")
-_UNFIT = {
-    "CaUsedAsEndEntity": "it is that of a CA (CA:TRUE), which may sign others and is none for a server",
-    "UnsupportedCertVersion": "it is of version 1, which has no names of servers",
-    "NotValidForName": "its subjectAltName does not have {host}; a common name alone does not count",
-    "EkuError": "its extended key usage is not that of a server",
-    "InvalidPurpose": "its extended key usage is not that of a server",
-}
-"""Why the library takes no such certificate, though curl may: it holds to newer rules than OpenSSL."""
-_UNKNOWN = {"UnknownIssuer": "nobody whom this computer trusts has signed it"}
-_DATED = {"Expired": "it has expired", "NotValidYet": "it is not valid yet, or the clock here is wrong"}
+_ACCEPTED = (
+    "the store needs a server's certificate of version 3 that is valid now, with CA:FALSE, and with its host in "
+    "subjectAltName; for s3://, `export AWS_CA_BUNDLE=FILE` names its CA, or itself if it is self-signed"
+)
+"""What the library asks of a certificate: its rules are stricter than those of OpenSSL and curl."""
 
 
 class Missing(Failed):
@@ -34,13 +27,14 @@ def wants_sums(error: Exception) -> bool:
     return _SUMS.search(str(error)) is not None
 
 
-def told(what: str, error: Exception, endpoint: str = "") -> Problem:
-    """Put into a sentence what the library says in a page; `endpoint` is the address of a store that speaks like S3."""
+def told(what: str, error: Exception) -> Problem:
+    """Put into a sentence what the library says in a page."""
     from obstore.exceptions import PermissionDeniedError, UnauthenticatedError
 
     page = str(error)
     if bad := _CERTIFICATE.search(page):
-        return _untrusted(what, bad[1].removesuffix("Context"), endpoint)
+        code = bad[1].removesuffix("Context")
+        return Unreachable(f"{what}: its certificate is not accepted: {code}", _ACCEPTED)
     said = f"{what}: {_reason(page)}"
     if isinstance(error, FileNotFoundError):
         return Missing(said)
@@ -61,29 +55,3 @@ def _reason(page: str) -> str:
         return f"{answer[1]}: {answer[2]}"
     inner = re.findall(r'(?:message|error): "([^"]+)"', page)
     return inner[-1] if inner else page.partition("\n")[0].rpartition(" - ")[2]
-
-
-def _untrusted(what: str, code: str, endpoint: str) -> Unreachable:
-    """Say what is wrong with a server's certificate, and how one is made that is taken."""
-    host = urlsplit(endpoint).hostname or ""
-    why = (_UNFIT | _UNKNOWN | _DATED).get(code, "").format(host=host or "that name")
-    way = "see the address, and what answers there"
-    if code in _UNKNOWN and endpoint:
-        way = "name the file of its CA, or of itself if it has signed itself: `export AWS_CA_BUNDLE=FILE`"
-    elif code in _UNFIT and endpoint:
-        way = f"where it runs, beside its private.key: `{_making(host)}`; then name that public.crt here by AWS_CA_BUNDLE"
-    elif code in _DATED:
-        way = "see `date` here, and have the certificate renewed"
-    return Unreachable(f"{what}: its certificate is not accepted: {code}{why and f': {why}'}", way)
-
-
-def _making(host: str) -> str:
-    """Spell the command that makes a certificate which signs itself and is a server's."""
-    try:
-        kind = f"IP:{ipaddress.ip_address(host)}"
-    except ValueError:
-        kind = f"DNS:{host}"
-    return (
-        f"openssl req -x509 -new -key private.key -days 3650 -subj /CN={host} -addext subjectAltName={kind} "
-        "-addext basicConstraints=critical,CA:FALSE -out public.crt"
-    )

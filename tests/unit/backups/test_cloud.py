@@ -23,6 +23,7 @@ from etcdctl_remote.errors import Failed, Problem, Refused, Unreachable, UsageEr
 from tests.unit.pki import openssl
 
 S3 = parse("s3://backups/etcd")
+PAGE = Path(__file__).parents[3] / "docs" / "backup-stores.md"
 
 
 @pytest.fixture(autouse=True)
@@ -160,17 +161,17 @@ def test_a_store_with_a_certificate_of_ones_own(tmp_path: Path, monkeypatch: pyt
     [
         (
             "subjectAltName=IP:127.0.0.1\nbasicConstraints=critical,CA:TRUE\n",
-            "CaUsedAsEndEntity: it is that of a CA",
+            "CaUsedAsEndEntity",
         ),
-        ("basicConstraints=CA:FALSE\n", r"NotValidForName: its subjectAltName does not have 127\.0\.0\.1"),
-        ("", "UnsupportedCertVersion: it is of version 1"),
+        ("basicConstraints=CA:FALSE\n", "NotValidForName"),
+        ("", "UnsupportedCertVersion"),
     ],
 )
 @pytest.mark.usefixtures("keys")
 def test_a_certificate_that_signed_itself(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, extensions: str, why: str
 ) -> None:
-    """curl takes each of them by the same file: here it is told what is wrong, and the command makes one that is taken."""
+    """curl takes each of them: here the cause is named, and the documented command makes one that is taken."""
     made = openssl.root(tmp_path, "127.0.0.1", extensions=extensions)
     if not extensions:
         csr = openssl.openssl("req", "-new", "-key", made.key, "-subj", "/CN=127.0.0.1")
@@ -179,7 +180,11 @@ def test_a_certificate_that_signed_itself(
     with serving(made.certificate, made.key) as bucket, pytest.raises(Unreachable, match=why) as caught:
         bucket.remove("one")
     made.key.rename(tmp_path / "private.key")
-    subprocess.run(caught.value.hint.split("`")[1], shell=True, check=True, cwd=tmp_path)  # noqa: S602 (our own words)
+    assert "CA:FALSE, and with its host in subjectAltName" in caught.value.hint
+    (command,) = [line.strip() for line in PAGE.read_text().splitlines() if "openssl req -x509 -new" in line]
+    subprocess.run(
+        command.replace("DNS:", "IP:").replace("HOST", "127.0.0.1").split(), check=True, cwd=tmp_path
+    )
     monkeypatch.setenv("AWS_CA_BUNDLE", str(tmp_path / "public.crt"))
     with serving(tmp_path / "public.crt", tmp_path / "private.key") as bucket:
         bucket.remove("one")
