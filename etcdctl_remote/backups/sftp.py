@@ -91,9 +91,7 @@ class SftpFolder:
         """Write beside, have it hashed there, then rename: which never replaces a file."""
         path, half = (posixpath.join(self.folder, each) for each in (name, part_of(name)))
         if server.size(path) is not None:
-            if self._sum(server, path) != sha256_of(source):
-                raise taken(self.url, name)
-            return
+            raise taken(self.url, name)
         self._make(server)
         with source.open("rb") as file:
             server.write(half, file, sent)
