@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 import tempfile
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -21,8 +21,6 @@ from .manifest import LARGEST, PKI, STAMP, SUFFIX, Manifest, NoManifest, name_of
 from .provenance import Provenance
 from .store import Store, at_most
 
-LOOKS = 5
-"""How often a store is read where others change it meanwhile."""
 TRIED = 10
 """How many manifests of one backup are read to find one that is ours: anybody may lay any number of them there."""
 _MANIFEST = r"(?:\.[0-9]{1,9})?\.json"
@@ -54,7 +52,10 @@ class Listing:
 def look(store: Store, cluster: str, by: Provenance | None = None) -> Listing:
     """Read what a store holds of a cluster; Failed or Unreachable if it does not answer."""
     by = by or Provenance()
-    files, answers = _read(store, cluster, by)
+    sizes = store.sizes()
+    files = _by_backup(sizes, cluster)
+    here = {backup: backup for backup in files if backup in sizes}
+    answers = Fleet({}).spread(here, lambda backup: known(store, backup, files[backup], by))
     _refuse_mute(answers.values())
     found, unknown = [], {}
     for backup, answer in answers.items():
@@ -80,29 +81,11 @@ def _other(found: Manifest, backup: str, cluster: str) -> str:
     return ""
 
 
-Answer = Manifest | None | Exception
-
-
-def _read(store: Store, cluster: str, by: Provenance) -> tuple[dict[str, tuple[str, ...]], dict[str, Answer]]:
-    """Read the manifest of each backup that is there; anew where somebody replaced one meanwhile, or pruned."""
-    sizes = store.sizes()
-    for _ in range(LOOKS):
-        found = _by_backup(sizes, cluster)
-        here = {backup: (backup, names) for backup, names in found.items() if backup in sizes}
-        answers: dict[str, Answer] = dict(Fleet({}).spread(here, lambda each: known(store, *each, by)))
-        if not any(isinstance(answer, Exception) for answer in answers.values()):
-            break
-        before, sizes = sizes, store.sizes()
-        if before.keys() <= sizes.keys():
-            break
-    return found, answers
-
-
-def _refuse_mute(answers: Iterable[Answer]) -> None:
+def _refuse_mute(answers: Collection[Manifest | Exception | None]) -> None:
     """Raise where a store does not answer: it is no store of damaged backups. One file that it does not give is told."""
     lost = [each for each in answers if isinstance(each, Exception) and not isinstance(each, NoManifest)]
     grave = [each for each in lost if isinstance(each, Unreachable) or not isinstance(each, Problem)]
-    if grave or (lost and len(lost) == len(list(answers))):
+    if grave or (lost and len(lost) == len(answers)):
         raise (grave or lost)[0]
 
 

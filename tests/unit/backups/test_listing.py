@@ -84,7 +84,7 @@ class Busy(Folder):
     """A store where others are at work: a manifest is replaced between the list and the look."""
 
     def get(self, name: str, into: Path, sent: Sent) -> None:
-        if (self.path / f"{manifest().name}.json").exists():
+        if name == f"{manifest().name}.json":
             note(Folder(self.path), manifest(drilled=False))
         super().get(name, into, sent)
 
@@ -97,9 +97,14 @@ class Silent(Folder):
 
 
 def test_what_changes_while_it_is_read(folder: Folder) -> None:
-    """It is read anew; a store that does not give what it has is no store of damaged backups."""
-    store(folder, manifest())
-    assert look(Busy(folder.path), "demo").manifests == (manifest(drilled=False),)
+    """The backup is named and passed over for this once; a store that gives nothing is no store of damaged backups."""
+    older = manifest(NOW - HOUR)
+    for each in (older, manifest()):
+        store(folder, each)
+    found = look(Busy(folder.path), "demo")
+    assert found.manifests == (older,)
+    assert "cannot be read" in found.unknown[manifest().name]
+    assert look(folder, "demo").manifests == (manifest(drilled=False), older)
     with pytest.raises(Failed, match="cannot be fetched"):
         look(Silent(folder.path), "demo")
 
