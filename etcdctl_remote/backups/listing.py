@@ -40,22 +40,13 @@ class Listing:
     doubts: Mapping[str, str] = field(default_factory=dict)
     """Why nothing proves who made a backup, for each of which that is so."""
 
-    @property
-    def orphans(self) -> tuple[str, ...]:
-        """Manifests whose backup is gone: a run died while it deleted the two."""
-        here = {each.name for each in self.manifests} | set(self.unknown)
-        return tuple(
-            name for backup, names in self.manifest_files.items() if backup not in here for name in names
-        )
-
 
 def look(store: Store, cluster: str, by: Provenance | None = None) -> Listing:
     """Read what a store holds of a cluster; Failed or Unreachable if it does not answer."""
     by = by or Provenance()
-    sizes = store.sizes()
-    files = _by_backup(sizes, cluster)
-    here = {backup: backup for backup in files if backup in sizes}
-    answers = Fleet({}).spread(here, lambda backup: known(store, backup, files[backup], by))
+    files = _by_backup(store.sizes(), cluster)
+    backups = {name: name for name in files}
+    answers = Fleet({}).spread(backups, lambda name: known(store, name, files[name], by))
     _refuse_mute(answers.values())
     found, unknown = [], {}
     for backup, answer in answers.items():
@@ -140,7 +131,7 @@ def _by_backup(sizes: Mapping[str, int], cluster: str) -> dict[str, tuple[str, .
     for name in sizes:
         if match := ours.fullmatch(name):
             found.setdefault(match[1], []).extend([name] if match[2] else [])
-    return {backup: tuple(sorted(names, key=_number)) for backup, names in found.items()}
+    return {backup: tuple(sorted(names, key=_number)) for backup, names in found.items() if backup in sizes}
 
 
 def _number(name: str) -> int:

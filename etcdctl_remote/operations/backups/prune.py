@@ -47,7 +47,7 @@ def staying(report: Report) -> Iterator[str]:
 
 
 def _emptied(store: Store, place: Place, tell: Listener) -> Iterator[Manifest]:
-    """Delete the keys beside a backup, the backup, then its manifest: the next run does what is left."""
+    """Delete the keys beside a backup, the backup, then its manifest: after a kill the next run finds all data."""
     for backup in place.going:
         step, began = f"delete {backup.name}", time.monotonic()
         tell(StepStarted(store.url, step))
@@ -59,5 +59,3 @@ def _emptied(store: Store, place: Place, tell: Listener) -> Iterator[Manifest]:
             raise
         tell(StepDone(store.url, step, time.monotonic() - began))
         yield backup
-    for name in place.listing.orphans:
-        store.remove(name)

@@ -32,7 +32,7 @@ def test_backups_of_one_cluster_the_newest_first(folder: Folder) -> None:
     found = look(folder, "demo")
     assert found.manifests == (new, old)
     assert found.manifest_files == {each.name: (f"{each.name}.json",) for each in (old, new)}
-    assert (found.unknown, found.orphans) == ({}, ())
+    assert found.unknown == {}
     assert look(Folder(folder.path / "none"), "demo").manifests == ()
 
 
@@ -114,7 +114,7 @@ def test_manifests_without_their_backup(folder: Folder) -> None:
     store(folder, manifest())
     (folder.path / manifest().name).unlink()
     found = look(folder, "demo")
-    assert (found.manifests, found.orphans) == ((), (f"{manifest().name}.json",))
+    assert (found.manifests, found.unknown) == ((), {})
 
 
 def test_a_store_that_does_not_answer(tmp_path: Path) -> None:

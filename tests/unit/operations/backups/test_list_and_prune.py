@@ -162,12 +162,12 @@ def test_a_place_that_refuses_does_not_keep_the_others(full: Folder, tmp_path: P
     assert len(look_at(locked).places[0].verdicts) == 3
 
 
-def test_a_killed_run_is_completed(full: Folder) -> None:
-    """It had deleted a backup, and not yet its manifest."""
+def test_a_manifest_without_its_backup_stays(full: Folder) -> None:
+    """A killed run had deleted a backup, and not yet its manifest: that is no backup, and is left alone."""
     oldest = manifest(NOW - 4 * HOUR).name
     full.remove(oldest)
     pruned(full, keep=KeepSpec())
-    assert not [name for name in names(full) if name.startswith(oldest)]
+    assert [name for name in names(full) if name.startswith(oldest)] == [f"{oldest}.json"]
     assert len(look_at(full).places[0].verdicts) == 4
 
 
@@ -194,7 +194,7 @@ def test_keys_of_a_cluster_do_not_stay_alone(full: Folder, removed: int) -> None
     with pytest.raises(KeyboardInterrupt):
         pruned(Dying(full.path, left=removed))
     pruned(full)
-    assert not [name for name in names(full) if name.startswith(old.name)]
+    assert names(full).isdisjoint({old.name, pki_of(old.name)})
 
 
 def test_a_manifest_that_names_a_file_of_ours(full: Folder, tmp_path: Path) -> None:
