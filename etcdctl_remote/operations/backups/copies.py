@@ -19,7 +19,6 @@ from ...backups.provenance import Provenance
 from ...backups.store import Store
 from ...desired.inventory.places import copying, is_address
 from ...errors import Failed, Problem, Refused, UsageError, bare, unchanged
-from ...plan.steps.snapshot import Damaged
 
 CHANGED = "nothing was changed"
 SHOWN = 5
@@ -33,9 +32,10 @@ class Copy:
     store: Store
     name: str
     size: int
+    """Bytes that are fetched at most: no more than its manifest says."""
     manifest: Manifest | None = None
     problem: Problem | None = None
-    """Why it is not fetched: its manifest says nothing, or speaks of a smaller file."""
+    """Why it is not fetched: its manifest cannot be read."""
     doubt: str = ""
     """Why nothing proves who made it; empty if something does."""
 
@@ -265,19 +265,8 @@ def _copy(store: Store, there: Mapping[str, int], name: str, by: Provenance) -> 
     except Problem as problem:
         return Copy(store, name, there[name], problem=problem, doubt="its manifest cannot be read")
     doubt = by.doubt(found) if found else "it has no manifest"
-    return Copy(store, name, there[name], found, _larger(found, there[name]) if found else None, doubt)
-
-
-def _larger(found: Manifest, size: int) -> Damaged | None:
-    """Say that a file is larger than the one that was stored: there may be no end to it."""
-    if size <= found.stored_size:
-        return None
-    return unchanged(
-        Damaged(
-            f"{found.name} is not what was stored: it has {size} bytes, and had {found.stored_size}",
-            "take another backup: `backup.list`",
-        )
-    )
+    size = min(there[name], found.stored_size) if found else there[name]
+    return Copy(store, name, size, found, doubt=doubt)
 
 
 def _manifest(store: Store, there: Collection[str], name: str, by: Provenance) -> Manifest | None:

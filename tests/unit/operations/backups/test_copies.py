@@ -191,14 +191,14 @@ def test_the_certificates_are_covered(
 
 
 def test_a_file_that_has_grown(cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]) -> None:
-    """It is not fetched at all, whatever room there is; another store has it as it was."""
+    """The fetch ends at the size in its manifest, whatever room there is; another store has it as it was."""
     known = ours(stores[0], manifest(), signer)
     ours(stores[1], manifest(), signer)
     with (stores[0].path / known.name).open("r+b") as file:
         file.truncate(1 << 40)
     found = take(cluster, *stores)
     assert found.path.read_bytes() == content(known)
-    assert f"has {1 << 40} bytes, and had {known.size}" in found.passed[0]
+    assert f"is larger than it should be: more than {known.size} B came" in found.passed[0]
 
 
 def test_nothing_that_could_be_restored(
