@@ -96,7 +96,7 @@ class Catalog:
     untried: dict[str, str] = field(default_factory=dict)
     """What may be a backup, and why it does not count as one."""
     ahead: dict[str, str] = field(default_factory=dict)
-    """What claims to be taken in the future. It counts if it is ours, as the clock here may be behind; or if nothing is."""
+    """What claims to be taken in the future. It counts all the same: the clock here may be behind."""
 
     @property
     def newest(self) -> str:
@@ -160,9 +160,6 @@ def _seen(stores: Sequence[Store], cluster: str, now: datetime, by: Provenance) 
                 seen.drilled[each.name] = each
             else:
                 seen.untried[each.name] = _untried(each)
-    for name in seen.ahead.keys() - seen.ours if seen.ours else ():
-        del seen.known[name]
-        seen.drilled.pop(name, None)
     return seen
 
 
@@ -199,9 +196,6 @@ def _passed_over(seen: Catalog, newest: str) -> Iterator[str]:
     yield from some(f"{name} is newer, and was not taken: {why}" for name, why in seen.newer(newest).items())
     if newest in seen.ahead:
         yield f"{newest}: {seen.ahead[newest]}"
-    yield from some(
-        f"{name} was not taken: {why}" for name, why in seen.ahead.items() if name not in seen.known
-    )
     yield from some(seen.misdated(newest))
 
 

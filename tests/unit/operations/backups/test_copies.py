@@ -204,18 +204,29 @@ def test_a_file_that_has_grown(cluster: ClusterSpec, signer: Signer, stores: tup
 def test_nothing_that_could_be_restored(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
-    """One of ours that failed is none; a future date of a forged one is no reason either."""
+    """One of ours that failed is none."""
     ours(stores[0], manifest(drilled=False), signer)
-    put(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
     with pytest.raises(Refused, match="no store has a backup of demo that could be restored"):
         take(cluster, *stores)
+
+
+@pytest.mark.parametrize("drilled", [True, False])
+def test_an_unproven_one_with_a_future_date(
+    cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder], drilled: bool
+) -> None:
+    """It is never taken as the latest: the operator has to choose, whether or not one of ours could be restored."""
+    known = ours(stores[0], manifest(drilled=drilled), signer)
+    ahead = put(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
+    with pytest.raises(Refused, match=ahead.name) as caught:
+        take(cluster, *stores)
+    assert f"`restore --from {ahead.name}`" in caught.value.hint
+    assert (f"`restore --from {known.name}`" in caught.value.hint) is drilled
 
 
 def test_a_clock_that_is_behind(cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]) -> None:
     """All but an old one seem to be of the future: the last is taken where the journal has them, and else it asks."""
     now = datetime.now(UTC).replace(microsecond=0)
     made = [ours(stores[0], manifest(now + at * HOUR), signer) for at in (-9000, 1, 2)]
-    forged = put(stores[1], manifest(now + 3 * HOUR))
     with pytest.raises(Refused, match=f"{made[-1].name} may be the newest, or not: it says") as caught:
         take(cluster, *stores)
     assert f"`restore --from {made[-1].name}` takes it" in caught.value.hint
@@ -225,6 +236,5 @@ def test_a_clock_that_is_behind(cluster: ClusterSpec, signer: Signer, stores: tu
         journal(BackedUp(each.name, each.stored_sha256, each.sum))
     found = take(cluster, *stores)
     assert found.manifest == made[-1]
-    assert [name in said for name, said in zip((made[-1].name, forged.name), found.passed, strict=True)] == [
-        True
-    ] * 2
+    (said,) = found.passed
+    assert said.startswith(f"{made[-1].name}: it says that it was taken at")
