@@ -79,12 +79,6 @@ def _said(report: Report, place: Place) -> Iterator[Cell]:
     for each in place.verdicts:
         if each.ahead:
             yield Cell(f"does not count: {each.manifest.name}: {each.ahead}", "yellow")
-    if place.rivals:
-        dated, higher = place.rivals
-        told = (
-            f"{dated} has the later date, and {higher} the higher revision: `latest` asks which is the newest"
-        )
-        yield Cell(told, "yellow")
     yield Cell(verdict(report, place), "red" if report.late(place) else "green")
 
 

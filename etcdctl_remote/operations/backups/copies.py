@@ -133,12 +133,6 @@ class Catalog:
             if (other not in older if other in self.known else other > name)
         }
 
-    def misdated(self, name: str) -> Iterator[str]:
-        """Say of which a later date is wrong: they were made before this one."""
-        for other in self.order[self.order.index(name) + 1 :]:
-            if other > name and other in self.drilled:
-                yield f"{other} was not taken: it was made before {name}, so a clock was wrong when it was dated"
-
 
 def _seen(stores: Sequence[Store], cluster: str, now: datetime, by: Provenance) -> Catalog:
     seen = Catalog(by.made)
@@ -196,7 +190,6 @@ def _passed_over(seen: Catalog, newest: str) -> Iterator[str]:
     yield from some(f"{name} is newer, and was not taken: {why}" for name, why in seen.newer(newest).items())
     if newest in seen.ahead:
         yield f"{newest}: {seen.ahead[newest]}"
-    yield from some(seen.misdated(newest))
 
 
 def _none_drilled(seen: Catalog, cluster: str) -> Refused:

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 from pathlib import Path
 
 from ...backups.listing import Listing, look
 from ...backups.manifest import Manifest
-from ...backups.order import newest_first
 from ...backups.provenance import read_provenance
 from ...backups.retention import Verdict, judge
 from ...backups.store import Store
@@ -41,8 +40,6 @@ class Place:
     problem: Problem | None = None
     strange: frozenset[str] = frozenset()
     """The backups that count for nothing here, as our key has not signed them; none where there is no key."""
-    rivals: tuple[str, ...] = ()
-    """Two of which either may be the newest: that by its date, and that by its revision."""
 
     @property
     def newest(self) -> Manifest | None:
@@ -98,20 +95,12 @@ def listed(cluster: ClusterSpec, stores: Iterable[Store], now: datetime) -> Repo
         if isinstance(found, Listing):
             strange = by.strange(found.doubts)
             verdicts = judge(found.manifests, cluster.backup.keep, now, strange, by.made)
-            places.append(
-                Place(url, found, verdicts, strange=strange, rivals=_rivals(verdicts, strange, by.made))
-            )
+            places.append(Place(url, found, verdicts, strange=strange))
         elif isinstance(found, Problem):
             places.append(Place(url, problem=found))
         else:
             raise found
     return Report(cluster.name, now, cluster.backup.max_age, tuple(places))
-
-
-def _rivals(verdicts: Iterable[Verdict], strange: Collection[str], made: Sequence[str]) -> tuple[str, ...]:
-    drilled = [each.manifest for each in verdicts if each.manifest.drilled and not each.ahead]
-    first = [newest_first(drilled, strange, made, by_revision=by)[:1] for by in (False, True)]
-    return tuple(each.name for (each,) in first) if first[0] != first[1] else ()
 
 
 def write_metrics(path: Path, report: Report) -> None:

@@ -96,15 +96,14 @@ def test_one_that_claims_to_be_taken_in_the_future(tmp_path: Path) -> None:
 
 
 def test_two_that_may_be_the_newest(tmp_path: Path) -> None:
-    """It is told before one has to restore: `latest` will ask."""
+    """The date says how old the newest is, and `backup.prune` keeps both."""
     folder, dated, higher = Folder(tmp_path / "backups"), manifest(NOW), manifest(NOW - HOUR)
     assert higher.content
     store(folder, dated)
     store(folder, replace(higher, content=replace(higher.content, revision=5000)))
     report = look_at(folder)
-    told = f"{dated.name} has the later date, and {higher.name} the higher revision: `latest` asks"
-    assert told in BackupsView(report).text(plain)
     assert report.places[0].drilled == dated
+    assert pruned(folder).deleted == ()
 
 
 def test_metrics(full: Folder, tmp_path: Path) -> None:

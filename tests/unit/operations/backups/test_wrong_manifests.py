@@ -79,7 +79,7 @@ def test_it_is_named_and_passed_over(damaged: tuple[Folder, Manifest], tmp_path:
 
 
 def test_the_latest_is_the_one_that_was_made_last(tmp_path: Path) -> None:
-    """The laptop's clock was two hours ahead when the older one was taken: that is said. Without the journal it asks."""
+    """The laptop's clock was two hours ahead when the older one was taken. Without the journal it asks."""
     folder = Folder(tmp_path / "backups")
     older, newer = manifest(NOW), manifest(NOW - timedelta(hours=1))
     assert newer.content
@@ -87,7 +87,6 @@ def test_the_latest_is_the_one_that_was_made_last(tmp_path: Path) -> None:
     store(folder, replace(newer, content=replace(newer.content, revision=5000)))
     found = latest([folder], "demo", datetime.now(UTC), Provenance(made=(older.name, newer.name)))
     assert found.found[0].name == newer.name
-    assert [f"{older.name} was not taken: it was made before" in line for line in found.passed] == [True]
     with pytest.raises(
         Refused, match=f"{older.name} has the later date, and {newer.name} the higher"
     ) as caught:
