@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import errno
-import fcntl
 import hashlib
 import os
 import re
+import tempfile
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from io import BufferedRandom
@@ -17,19 +18,16 @@ from ..errors import Failed, Refused
 PIECE = 1 << 20
 """Bytes that are read and written at a time."""
 PART = ".part"
+ABANDONED = 86400.0
+"""Seconds after which no run writes any more to a half file that has not changed."""
 FORBIDDEN = (errno.EACCES, errno.EPERM, errno.EROFS)
 _HALF = re.compile(r"\..+-[0-9]{8}T[0-9]{6}Z\.db.*\.part")
 """What a half written backup is called, or its manifest: nothing else that ends so is ours."""
 
 
-def part_of(name: str) -> str:
-    """Name the half of a file: hidden, and beside it."""
-    return f".{name}{PART}"
-
-
-def is_half(name: str) -> bool:
-    """Whether a name is that of a half written backup."""
-    return _HALF.fullmatch(name) is not None
+def is_abandoned(name: str, changed: float) -> bool:
+    """Whether a file is the half of a backup that a killed run left; `changed` is in seconds since 1970."""
+    return _HALF.fullmatch(name) is not None and changed < time.time() - ABANDONED
 
 
 @contextmanager
@@ -38,9 +36,10 @@ def writing(path: Path) -> Iterator[BufferedRandom]:
 
     Refused if something has that name; Failed if the disk does not take it: then nothing has.
     """
-    part = path.with_name(part_of(path.name))
     try:
-        with _begun(part) as file:
+        number, name = tempfile.mkstemp(PART, f".{path.name}.", path.parent)
+        part = Path(name)
+        with os.fdopen(number, "r+b") as file:
             try:
                 yield file
                 file.flush()
@@ -98,11 +97,11 @@ def sha256_of(path: Path) -> str:
 
 
 def sweep(folder: Path) -> None:
-    """Remove what killed runs left half written; whoever writes just now holds a lock on it."""
-    for part in [each for each in folder.iterdir() if is_half(each.name)]:
-        with suppress(OSError), part.open("r+b") as file:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            part.unlink()
+    """Remove what killed runs left half written."""
+    for each in folder.iterdir():
+        with suppress(OSError):
+            if is_abandoned(each.name, each.lstat().st_mtime):
+                each.unlink()
 
 
 def sync(folder: Path) -> None:
@@ -112,27 +111,6 @@ def sync(folder: Path) -> None:
         os.fsync(number)
     finally:
         os.close(number)
-
-
-def _begun(part: Path) -> BufferedRandom:
-    """Begin a half, or begin anew the one of a killed run."""
-    while True:
-        number = os.open(part, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o600)
-        file = os.fdopen(number, "r+b")
-        try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            file.close()
-            raise Refused(
-                f"{part.parent}: another run is writing {part.name} just now", "let it end"
-            ) from None
-        except OSError:  # a file system without locks: names carry a second, so hardly anybody meets there
-            pass
-        if os.fstat(number).st_nlink:  # else somebody swept it before we had the lock
-            os.fchmod(number, 0o600)
-            file.truncate()
-            return file
-        file.close()
 
 
 def _name(part: Path, path: Path) -> None:

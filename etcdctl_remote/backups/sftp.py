@@ -10,7 +10,6 @@ import posixpath
 import re
 import shlex
 import threading
-import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field
@@ -22,7 +21,7 @@ from ..desired.inventory.places import Place
 from ..errors import Failed, HostKeyRefused, LoginFailed, Unreachable
 from ..remote.ssh_config import route
 from ..secret import Secret
-from .atomic_file import is_half, part_of, sha256_of, taken, taking, told, writing
+from .atomic_file import PART, is_abandoned, sha256_of, taken, taking, told, writing
 from .store import Sent, listed
 
 if TYPE_CHECKING:
@@ -34,8 +33,6 @@ T = TypeVar("T")
 
 PAUSES = (0.5, 2.0, 5.0, 15.0)
 """Seconds before each new try after a cut."""
-FORGOTTEN = 86400.0
-"""Seconds after which nobody writes any more to a half file that has not changed."""
 HASHING = 600.0
 """Seconds that a server may take to hash a file before it has to give it back instead."""
 ANSWER = 1 << 16
@@ -89,7 +86,7 @@ class SftpFolder:
 
     def _put(self, server: Sftp, name: str, source: Path, sent: Sent) -> None:
         """Write beside, have it hashed there, then rename: which never replaces a file."""
-        path, half = (posixpath.join(self.folder, each) for each in (name, part_of(name)))
+        path, half = (posixpath.join(self.folder, each) for each in (name, f".{name}{PART}"))
         if server.size(path) is not None:
             raise taken(self.url, name)
         self._make(server)
@@ -106,7 +103,7 @@ class SftpFolder:
             server.make(self.folder)
             self.made = True
         for name, found in server.files(self.folder).items():
-            if is_half(name) and found.changed < time.time() - FORGOTTEN:
+            if is_abandoned(name, found.changed):
                 with suppress(OSError):
                     server.remove(posixpath.join(self.folder, name))
 

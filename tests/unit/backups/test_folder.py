@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import fcntl
 import os
 import subprocess
 from collections.abc import Iterator
@@ -80,19 +79,34 @@ def test_never_over_another_file(folder: Folder, source: Path, tmp_path: Path) -
 
 
 def test_halves_of_killed_runs_are_swept(folder: Folder, source: Path) -> None:
-    """Not the one that somebody writes just now, and no stranger's."""
+    """A day later: not one that a run may still write, and no stranger's. A half does not block its name."""
     folder.path.mkdir()
     dead, alive = (f".demo-2026121{day}T101500Z.db.age.part" for day in (8, 9))
     for name in (dead, alive, ".film.part", "film.part"):
         (folder.path / name).write_bytes(b"half")
-    with (folder.path / alive).open("rb") as held:
-        fcntl.flock(held, fcntl.LOCK_EX)
-        folder.put(NAME, source, nothing)
+    for name in (dead, ".film.part", "film.part"):
+        os.utime(folder.path / name, (0, 0))
+    folder.put(NAME, source, nothing)
     assert names(folder) == sorted([alive, ".film.part", "film.part", NAME])
     (folder.path / f".{NAME}.part").write_bytes(b"longer than what comes" * 200_000)
     folder.remove(NAME)
     folder.put(NAME, source, nothing)
     assert (folder.path / NAME).read_bytes() == source.read_bytes()
+
+
+def test_two_runs_write_one_name(folder: Folder, source: Path, tmp_path: Path) -> None:
+    """Each has a half of its own: the first to end gets the name, and the other is refused."""
+    other = tmp_path / "other"
+    other.write_bytes(b"other")
+
+    def meanwhile(count: int) -> None:
+        if NAME not in folder.sizes():
+            folder.put(NAME, other, nothing)
+
+    with pytest.raises(Refused, match="is there already"):
+        folder.put(NAME, source, meanwhile)
+    assert names(folder) == [NAME]
+    assert (folder.path / NAME).read_bytes() == b"other"
 
 
 def test_a_folder_we_make_in_a_repository_is_ignored_by_git(tmp_path: Path, source: Path) -> None:
