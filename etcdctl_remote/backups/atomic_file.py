@@ -14,6 +14,7 @@ from io import BufferedRandom
 from pathlib import Path
 
 from ..errors import Failed, Refused
+from ..pki.disk import Disk
 
 PIECE = 1 << 20
 """Bytes that are read and written at a time."""
@@ -47,7 +48,7 @@ def writing(path: Path) -> Iterator[BufferedRandom]:
                 _name(part, path)
             finally:
                 part.unlink(missing_ok=True)
-        sync(path.parent)
+        Disk().sync(path.parent)
     except FileExistsError as error:
         raise taken(str(path.parent), path.name) from error
     except OSError as error:
@@ -102,15 +103,6 @@ def sweep(folder: Path) -> None:
         with suppress(OSError):
             if is_abandoned(each.name, each.lstat().st_mtime):
                 each.unlink()
-
-
-def sync(folder: Path) -> None:
-    """Bring the entries of a directory to the disk."""
-    number = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(number)
-    finally:
-        os.close(number)
 
 
 def _name(part: Path, path: Path) -> None:

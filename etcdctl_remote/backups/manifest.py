@@ -20,7 +20,7 @@ from typing import Any
 
 from ..desired.inventory.words import NAME
 from ..errors import Failed
-from ..untrusted import MEMBER, RELEASE, SIGNED, line, number
+from ..untrusted import MEMBER, RELEASE, SHA256, SIGNED, line, number
 from . import fields
 
 PLAIN, FORMAT = 1, 2
@@ -45,7 +45,6 @@ _KEPT = (
 )
 """What every manifest says, whatever release has written it."""
 _FILE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,199}")
-_SUM = re.compile(r"[0-9a-f]{64}")
 _SIGNATURE = re.compile(r"[0-9a-f]{128}")
 
 
@@ -216,14 +215,14 @@ def _read(found: Mapping[str, Any]) -> Manifest:
         "version": fields.text("version", found["version"], RELEASE),
         "taken_at": fields.time(found["taken_at"]),
         "size": number(found["size"]),
-        "sha256": fields.text("sha256", found["sha256"], _SUM),
+        "sha256": fields.text("sha256", found["sha256"], SHA256),
         "stored_size": number(found["stored_size"]),
-        "stored_sha256": fields.text("stored_sha256", found["stored_sha256"], _SUM),
+        "stored_sha256": fields.text("stored_sha256", found["stored_sha256"], SHA256),
         "content": None if content is None else _content(content),
         "drills": tuple(map(_drill, fields.several(found["drills"])[-DRILLS:])),
         "seconds": fields.seconds(found.get("seconds", 0.0)),
         "pki": fields.either(found.get("pki", ""), "", pki_of(name)),
-        "pki_sha256": fields.text("pki_sha256", found.get("pki_sha256", ""), _SUM, empty=True),
+        "pki_sha256": fields.text("pki_sha256", found.get("pki_sha256", ""), SHA256, empty=True),
         "signature": fields.text("signature", found.get("signature", ""), _SIGNATURE, empty=True),
     }
     return Manifest(**{**found, **read})

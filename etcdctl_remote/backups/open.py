@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ..desired.inventory import places
 from ..desired.inventory.model import ClusterSpec
-from ..errors import UsageError, refuse_mistakes
+from ..errors import UsageError, collecting, refuse_mistakes
 from ..secret import Secret
 from .store import Store
 
@@ -23,10 +23,8 @@ def opened(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[Store, ...]:
     found: list[Store] = []
     wrong: list[UsageError] = []
     for text in cluster.backup.to:
-        try:
+        with collecting(wrong):
             found.append(store_of(text, cluster.source, ask))
-        except UsageError as error:
-            wrong.append(error)
     refuse_mistakes(wrong)
     return tuple(found)
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from datetime import datetime, timedelta
+from datetime import datetime
 
 from ..backups.on_nodes import OnNode
 from ..operations.backups.schedule import LATE, Shown, told
-from ..quantities import size
+from ..quantities import age, size
 from .tables import Cell, Table
 
 SHOWN = 3
@@ -67,27 +67,16 @@ def _verdict(found: Shown) -> Cell:
         return Cell("no node takes backups on its own: `backup.schedule`", "red")
     if found.newest is None:
         return Cell("no node that can be reached has a backup", "red")
-    age = f"the newest backup is {_age(found.at - found.newest)} old"
+    old = f"the newest backup is {age(found.at - found.newest)} old"
     if found.late:
         return Cell(
-            f"{age}: more than {LATE} intervals; `journalctl -u etcd-backup` on the nodes says why", "red"
+            f"{old}: more than {LATE} intervals; `journalctl -u etcd-backup` on the nodes says why", "red"
         )
-    return Cell(age, "green")
+    return Cell(old, "green")
 
 
 def _stamp(at: datetime | None) -> str:
     return f"{at:%Y-%m-%dT%H:%M:%SZ}" if at else "-"
-
-
-def _age(span: timedelta) -> str:
-    minutes = max(0, int(span.total_seconds() // 60))
-    return (
-        f"{minutes} min"
-        if minutes < 120
-        else f"{minutes // 60} h"
-        if minutes < 2880
-        else f"{minutes // 1440} days"
-    )
 
 
 def schedule_document(found: Shown) -> dict[str, object]:

@@ -19,13 +19,12 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from statistics import median
-from tempfile import TemporaryDirectory
 
 from ...backups import store as backups
 from ...backups.drill import Unrestorable
 from ...backups.manifest import APART, SUFFIX, Drill, Manifest, name_of, pki_of
 from ...backups.seal import SUFFIX as SEALED
-from ...backups.seal import seal, unseal
+from ...backups.seal import seal
 from ...backups.spool import refuse_full, write
 from ...desired.inventory.model import ClusterSpec, PathsSpec, Version
 from ...errors import Failed, Problem, Refused, UsageError
@@ -33,11 +32,12 @@ from ...observed import auth
 from ...observed.state import DENIAL, ClusterState, HostState
 from ...pki.archive import Archive, pack, tree
 from ...pki.disk import exclusive
-from ...pki.keyring import encrypt, identities
+from ...pki.keyring import decrypt, encrypt, identities
 from ...pki.store import Store
 from ...plan.board import LAG, board
 from ...plan.steps import snapshot
 from ...quantities import age
+from ...secret import Secret
 from ..progress import LAPTOP, Doing
 from ..session import Session
 from .drill import DrillSite, compared
@@ -138,17 +138,15 @@ def refuse_locked_out(cluster: ClusterSpec) -> None:
     if not cluster.backup.encrypt or identity is None or not identity.exists():
         return
     identities(identity)
-    with TemporaryDirectory() as folder:
-        plain = write(Path(folder) / "probe", b"probe")
-        seal(plain, plain.with_suffix(SEALED), cluster.backup.encrypt, lambda size: None)
-        try:
-            unseal(plain.with_suffix(SEALED), plain.with_suffix(".back"), identity, lambda size: None)
-        except UsageError as problem:
-            raise UsageError(
-                f"{identity} (`backup.identity`) does not open what is encrypted for `backup.encrypt`: nobody could restore "
-                "it with that; nothing was saved",
-                "name the identity of one of those recipients; leave `backup.identity` out where it is kept elsewhere",
-            ) from problem
+    probe = encrypt(Secret(b"probe"), cluster.backup.encrypt)
+    try:
+        decrypt(probe, "probe", identity)
+    except UsageError as problem:
+        raise UsageError(
+            f"{identity} (`backup.identity`) does not open what is encrypted for `backup.encrypt`: nobody could restore "
+            "it with that; nothing was saved",
+            "name the identity of one of those recipients; leave `backup.identity` out where it is kept elsewhere",
+        ) from problem
 
 
 def sealed_pki(cluster: ClusterSpec) -> bytes:
