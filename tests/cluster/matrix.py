@@ -211,6 +211,7 @@ def cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = N
             done, struck = _under(lab, task, fault, point)
         allowed = [0, *(() if fault is NONE else STOPPED), *([KILLED] if fault is KILLED_TOOL else ())]
         assert done.code in allowed, done
+        assert last_run(lab)[-1].get("code") != "bug", done
         seen, steps = _seen(lab, done), sum(entry["event"] == "done" for entry in last_run(lab))
         if fault is NONE:  # the canary's word to the operator
             told = [entry["lost"] for entry in last_run(lab) if entry["event"] == "canary"]
