@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import islice
 
 from ..errors import UsageError
 from ..plan.entries import Entry, Tell, entries, quiet
@@ -22,8 +23,6 @@ _OUTCOMES = {
 OLDER = "there are older runs: `--last N` lists more of them"
 SHOWN = 20
 """Runs that are listed unless asked otherwise."""
-_UNTOLD = '"event": "step"', '"event": "plan"'
-"""Two thirds of a journal, of which a list tells nothing."""
 _OTHERWISE = "undo", "ca"
 """Flags that make another task of one."""
 UNFINISHED = "unfinished"
@@ -47,70 +46,39 @@ class Run:
     entries: tuple[Entry, ...] = field(default=(), repr=False)
 
 
-def runs(lines: Iterable[str], tell: Tell = quiet, *, whole: bool = True) -> tuple[Run, ...]:
-    """Read a journal, oldest run first; without the runs' entries where they are not wanted `whole`."""
-    found: dict[str, _Tale] = {}
-    wanted = lines if whole else (line for line in lines if not any(event in line for event in _UNTOLD))
-    for entry in entries(wanted, tell):
-        found.setdefault(entry["run"], _Tale()).take(entry, whole=whole)
-    return tuple(tale.run(id) for id, tale in found.items())
-
-
-def newest(lines: Iterable[str], last: int, tell: Tell = quiet) -> tuple[tuple[Run, ...], bool]:
-    """Read the last runs from lines that come newest first, and say whether there are older ones.
-
-    No more is read than that takes. A run is as old as its first entry.
-    """
-    found: dict[str, _Tale] = {}
-    begun: list[str] = []
+def newest_first(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Run]:
+    """Read runs from a journal's lines, which come last line first. Only the runs under way are in memory."""
+    under_way: dict[str, list[Entry]] = {}
     for entry in entries(lines, tell):
-        if len(begun) == last:
-            return _in_order(found, begun), True
-        found.setdefault(entry["run"], _Tale()).take(entry, whole=False)
+        under_way.setdefault(entry["run"], []).append(entry)
         if entry["event"] == "start":
-            begun.append(entry["run"])
-    torn = [id for id in found if id not in begun]
-    return _in_order(found, [*begun, *torn][:last]), len(found) > last
+            yield _run(under_way.pop(entry["run"])[::-1])
+    # The first line of these is damaged.
+    yield from (_run(found[::-1]) for found in under_way.values())
 
 
-def _in_order(found: Mapping[str, _Tale], ids: Iterable[str]) -> tuple[Run, ...]:
-    return tuple(found[id].run(id) for id in reversed(list(ids)))
+def newest(lines: Iterable[str], last: int | None, tell: Tell = quiet) -> tuple[list[Run], bool]:
+    """Return the `last` runs (None: all) without their entries, oldest first; and whether there are older ones."""
+    rest = newest_first(lines, tell)
+    found = [replace(run, entries=()) for run in islice(rest, last)]
+    return found[::-1], next(rest, None) is not None
 
 
-@dataclass
-class _Tale:
-    """What the entries of one run tell, in whatever order they come."""
-
-    at: str = ""
-    """When the first one was."""
-    start: Entry | None = None
-    end: Entry | None = None
-    steps: int = 0
-    entries: list[Entry] = field(default_factory=list)
-
-    def take(self, entry: Entry, *, whole: bool) -> None:
-        event = entry["event"]
-        at = entry.get("at") or ""
-        self.at = min(self.at or at, at)
-        self.start = entry if event == "start" else self.start
-        self.end = entry if event == "end" else self.end
-        self.steps += event == "done"
-        if whole:
-            self.entries.append(entry)
-
-    def run(self, id: str) -> Run:
-        start, end = self.start or {}, self.end
-        return Run(
-            id=id,
-            at=self.at,
-            who=start.get("who") or "",
-            task=start.get("task") or "",
-            asked=_asked(start),
-            outcome=_outcome(end),
-            steps=self.steps,
-            message=(end or {}).get("message") or "",
-            entries=tuple(self.entries),
-        )
+def _run(found: Sequence[Entry]) -> Run:
+    """Sum up the entries of one run, oldest first."""
+    start = next((entry for entry in found if entry["event"] == "start"), {})
+    end = next((entry for entry in found if entry["event"] == "end"), None)
+    return Run(
+        id=found[0]["run"],
+        at=found[0].get("at") or "",
+        who=start.get("who") or "",
+        task=start.get("task") or "",
+        asked=_asked(start),
+        outcome=_outcome(end),
+        steps=sum(entry["event"] == "done" for entry in found),
+        message=(end or {}).get("message") or "",
+        entries=tuple(found),
+    )
 
 
 def _asked(start: Entry) -> str:
@@ -125,18 +93,14 @@ def _outcome(end: Entry | None) -> str:
     return _OUTCOMES.get(code, f"exit {code}") if isinstance(code, int) else f"exit {code}"
 
 
-def one(past: Callable[[], Iterable[str]], id: str) -> Run:
-    """Find a run by its id or an unambiguous beginning of it; UsageError if there is none.
-
-    `past` gives the journal's lines, twice: most are of other runs, and are not kept.
-    """
-    hits = {entry["run"] for entry in entries(line for line in past() if id in line)}
-    hits = {hit for hit in hits if hit.startswith(id)}
-    if id in hits or len(hits) == 1:
-        (mine,) = {id} & hits or hits
-        return next(run for run in runs(line for line in past() if mine in line) if run.id == mine)
-    seen = "no run" if not hits else f"{len(hits)} runs"
-    raise UsageError(f"{seen} in the journal with the id {id}", "`audit` lists the runs and their ids")
+def one(lines: Iterable[str], id: str) -> Run:
+    """Find a run by its id or an unambiguous beginning of it, in lines that come last first; else UsageError."""
+    found = newest_first(line for line in lines if id in line)
+    hits = list(islice((run for run in found if run.id.startswith(id)), 2))
+    if len(hits) != 1:
+        seen = "several runs" if hits else "no run"
+        raise UsageError(f"{seen} in the journal with the id {id}", "`audit` lists the runs and their ids")
+    return hits[0]
 
 
 def runs_table(found: Iterable[Run], *, older: bool = False) -> Table:

@@ -47,12 +47,12 @@ def merge(streams: Iterable[Iterable[Entry]]) -> Iterator[Entry]:
 
 def follow(
     streams: Mapping[str, Iterable[Entry]],
-    lost: Callable[[str, Exception], None],
+    warn: Callable[[str], None],
     *,
     window: float = WINDOW,
     clock: Callable[[], float] = time.monotonic,
 ) -> Iterator[Entry]:
-    """Merge journals that go on, until all have ended; `lost` hears of each that broke.
+    """Merge journals that go on, until all have ended; `warn` hears of each that broke.
 
     An entry comes out once all is here that arrived within `window` seconds after it, so that earlier ones
     of other nodes may overtake it, also where nobody took any for a while. The readers are daemon threads:
@@ -70,7 +70,7 @@ def follow(
         elif node:
             running.discard(node)
             if item is not None:
-                lost(node, item)
+                warn(f"{node}: {item}")
         while waiting and waiting[0][1] + window <= now:
             yield heapq.heappop(waiting)[2]
     yield from (entry for _, _, entry in sorted(waiting))

@@ -12,6 +12,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
+from ..errors import UsageError
+
 Entry = dict[str, Any]
 Tell = Callable[[str], None]
 
@@ -74,16 +76,21 @@ def entry(line: str) -> Entry | None:
 
 def backwards(path: Path) -> Iterator[str]:
     """Read a file's lines, the last one first, with no more in memory than a few of them; none if there is no file."""
-    if not path.exists():
-        return
-    with path.open("rb") as file:
-        at, rest = file.seek(0, os.SEEK_END), b""
-        while at:
-            size = min(at, max(BLOCK, len(rest)))
-            at = file.seek(at - size)
-            rest, *lines = (file.read(size) + rest).split(b"\n")
-            yield from (line.decode("utf-8", "replace") for line in reversed(lines))
-        yield rest.decode("utf-8", "replace")
+    try:
+        if not path.exists():
+            return
+        with path.open("rb") as file:
+            at, rest = file.seek(0, os.SEEK_END), b""
+            while at:
+                size = min(at, max(BLOCK, len(rest)))
+                at = file.seek(at - size)
+                rest, *lines = (file.read(size) + rest).split(b"\n")
+                yield from (line.decode("utf-8", "replace") for line in reversed(lines))
+            yield rest.decode("utf-8", "replace")
+    except OSError as error:
+        raise UsageError(
+            f"{path} cannot be read: {error.strerror}", "make it yours, or move it away"
+        ) from error
 
 
 def _sound(found: Mapping[str, Any]) -> bool:

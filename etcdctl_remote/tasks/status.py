@@ -2,20 +2,12 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from invoke.context import Context
 from invoke.exceptions import Exit
 
 from ..errors import UsageError
 from .flags import command, helps, inventory_path
 from .running import look, screen, ways_on
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from ..console.output import Output, Shown
 
 
 @command
@@ -126,7 +118,7 @@ def logs(
         if output == "json":
             out.result("", view.document(view.merge(found.values())))
         else:
-            entries = view.follow(found, _broken(out)) if follow else view.merge(found.values())
+            entries = view.follow(found, out.warn) if follow else view.merge(found.values())
             view.show(out, entries, tuple(found))
     if lost:
         raise Exit(code=3)
@@ -142,40 +134,19 @@ def audit(context: Context, inventory: str = "", output: str = "text", run: str 
 
     The newest 20 runs, or as many as --last says; with -o json all, unless it says otherwise.
     """
+    from ..console import history
+    from ..plan.entries import backwards
     from ..plan.journal import beside
 
     if last and run:
         raise UsageError("--last lists runs, --run shows one", "give one of the two")
-    out, path = screen(output), beside(inventory_path(inventory))
-    try:
-        shown, document = _read_back(path, run, last, out.warn, as_json=output == "json")
-    except OSError as error:
-        raise UsageError(
-            f"{path} cannot be read: {error.strerror}", "make it yours, or move it away"
-        ) from error
-    out.result(shown, document)
-
-
-def _read_back(
-    path: Path, run: str, last: int, tell: Callable[[str], None], *, as_json: bool
-) -> tuple[Shown | str, object]:
-    """Read what `audit` shows, as a text and as a document."""
-    from ..console import history
-    from ..plan.entries import backwards
-    from ..plan.journal import lines
-
+    out, lines = screen(output), backwards(beside(inventory_path(inventory)))
     if run:
-        chosen = history.one(lambda: lines(path), run)
-        return history.run_table(chosen), history.run_document(chosen)
-    if as_json and not last:
-        return "", history.runs_document(history.runs(lines(path), tell, whole=False))
-    found, older = history.newest(backwards(path), last or history.SHOWN, tell)
-    return history.runs_table(found, older=older), history.runs_document(found)
-
-
-def _broken(out: Output) -> Callable[[str, Exception], None]:
-    """Tell of a journal that broke off, and go on with the others."""
-    return lambda node, error: out.warn(f"{node}: {error}")
+        chosen = history.one(lines, run)
+        out.result(history.run_table(chosen), history.run_document(chosen))
+        return
+    found, older = history.newest(lines, last or (None if output == "json" else history.SHOWN), out.warn)
+    out.result(history.runs_table(found, older=older), history.runs_document(found))
 
 
 TASKS = (health, status, may, etcdctl, logs, audit)

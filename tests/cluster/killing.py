@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from etcdctl_remote.console.history import runs
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.plan.journal import beside, read
+from tests.journals import runs
 
 from . import drive
 

@@ -20,7 +20,6 @@ import pytest
 
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.spool import spool
-from etcdctl_remote.console.history import runs
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.lab.hosts import execute
@@ -32,6 +31,7 @@ from tests.cluster.killing import CUT, KILLED, Cut, at_each, cuts, last_run
 from tests.cluster.matrix import PACE, STOPPED
 from tests.conftest import TOLD
 from tests.contract.clouds import KEYS, moto
+from tests.journals import runs
 from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]

@@ -25,7 +25,6 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.console.history import runs
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Shape, each
@@ -35,6 +34,7 @@ from tests.cluster.killing import KILLED
 from tests.cluster.matrix import SERVES
 from tests.cluster.matrix_tasks import healthy, learner
 from tests.conftest import NEWEST, TOLD, Release
+from tests.journals import runs
 from tests.lab import faults
 from tests.matrix.certificates.test_rotation import Tell
 

@@ -9,7 +9,6 @@ from itertools import pairwise
 
 import pytest
 
-from etcdctl_remote.console.history import runs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node
 from etcdctl_remote.plan.journal import beside, read
@@ -17,6 +16,7 @@ from tests.cluster import canaries, drive, kept, proof
 from tests.cluster.elections import elections
 from tests.cluster.killing import last_plan, restarts_in
 from tests.cluster.traffic import traffic
+from tests.journals import runs
 from tests.lab import faults
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]

@@ -14,8 +14,9 @@ from etcdctl_remote.console.style import plain
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.plan.entries import backwards
 from etcdctl_remote.plan.events import StageStarted, StepDone, StepFailed, StepStarted
-from etcdctl_remote.plan.journal import Journal, lines
+from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.step import Plan
+from tests.journals import runs
 
 WHEN = datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC)
 
@@ -42,9 +43,9 @@ def journal(tmp_path: Path) -> Path:
     return path
 
 
-def read(path: Path) -> tuple[history.Run, ...]:
+def read(path: Path) -> list[history.Run]:
     """Read a journal's runs."""
-    return history.runs(path.read_text().splitlines())
+    return runs(path.read_text().splitlines())
 
 
 def test_the_list(journal: Path) -> None:
@@ -69,9 +70,9 @@ def test_the_list_as_a_document(journal: Path) -> None:
     """One object a run."""
     found = read(journal)
     document = history.runs_document(found)
-    runs = document["runs"]
-    assert isinstance(runs, list)
-    assert runs[1] == {
+    listed = document["runs"]
+    assert isinstance(listed, list)
+    assert listed[1] == {
         "id": "20261121T051233-failed",
         "at": "2026-11-21T05:12:33.000+00:00",
         "who": found[1].who,
@@ -100,7 +101,7 @@ def test_a_flag_that_makes_another_task_of_one(tmp_path: Path) -> None:
 
 def test_one_run(journal: Path) -> None:
     """What it did, entry by entry, with the error."""
-    run = history.one(lambda: lines(journal), "20261121T051233-f")
+    run = history.one(backwards(journal), "20261121T051233-f")
     when = "2026-11-21T05:12:33Z"
     assert history.run_table(run).text(plain) == (
         f"run 20261121T051233-failed: deploy by {run.who}, failed, 0 steps done\n"
@@ -125,9 +126,9 @@ def test_one_run(journal: Path) -> None:
 
 def test_an_unknown_or_ambiguous_id_is_a_usage_error(journal: Path) -> None:
     """Both say how to find the right one."""
-    for id, seen in (("nope", "no run"), ("2026", "3 runs")):
+    for id, seen in (("nope", "no run"), ("2026", "several runs")):
         with pytest.raises(UsageError, match=seen) as error:
-            history.one(lambda: lines(journal), id)
+            history.one(backwards(journal), id)
         assert "`audit`" in error.value.hint
 
 
@@ -135,16 +136,16 @@ def test_strange_lines_are_passed_over() -> None:
     """Whatever a crash or an editor left: what can be read is shown."""
     lines = ["", "[]", "null", "{", '{"at": "x"}', '{"run": 7, "event": "start"}', "\x00\x00"]
     lines.append('{"run": "7", "event": "fancy", "host": "n1"}')
-    (run,) = history.runs(lines)
+    (run,) = runs(lines)
     assert (run.id, run.outcome) == ("7", "unfinished")
     assert "n1     fancy" in history.run_table(run).text(plain)
-    assert history.runs_table(history.runs([])).text(plain) == "no runs yet"
+    assert history.runs_table(runs([])).text(plain) == "no runs yet"
 
 
 def test_every_exit_code_has_a_name() -> None:
     """An unknown one is shown as it is."""
     lines = [f'{{"run": "{code}", "event": "end", "exit": {code}}}' for code in (0, 1, 2, 3, 4, 5, 130, 9)]
-    assert [run.outcome for run in history.runs(lines)] == [
+    assert [run.outcome for run in runs(lines)] == [
         "done",
         "failed",
         "usage",
@@ -202,4 +203,4 @@ def test_fewer_than_asked_for_are_all(journal: Path) -> None:
     assert not older
     assert history.newest(backwards(journal), 2) == (found[1:], True)
     assert history.newest(backwards(journal), 3) == (found, False)
-    assert history.newest(backwards(journal.with_name("none")), 3) == ((), False)
+    assert history.newest(backwards(journal.with_name("none")), 3) == ([], False)

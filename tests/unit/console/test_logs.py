@@ -21,9 +21,9 @@ def entries(node: str, *times: int) -> list[Entry]:
     return [Entry(at, node, f"{node}@{at}") for at in times]
 
 
-def nobody(node: str, error: Exception) -> None:
+def nobody(line: str) -> None:
     """Accept no lost stream."""
-    raise AssertionError(node) from error
+    raise AssertionError(line)
 
 
 def test_finished_journals_merge_by_time() -> None:
@@ -129,7 +129,7 @@ def test_a_flood_does_not_hold_entries_back() -> None:
 
 def test_a_lost_node_does_not_end_the_others() -> None:
     """Its error is told once; the rest goes on to its end."""
-    lost: list[tuple[str, str]] = []
+    lost: list[str] = []
 
     def broken() -> Iterator[Entry]:
         yield Entry(1, "n1", "last words")
@@ -138,12 +138,12 @@ def test_a_lost_node_does_not_end_the_others() -> None:
     found = list(
         follow(
             {"n1": broken(), "n2": entries("n2", 2, 3)},
-            lambda node, error: lost.append((node, str(error))),
+            lost.append,
             window=0.05,
         )
     )
     assert [entry.at for entry in found] == [1, 2, 3]
-    assert lost == [("n1", "link down")]
+    assert lost == ["n1: link down"]
 
 
 def test_the_lines() -> None:

@@ -12,6 +12,7 @@ from etcdctl_remote.console import history
 from etcdctl_remote.plan.events import StageStarted, StepStarted
 from etcdctl_remote.plan.journal import Journal, read
 from etcdctl_remote.plan.step import Plan, Stage, StageKind
+from tests.journals import runs
 from tests.unit.plan.scene import Do
 
 RELEASED = read(Path(__file__).with_name("format1.jsonl"))
@@ -19,7 +20,7 @@ RELEASED = read(Path(__file__).with_name("format1.jsonl"))
 
 def test_audit_shows_a_released_journal_as_it_was_written() -> None:
     """No line is passed over, and none is changed."""
-    (run,) = history.runs(RELEASED)
+    (run,) = runs(RELEASED)
     shown = [{"run": run.id, **each} for each in history.run_document(run)["entries"]]
     assert shown == [json.loads(line) for line in RELEASED]
 
@@ -31,7 +32,7 @@ def test_audit_keeps_its_shape_for_a_journal_of_today(tmp_path: Path) -> None:
     journal(StageStarted(1, 1, "Stop n1", ("n1",), StageKind.STOP_REMOVED))
     journal(StepStarted("n1", "remove n1"))
     journal.end(4, "another run is at work", "locked")
-    (run,) = history.runs(read(tmp_path / "journal"))
+    (run,) = runs(read(tmp_path / "journal"))
     plan, *rest = history.run_document(run)["entries"]
     assert plan["stages"] == [{"title": "Stop n1", "steps": [{"host": "n1", "step": "stop"}]}]
     assert [set(each) - {"at", "event"} for each in rest] == [
