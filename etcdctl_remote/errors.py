@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from typing import TypeVar
 
 _P = TypeVar("_P", bound="Problem")
+_T = TypeVar("_T")
 
 
 class Problem(Exception):
@@ -185,6 +186,15 @@ def gather(failures: Mapping[str, Exception], doing: str) -> Problem:
     seen = {host: _told(host, problem) for host, problem in problems.items()}
     rerun = any(problem.rerun for problem in problems.values())
     return kind(f"{doing} failed on {len(problems)} hosts", _hints(problems), seen, rerun=rerun)
+
+
+def answered(answers: Mapping[str, _T | Exception], doing: str) -> tuple[dict[str, _T], dict[str, Problem]]:
+    """Split what hosts answered into results and problems. Any other exception is a bug, and is raised."""
+    failures = {host: each for host, each in answers.items() if isinstance(each, Exception)}
+    if bugs := {host: each for host, each in failures.items() if not isinstance(each, Problem)}:
+        raise gather(bugs, doing)
+    results = {host: each for host, each in answers.items() if not isinstance(each, Exception)}
+    return results, {host: each for host, each in failures.items() if isinstance(each, Problem)}
 
 
 def on(host: str, problem: Problem) -> Problem:

@@ -3,27 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
-from . import scripts
-from .desired.inventory import reader, words
-from .desired.inventory.model import ClusterSpec, NodeSpec
+from .desired.inventory import reader
+from .desired.inventory.model import ClusterSpec
 from .errors import Failed, Interrupted, Problem, Refused, UsageError, gather
 from .operations.session import Session, Ways
 from .pki.keyring import Keyring
 from .plan.journal import Journal, beside, operator
-from .remote.host import Command, Host
-
-if TYPE_CHECKING:
-    from .remote.fleet import Fleet
 
 Mode = Literal["read", "command", "change"]
-
-_PASSING = frozenset({"secondary", "deprecated", "temporary", "dadfailed"})
-"""Marks of an address that may be gone tomorrow, or is somebody else's to move."""
 
 
 @contextmanager
@@ -50,24 +42,15 @@ def session(
 
     Who is `regaining` the certificates knows the hosts by the cluster's name alone: what is here may be another's.
     """
-    ways = ways or Ways()
-    cluster = reader.load(path)
-    keys = Keyring(cluster.pki.ca_key, ways.password)
-    journal = Journal(beside(path), warn=ways.tell) if mode != "read" else None
-    with _journaled(journal), ExitStack() as stack:
-        if journal:
-            journal.start(task, cluster.name, dict(arguments or {}))
-        from .observed.answers import MemberConnections
-        from .operations.connect import unreachable_hosts
-        from .operations.connect.ownership_checks import refuse_others
-        from .remote.fleet import Fleet
+    from .observed.answers import MemberConnections
+    from .operations.connect import unreachable_hosts
+    from .operations.connect.ownership_checks import refuse_others
 
-        fleet, unreachable = Fleet.connect(
-            cluster, read_only=mode == "read", require_all=False, password=ways.password, tell=ways.tell
-        )
-        stack.callback(fleet.close)
-        session = Session(cluster, fleet, journal, ways, unreachable, keys=keys)
-        if unreachable and not partial:
+    ways, cluster = ways or Ways(), reader.load(path)
+    with ExitStack() as stack:
+        journal = None if mode == "read" else stack.enter_context(_run(cluster, task, arguments or {}, ways))
+        session = stack.enter_context(_connected(cluster, journal, ways, mode))
+        if session.unreachable and not partial:
             raise unreachable_hosts.problem(session)
         session = refuse_others(session, partial=partial, by_name=regaining)
         session = replace(
@@ -77,6 +60,20 @@ def session(
             session = stack.enter_context(_locked(session, task, partial=partial))
             session.unedited()
         yield _addressed(session, partial=partial)
+
+
+@contextmanager
+def _connected(cluster: ClusterSpec, journal: Journal | None, ways: Ways, mode: Mode) -> Iterator[Session]:
+    """Connect to the hosts that can be reached; the session names the others."""
+    from .remote.fleet import Fleet
+
+    # Before any connection is opened: one could get the number of a passphrase's file descriptor.
+    keys = Keyring(cluster.pki.ca_key, ways.password)
+    fleet, unreachable = Fleet.connect(
+        cluster, read_only=mode == "read", require_all=False, password=ways.password, tell=ways.tell
+    )
+    with closing(fleet):
+        yield Session(cluster, fleet, journal, ways, unreachable, keys=keys)
 
 
 def _refuse_edited(path: Path, cluster: ClusterSpec) -> None:
@@ -104,126 +101,37 @@ def _locked(session: Session, task: str, *, partial: bool) -> Iterator[Session]:
 
 
 @contextmanager
-def _journaled(journal: Journal | None) -> Iterator[None]:
-    """Write how the run ended, whatever ended it."""
+def _run(cluster: ClusterSpec, task: str, arguments: Mapping[str, object], ways: Ways) -> Iterator[Journal]:
+    """Write the start of a run into the journal, and how it ended, whatever ended it."""
+    journal = Journal(beside(cluster.source), warn=ways.tell)
     try:
-        yield
+        journal.start(task, cluster.name, dict(arguments))
+        yield journal
     except Problem as problem:
-        if journal:
-            journal.end(problem.exit_code, str(problem), problem.code)
+        journal.end(problem.exit_code, str(problem), problem.code)
         raise
     except KeyboardInterrupt:
-        if journal:
-            journal.end(130, "interrupted", Interrupted.code)
+        journal.end(130, "interrupted", Interrupted.code)
         raise
     except BaseException as error:
-        if journal:
-            journal.end(1, f"{type(error).__name__}: {error}", "bug")
+        journal.end(1, f"{type(error).__name__}: {error}", "bug")
         raise
-    if journal:
-        journal.end(journal.exit)
+    journal.end(journal.exit)
 
 
 def _addressed(session: Session, *, partial: bool) -> Session:
-    """Fill in the addresses that only the hosts know; a host that cannot say its own is left out."""
-    fleet = session.fleet
-    addresses, silent = _interfaces(session.cluster, fleet, partial=partial)
-    taken = _taken(session.cluster.with_addresses(addresses), addresses)
-    if taken and not partial:
-        raise gather(taken, "read interface addresses")
-    addresses = {name: address for name, address in addresses.items() if name not in taken}
-    silent |= taken
-    if silent:
-        fleet = replace(fleet, hosts={name: host for name, host in fleet.hosts.items() if name not in silent})
-    return replace(
-        session,
-        cluster=session.cluster.with_addresses(addresses),
-        fleet=fleet,
-        unreachable={**session.unreachable, **silent},
-    )
+    """Fill in the addresses that only the hosts know; with `partial`, leave out a host that cannot say its own."""
+    from .operations.connect import interface_addresses
 
-
-def _interfaces(
-    cluster: ClusterSpec, fleet: Fleet, *, partial: bool = False
-) -> tuple[dict[str, str], dict[str, Problem]]:
-    """Read the addresses of nodes that name an interface instead; with `partial`, why some have none."""
-    asked = [node.name for node in cluster.nodes if node.interface and node.name in fleet.hosts]
-
-    def address(host: Host) -> str:
-        interface = cluster.node(host.name).interface or ""
-        about = f"read the address of {interface}"
-        command = Command(
-            scripts.load("observe/addresses"), (interface,), about=about, writes=False, root=False
-        )
-        found = candidates(host.run(command).text)
-        if len(found) != 1:
-            raise _undecided(host.name, interface, found)
-        return found[0]
-
-    if not asked:
-        return {}, {}
-    if not partial:
-        return fleet.each(address, hosts=asked, doing="read interface addresses"), {}
-    answers = fleet.spread({name: fleet.hosts[name] for name in asked}, address)
-    failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
-    if not all(isinstance(error, Problem) for error in failures.values()):
-        raise gather(failures, "read interface addresses")
-    silent = {name: _no_usage(error) for name, error in failures.items() if isinstance(error, Problem)}
-    return {name: answer for name, answer in answers.items() if isinstance(answer, str)}, silent
-
-
-def _taken(cluster: ClusterSpec, found: Mapping[str, str]) -> dict[str, Problem]:
-    """Say which hosts tell an address by which another node is dialled: it would stand in their certificates."""
-    dialled = {
-        name: [node.name for node in cluster.nodes if node.name != name and address == _dialled(node)]
-        for name, address in found.items()
+    addresses, problems = interface_addresses.read(session.cluster, session.fleet)
+    if problems and not partial:
+        raise gather(problems, interface_addresses.DOING)
+    # An interface that is down does not make the task's arguments wrong.
+    left_out = {
+        name: Failed(each.message, each.hint) if isinstance(each, UsageError) else each
+        for name, each in problems.items()
     }
-    return {
-        name: Failed(
-            f"{name}: it says that it has the address {found[name]}, which is that of {', '.join(others)}",
-            f"see `ip addr` on both; each node needs an address of its own in {cluster.source.name}",
-        )
-        for name, others in dialled.items()
-        if others
-    }
-
-
-def _dialled(node: NodeSpec) -> str | None:
-    return node.advertise or node.address
-
-
-def candidates(listed: str) -> list[str]:
-    """Keep the addresses a member can be known by, in the kernel's order; IPv4 before IPv6.
-
-    An address without a network beside one that has one is a virtual one: it floats.
-    """
-    found: dict[str, list[tuple[str, bool]]] = {"inet": [], "inet6": []}
-    for line in listed.split("\n"):
-        fields = line.partition("\\")[0].split()
-        if len(fields) > 3 and fields[2] in found and not _PASSING & set(fields):
-            text, _, prefix = fields[3].partition("/")
-            with suppress(ValueError):
-                found[fields[2]].append((words.address(text), prefix not in ("", "32", "128")))
-    family = found["inet"] or found["inet6"]
-    networked = [address for address, network in family if network]
-    return networked or [address for address, _ in family]
-
-
-def _undecided(node: str, interface: str, found: list[str]) -> UsageError:
-    if found:
-        return UsageError(
-            f"{node}: the interface {interface} has several addresses: {', '.join(found)}",
-            "say which one by the node's `address` instead of `interface`",
-        )
-    return UsageError(
-        f"{node}: the interface {interface} does not exist or has no lasting global address",
-        "`ip addr` there lists them; mend the node's `interface`, or give its `address` instead",
-    )
-
-
-def _no_usage(problem: Problem) -> Problem:
-    """An interface that is down does not make the task's arguments wrong."""
-    return Failed(problem.message, problem.hint) if isinstance(problem, UsageError) else problem
+    return replace(session.without(left_out), cluster=session.cluster.with_addresses(addresses))
 
 
 @contextmanager
@@ -241,9 +149,7 @@ def recorded(
 ) -> Iterator[tuple[ClusterSpec, Journal]]:
     """Work with what an inventory says, and write into its journal; no host is asked."""
     cluster = reader.load(path)
-    journal = Journal(beside(path), warn=ways.tell)
-    with _journaled(journal):
-        journal.start(task, cluster.name, dict(arguments))
+    with _run(cluster, task, arguments, ways) as journal:
         yield cluster, journal
 
 

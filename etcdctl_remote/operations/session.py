@@ -8,13 +8,14 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ..desired.inventory.model import ClusterSpec, url
-from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, UsageError, bare, gather
+from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, UsageError, answered, bare
 from ..observed.clusters import inventory_cluster_id
 from ..observed.observe import Question, observe
 from ..observed.ports import placed
@@ -92,6 +93,12 @@ class Session:
             self.said.add(line)
             self.ways.tell(line)
 
+    def without(self, left_out: Mapping[str, Problem]) -> Session:
+        """Return the session without these hosts; they count as unreachable, for these reasons."""
+        hosts = {name: host for name, host in self.fleet.hosts.items() if name not in left_out}
+        unreachable = {**self.unreachable, **left_out}
+        return replace(self, fleet=replace(self.fleet, hosts=hosts), unreachable=unreachable)
+
     def running(self, node: str) -> ClusterSpec:
         """Return the cluster with a member where it listens now: where it is wanted it comes with its restart."""
         seen = self.listening.get(node)
@@ -124,6 +131,12 @@ class Session:
     def held(self) -> Generation | None:
         """Read the certificates this laptop holds, as they are; None if there are none."""
         return self.store().load()
+
+    def readable(self) -> Generation | None:
+        """Read the same for a task that works without certificates: None also if they are damaged."""
+        with suppress(Problem):
+            return self.held()
+        return None
 
     def shown(self, node: str) -> SSLContext:
         """Return what a node's member is asked with: the certificates that this laptop holds just now."""
@@ -193,19 +206,12 @@ class Session:
             moved = self.running(host.name) != running
             return replace(seen, wire=dial(self.running(host.name), held, host) if moved else wire.result())
 
-        answers = self.fleet.spread(self.fleet.hosts, ask)
-        bugs = {
-            name: e for name, e in answers.items() if isinstance(e, Exception) and not isinstance(e, Problem)
-        }
-        if bugs:
-            raise gather(bugs, "observe")
-        lost = {name: bare(name, problem) for name, problem in self.unreachable.items()}
-        lost |= {name: bare(name, answer) for name, answer in answers.items() if isinstance(answer, Problem)}
+        hosts, failed = answered(self.fleet.spread(self.fleet.hosts, ask), "observe")
+        silent = {**self.unreachable, **failed}
+        lost = {name: bare(name, problem) for name, problem in silent.items()}
         theirs = frozenset(name for name, problem in self.unreachable.items() if isinstance(problem, NotOurs))
         known = (NotOurs, LoginFailed, HostKeyRefused)
-        silent = {**self.unreachable, **answers}
         ways = {name: problem.hint for name, problem in silent.items() if isinstance(problem, known)}
-        hosts = {name: answer for name, answer in answers.items() if isinstance(answer, HostState)}
         now = self._recognised(ClusterState(hosts, lost, began, ways, theirs))
         return now if held is None else self._links_tried(held, now)
 

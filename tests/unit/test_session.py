@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import re
 import subprocess
 from dataclasses import replace
 from pathlib import Path
@@ -15,10 +16,13 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Failed, LoginFailed, Problem, Refused, Unreachable, UsageError
-from etcdctl_remote.plan.journal import Journal, beside, read
+from etcdctl_remote.operations.connect import interface_addresses
+from etcdctl_remote.operations.connect.interface_addresses import candidates
+from etcdctl_remote.operations.session import Ways
+from etcdctl_remote.plan.journal import beside, read
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
-from etcdctl_remote.session import Mode, _interfaces, _journaled, candidates, session
+from etcdctl_remote.session import Mode, recorded, session
 from tests.shells import runs, sh
 from tests.unit.operations.here import Canned, cluster, said
 
@@ -135,9 +139,9 @@ def test_an_inventory_that_another_run_changed_meanwhile_is_not_acted_on(
 ) -> None:
     """That run held the lock, and ended before this one took it; a comment is no change."""
 
-    def connect(*args: Any, **options: Any) -> Any:
+    def connect(spec: ClusterSpec, **options: Any) -> Any:
         inventory.write_text(new)
-        return fleet(*map(Lockable, ("n1", "n2", "n3"))), {}
+        return fleet(*(Lockable(node.name) for node in spec.nodes)), {}
 
     monkeypatch.setattr(Fleet, "connect", connect)
     new = INVENTORY.replace("  n3: {address: 10.0.0.3, host: 127.0.0.3}\n", "")
@@ -169,30 +173,27 @@ def test_a_broken_inventory_is_not_journaled(tmp_path: Path) -> None:
         (SystemExit(4), 1, "SystemExit: 4"),
     ],
 )
-def test_every_end_is_written(tmp_path: Path, error: BaseException, code: int, message: str) -> None:
+def test_every_end_is_written(inventory: Path, error: BaseException, code: int, message: str) -> None:
     """Whatever it was; and it is raised all the same."""
-    path = tmp_path / "i.yaml"
-    with pytest.raises(type(error)), _journaled(Journal(beside(path))):
+    with pytest.raises(type(error)), recorded(inventory, "task", {}, Ways()):
         raise error
-    (end,) = entries(path)
+    _, end = entries(inventory)
     assert (end["exit"], end["message"]) == (code, message)
 
 
-def test_a_good_end(tmp_path: Path) -> None:
-    """Exit 0, without a message; no journal is no problem."""
-    path = tmp_path / "i.yaml"
-    with _journaled(Journal(beside(path))), _journaled(None):
+def test_a_good_end(inventory: Path) -> None:
+    """Exit 0, without a message."""
+    with recorded(inventory, "task", {}, Ways()):
         pass
-    assert [(end["exit"], "message" in end) for end in entries(path)] == [(0, False)]
+    _, end = entries(inventory)
+    assert (end["exit"], "message" in end) == (0, False)
 
 
-def test_an_end_that_raises_nothing_and_is_no_good_one(tmp_path: Path) -> None:
+def test_an_end_that_raises_nothing_and_is_no_good_one(inventory: Path) -> None:
     """A check that found failures shows them, and ends with 1."""
-    path = tmp_path / "i.yaml"
-    journal = Journal(beside(path))
-    with _journaled(journal):
+    with recorded(inventory, "task", {}, Ways()) as (_, journal):
         journal.exit = 1
-    assert [end["exit"] for end in entries(path)] == [1]
+    assert entries(inventory)[-1]["exit"] == 1
 
 
 # -- addresses of interfaces -----------------------------------------------------------------
@@ -267,9 +268,9 @@ def prints(name: str, *lines: str) -> Canned:
 def test_only_nodes_with_an_interface_are_asked() -> None:
     """The others have an address."""
     hosts = prints("n1", FIRST), Canned("n2")
-    assert _interfaces(by_interface("n1"), fleet(*hosts)) == ({"n1": "10.8.0.11"}, {})
+    assert interface_addresses.read(by_interface("n1"), fleet(*hosts)) == ({"n1": "10.8.0.11"}, {})
     assert not hosts[1].asked
-    assert _interfaces(by_interface("n1"), fleet(hosts[1])) == ({}, {})
+    assert interface_addresses.read(by_interface("n1"), fleet(hosts[1])) == ({}, {})
 
 
 @pytest.mark.parametrize(
@@ -281,26 +282,21 @@ def test_only_nodes_with_an_interface_are_asked() -> None:
 )
 def test_an_undecided_interface_is_an_error(lines: tuple[str, ...], message: str) -> None:
     """Nothing is guessed: a member keeps its address for ever."""
-    with pytest.raises(UsageError, match=message):
-        _interfaces(by_interface("n1"), fleet(prints("n1", *lines)))
+    addresses, problems = interface_addresses.read(by_interface("n1"), fleet(prints("n1", *lines)))
+    assert (addresses, type(problems["n1"]), problems["n1"].message) == ({}, UsageError, message)
 
 
-def test_what_to_do_about_missing_interfaces_is_said_once() -> None:
+def test_what_to_do_about_missing_interfaces_is_said_once(
+    inventory: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A name that is wrong everywhere is one mistake."""
-    with pytest.raises(UsageError) as caught:
-        _interfaces(by_interface("n1", "n2"), fleet(prints("n1"), prints("n2")))
+    inventory.write_text(re.sub(r"address: 10.0.0.[12]", "interface: wg0", INVENTORY))
+    connected = fleet(prints("n1"), prints("n2"), Canned("n3"))
+    monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
+    with pytest.raises(UsageError) as caught, session(inventory, "deploy"):
+        pytest.fail("a deploy needs every node")
     assert set(caught.value.hosts) == {"n1", "n2"}
     assert caught.value.hint.count("`ip addr`") == 1
-
-
-def test_a_partial_session_goes_on_without_an_interface() -> None:
-    """Health must tell of the others when one interface is down; that is no wrong argument."""
-    spec = by_interface("n1", "n2")
-    addresses, silent = _interfaces(spec, fleet(prints("n1", FIRST), prints("n2")), partial=True)
-    assert addresses == {"n1": "10.8.0.11"}
-    assert isinstance(silent["n2"], Failed)
-    assert "wg0 does not exist" in silent["n2"].message
-    assert silent["n2"].exit_code == 1
 
 
 @pytest.mark.parametrize("theirs", ["10.0.0.1", "n3"])
@@ -330,6 +326,8 @@ def test_a_node_without_its_interface_is_left_out(inventory: Path, monkeypatch: 
     with session(inventory, "health", partial=True) as opened:
         assert list(opened.fleet.hosts) == ["n1", "n3"]
         assert list(opened.unreachable) == ["n2"]
+        assert isinstance(opened.unreachable["n2"], Failed), "an interface that is down is no wrong argument"
+        assert "wg0 does not exist" in opened.unreachable["n2"].message
         assert [node.address for node in opened.cluster.nodes] == ["10.0.0.1", None, "10.8.0.11"]
     with pytest.raises(UsageError), session(inventory, "deploy"):
         pytest.fail("a deploy needs every node")

@@ -7,16 +7,14 @@ went on would show, save or stop another cluster, or advise to put an empty one 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from contextlib import suppress
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
-from ...errors import NotOurs, Problem, gather
+from ...errors import NotOurs, answered
 from ...installed import page
 from ...observed.host_answer import parse
 from ...observed.observe import Question, command
 from ...observed.state import HostState
-from ...pki.generation import Generation
 from ...remote.host import Host
 from ..ownership import (
     foreign,
@@ -44,7 +42,7 @@ OTHER = "for another cluster use its own inventory (`-i FILE`) and certs folder;
 
 def refuse_others(session: Session, *, partial: bool, by_name: bool = False) -> Session:
     """Refuse hosts that are somebody else's; with `partial` go on without them as long as any are left."""
-    cluster, held = session.cluster, _held(session)
+    cluster, held = session.cluster, session.readable()
     token = held.token if held and not by_name else None
     seen = _looked(session)
     installed = {name: what for name, host in seen.items() if (what := installed_by_others(cluster, host))}
@@ -58,7 +56,7 @@ def refuse_others(session: Session, *, partial: bool, by_name: bool = False) -> 
     _refuse_folder(cluster, token, seen, strange.keys() - installed.keys())
     hint = "; ".join([LEAVE] * bool(installed) + [OTHER] * (strange.keys() != installed.keys()))
     if partial and strange.keys() != seen.keys():
-        return _without(session, {name: NotOurs(f"{name}: {what}", hint) for name, what in strange.items()})
+        return session.without({name: NotOurs(f"{name}: {what}", hint) for name, what in strange.items()})
     rest = {
         name: what
         for name, host in seen.items()
@@ -85,13 +83,6 @@ def _refuse_folder(
         )
 
 
-def _held(session: Session) -> Generation | None:
-    """Return the certificates, whose token the units of this cluster have; None where there are none that can be read."""
-    with suppress(Problem):
-        return session.held()
-    return None
-
-
 def _looked(session: Session) -> Mapping[str, HostState]:
     """Look at every host that answers in time."""
 
@@ -100,17 +91,4 @@ def _looked(session: Session) -> Mapping[str, HostState]:
         question = Question(node, (identity_path(session.cluster),), etcdctl=False)
         return parse(host.name, host.run(replace(command(session.cluster, question), timeout=SECONDS)).text)
 
-    nodes = {node.name for node in session.cluster.nodes}
-    hosts = {name: host for name, host in session.fleet.hosts.items() if name in nodes}
-    answers = session.fleet.spread(hosts, look)
-    if bugs := {
-        name: e for name, e in answers.items() if isinstance(e, Exception) and not isinstance(e, Problem)
-    }:
-        raise gather(bugs, "observe")
-    return {name: answer for name, answer in answers.items() if isinstance(answer, HostState)}
-
-
-def _without(session: Session, left_out: Mapping[str, Problem]) -> Session:
-    hosts = {name: host for name, host in session.fleet.hosts.items() if name not in left_out}
-    unreachable = {**session.unreachable, **left_out}
-    return replace(session, fleet=replace(session.fleet, hosts=hosts), unreachable=unreachable)
+    return answered(session.fleet.spread(session.fleet.hosts, look), "observe")[0]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -14,7 +13,7 @@ from ...observed.data_loss import bare
 from ...observed.report import Status
 from ...observed.report import status as report
 from ...observed.state import ClusterState
-from ...pki.generation import State
+from ...pki.generation import Generation, State
 from ...pki.profiles import Kind
 from ...pki.rotation import waits
 from ...plan import bearing
@@ -36,11 +35,12 @@ def status(session: Session) -> Status:
         raise none_reached(session.unreachable)
     cluster = session.cluster
     paths = {node.name: (restore_note_path(cluster), pending_change.PATH) for node in cluster.nodes}
-    dials = _dials(session)
+    held = session.readable()
+    dials = tuple(session.fleet.hosts) if held else ()
     now = settled(lambda: session.observe(paths, dials), len(cluster.nodes), GLANCE)
     days = session.fleet.each(lambda host: _days(session, host), doing="read certificates")
     pending = pending_change.advice(cluster, now)
-    found = report(cluster, now, days, _served(session, now), pending)
+    found = report(cluster, now, days, _served(held, now), pending)
     if found.tolerates is not None:
         found = replace(found, tolerates=bearing.bears(now))
     advice = () if restore_state.unfinished(cluster, now) else found.advice
@@ -48,24 +48,12 @@ def status(session: Session) -> Status:
         # with nothing of ours there yet, what brings a cluster up would come in the place of theirs
         advice = advice if now.formed else tuple(" ".join(line.split()) for line in theirs)
     advice = (*dict.fromkeys(pending.values()), *advice)
-    return replace(found, advice=(*_first(session, now), *_apart(session, now), *advice, *_waiting(session)))
+    return replace(found, advice=(*_first(session, now), *_apart(session, now), *advice, *_waiting(held)))
 
 
-def _waiting(session: Session) -> tuple[str, ...]:
+def _waiting(held: Generation | None) -> tuple[str, ...]:
     """Say that new CAs do not sign yet: nobody else remembers. Once they do, the old ones may stay on purpose."""
-    with suppress(Problem):
-        held = session.held()
-        if held and held.rotation and held.rotation.state is State.TRUST_BOTH:
-            return waits(held)
-    return ()
-
-
-def _dials(session: Session) -> tuple[str, ...]:
-    """Name the hosts whose members are asked for their links: all, where there are certificates to ask with."""
-    with suppress(Problem):
-        session.held()
-        return tuple(session.fleet.hosts)
-    return ()
+    return waits(held) if held and held.rotation and held.rotation.state is State.TRUST_BOTH else ()
 
 
 def _apart(session: Session, now: ClusterState) -> Iterator[str]:
@@ -94,15 +82,9 @@ def _first(session: Session, now: ClusterState) -> Iterator[str]:
         yield backups
 
 
-def _served(session: Session, now: ClusterState) -> str:
+def _served(held: Generation | None, now: ClusterState) -> str:
     """Say what the laptop remembers of a cluster of which no host knows; nothing where it remembers none."""
-    if now.formed or now.unreachable:
-        return ""
-    try:
-        held = session.held()
-    except Problem:
-        return ""
-    return str(held.formed) if held and held.formed else ""
+    return str(held.formed) if held and held.formed and not (now.formed or now.unreachable) else ""
 
 
 def _days(session: Session, host: Host) -> int | None:

@@ -27,6 +27,7 @@ from etcdctl_remote.observed.state import (
     UnitConfig,
     UnitState,
 )
+from etcdctl_remote.operations.connect.interface_addresses import candidates
 from etcdctl_remote.operations.members import initial_cluster, relocate
 from etcdctl_remote.operations.members.target import find
 from etcdctl_remote.operations.ownership import restore_note_path
@@ -35,7 +36,6 @@ from etcdctl_remote.operations.status import logs
 from etcdctl_remote.operations.upkeep import compact
 from etcdctl_remote.remote import fence
 from etcdctl_remote.remote.host import Host
-from etcdctl_remote.session import candidates
 from tests.unit import hostile
 from tests.unit.desired import systemd
 from tests.unit.observed.test_observe import seen
