@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import functools
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
-from .flags import helps
+from ..errors import UsageError
+from .flags import helps, inventory_path
 from .running import Asked, change, changing, consent_on, screen, ways_on
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
+    from ..operations.backups.fetch import FetchedBackup
     from ..plan.step import Plan
 
 
@@ -28,53 +33,65 @@ def restore(
     Everything is checked and prepared before anybody stops. Needs --confirm CLUSTER, given or typed.
     --undo puts back what was there before. Another cluster's backup takes --foreign.
     """
-    from dataclasses import replace
-
-    from ..backups.spool import spool
-    from ..console.arriving import arriving
-    from ..desired.inventory import reader
-    from ..errors import UsageError
-    from ..operations.backups.fetch import Fetcher, located
-    from ..operations.recovery.rebuild import hint_on_lost_host
-    from ..operations.recovery.restore import accept
-    from ..operations.recovery.restore import restore as operation
-    from ..operations.recovery.undo import undo as back
-    from ..operations.session import spool_dir
-    from ..pki.store import Store
-    from .flags import inventory_path
-
-    if undo and from_:
+    if undo and (from_ or foreign):
         raise UsageError(
-            "--undo and --from: one at a time", "--undo puts back what was there before the last restore"
+            f"--undo and {'--from' if from_ else '--foreign'}: one at a time",
+            "--undo alone puts back what was there before the last restore",
         )
-    if undo and foreign:
-        raise UsageError("--undo and --foreign: one at a time", "--foreign belongs to --from")
-    if not (undo or from_):
-        raise UsageError("which backup?", "--from latest, --from FILE, --from sftp://…; or --undo alone")
     if undo:
-        done = "what was there before the restore serves again. Next: `health`, `backup`"
-        with spool(spool_dir()) as folder, hint_on_lost_host("restore --undo"):
-            undone = functools.partial(back, folder=folder)
-            change("restore", undone, asked, done, noted={"undo": True})
-        return
-    cluster, out = reader.load(inventory_path(asked.inventory)), screen(asked.output)
+        _undo(asked)
+    elif from_:
+        _restore(asked, from_, foreign=foreign)
+    else:
+        raise UsageError("which backup?", "--from latest, --from FILE, --from sftp://…; or --undo alone")
 
-    def told(todo: Plan) -> None:
+
+def _restore(asked: Asked, source: str, *, foreign: bool) -> None:
+    from ..backups.spool import spool
+    from ..operations.recovery.rebuild import hint_on_lost_host
+    from ..operations.recovery.restore import restore as operation
+    from ..operations.session import spool_dir
+
+    with spool(spool_dir()) as folder:
+        backup = _accepted(asked, source, folder, foreign=foreign)
+        run = functools.partial(operation, backup=backup)
+        done = "every member serves what the backup holds. Next: `health`, `backup`"
+        with hint_on_lost_host("restore"):
+            change("restore", run, asked, done, noted={"from": backup.name, "foreign": foreign})
+
+
+def _accepted(asked: Asked, source: str, folder: Path, *, foreign: bool) -> FetchedBackup:
+    """Fetch the backup into `folder` and check it, before any host is contacted."""
+    from ..console.arriving import arriving
+    from ..desired.inventory.reader import load
+    from ..operations.backups.fetch import Fetcher, located
+    from ..operations.recovery.restore import accept
+    from ..pki.store import Store
+
+    cluster, out = load(inventory_path(asked.inventory)), screen(asked.output)
+    stores, name = located(cluster, source, ways_on(out).password)
+    with arriving(out, "fetch the backup") as sent:
+        fetcher = Fetcher(cluster, stores, folder, sent, foreign=foreign)
+        backup = fetcher.take(name, with_pki=Store.beside(cluster).load() is None)
+
+    def show(todo: Plan) -> None:
         if asked.confirm:  # else the question says it
             out.warn(todo.title)
 
-    with spool(spool_dir()) as folder:
-        stores, name = located(cluster, from_, ways_on(out).password)
-        with arriving(out, "fetch the backup") as sent:
-            fetching = Fetcher(cluster, stores, folder, sent, foreign=foreign)
-            source = fetching.take(name, with_pki=Store.beside(cluster).load() is None)
-        consent = consent_on(out, yes=asked.yes, dry_run=asked.dry_run)
-        if done := accept(cluster, source, replace(consent, show=told, confirm=asked.confirm)):
-            out.note(done)
-        run = functools.partial(operation, backup=source)
-        done = "every member serves what the backup holds. Next: `health`, `backup`"
-        with hint_on_lost_host("restore"):
-            change("restore", run, asked, done, noted={"from": source.name, "foreign": foreign})
+    consent = consent_on(out, yes=asked.yes, dry_run=asked.dry_run)
+    out.note(accept(cluster, backup, replace(consent, show=show, confirm=asked.confirm)))
+    return backup
+
+
+def _undo(asked: Asked) -> None:
+    from ..backups.spool import spool
+    from ..operations.recovery.rebuild import hint_on_lost_host
+    from ..operations.recovery.undo import undo as operation
+    from ..operations.session import spool_dir
+
+    done = "what was there before the restore serves again. Next: `health`, `backup`"
+    with spool(spool_dir()) as folder, hint_on_lost_host("restore --undo"):
+        change("restore", functools.partial(operation, folder=folder), asked, done, noted={"undo": True})
 
 
 @changing
@@ -89,20 +106,13 @@ def recover(context: Context, asked: Asked, node: str = "") -> None:
     from ..operations.recovery.rebuild import hint_on_lost_host
     from ..operations.recovery.recover import recover as operation
     from ..operations.session import spool_dir
-    from .flags import inventory_path
 
     path = inventory_path(asked.inventory)
     arguments.known(path, node)
     with spool(spool_dir()) as folder, hint_on_lost_host("recover"):
         run = functools.partial(operation, folder=folder, node=node)
-        change(
-            "recover",
-            run,
-            asked,
-            "every member serves. Next: `health`, `backup`",
-            partial=asked.dry_run,
-            noted={"node": node},
-        )
+        done = "every member serves. Next: `health`, `backup`"
+        change("recover", run, asked, done, partial=asked.dry_run, noted={"node": node})
 
 
 TASKS = (restore, recover)
