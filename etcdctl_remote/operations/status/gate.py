@@ -32,18 +32,12 @@ class Asked:
 
 
 def refuse_bad(path: Path, act: str, nodes: Sequence[str]) -> None:
-    """Refuse an act that is none, and a question without a member; all at once."""
-    wrong = []
+    """Refuse an act that is none, and a question without a member."""
     if act not in list(Act):
-        wrong.append(UsageError(f"--act {act}", f"one of: {', '.join(Act)}"))
-    names = [node.name for node in reader.load(path).nodes]
+        raise UsageError(f"--act {act}", f"one of: {', '.join(Act)}")
     if not nodes:
-        wrong.append(
-            UsageError(
-                "--node is missing: which member?", f"one of: {', '.join(names)}, or a member's hex id"
-            )
-        )
-    refuse_mistakes(wrong)
+        names = ", ".join(node.name for node in reader.load(path).nodes)
+        raise UsageError("--node is missing: which member?", f"one of: {names}, or a member's hex id")
 
 
 def may(session: Session, act: str, nodes: Sequence[str]) -> Asked:
