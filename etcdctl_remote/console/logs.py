@@ -15,12 +15,10 @@ from .output import Output
 from .style import Paint, node_colours, plain
 
 WINDOW = 0.3
-"""Seconds an entry waits for an earlier one from a slower link; longer would feel like lag."""
-WAKE = 0.1
-"""Seconds without an entry after which we look up: a Ctrl-C just before an endless wait is not seen in it."""
+"""Seconds for which followed entries are collected before they are sorted; longer would feel like lag."""
 
 
-@dataclass(frozen=True, order=True)
+@dataclass(frozen=True)
 class Entry:
     """One line of a node's journal. `at` is microseconds since 1970."""
 
@@ -36,8 +34,8 @@ class Entry:
         return head + f"\n{below}".join(clean(self.message).splitlines())
 
 
-_Item = tuple[str, Entry | Exception | None, float]
-"""A node; an entry of its journal, the error that broke it, or None at its end; and when that arrived."""
+_Item = Entry | str
+"""An entry of a journal; or at its end why it broke, empty if it did not."""
 
 
 def merge(streams: Iterable[Iterable[Entry]]) -> Iterator[Entry]:
@@ -48,62 +46,35 @@ def merge(streams: Iterable[Iterable[Entry]]) -> Iterator[Entry]:
 def follow(
     streams: Mapping[str, Iterable[Entry]],
     warn: Callable[[str], None],
-    *,
-    window: float = WINDOW,
-    clock: Callable[[], float] = time.monotonic,
+    sleep: Callable[[float], None] = time.sleep,
 ) -> Iterator[Entry]:
     """Merge journals that go on, until all have ended; `warn` hears of each that broke.
 
-    An entry comes out once all is here that arrived within `window` seconds after it, so that earlier ones
-    of other nodes may overtake it, also where nobody took any for a while. The readers are daemon threads:
-    they end with their streams, which their owner closes.
+    What arrives within one `WINDOW` comes out in time order. The readers are daemon threads: they end with
+    their streams, which their owner closes.
     """
     arrived: queue.Queue[_Item] = queue.Queue()
     for node, stream in streams.items():
-        threading.Thread(target=_read, args=(node, stream, arrived, clock), daemon=True).start()
-    running = set(streams)
-    waiting: list[tuple[int, float, Entry]] = []
+        threading.Thread(target=_read, args=(node, stream, arrived), daemon=True).start()
+    running = len(streams)
     while running:
-        node, item, now = _next(arrived, waiting, window, clock)
-        if isinstance(item, Entry):
-            heapq.heappush(waiting, (item.at, now, item))
-        elif node:
-            running.discard(node)
-            if item is not None:
-                warn(f"{node}: {item}")
-        while waiting and waiting[0][1] + window <= now:
-            yield heapq.heappop(waiting)[2]
-    yield from (entry for _, _, entry in sorted(waiting))
+        sleep(WINDOW)
+        batch = [arrived.get() for _ in range(arrived.qsize())]
+        yield from sorted((item for item in batch if isinstance(item, Entry)), key=lambda entry: entry.at)
+        ends = [item for item in batch if isinstance(item, str)]
+        running -= len(ends)
+        for why in filter(None, ends):
+            warn(why)
 
 
-def _next(
-    arrived: queue.Queue[_Item],
-    waiting: list[tuple[int, float, Entry]],
-    window: float,
-    clock: Callable[[], float],
-) -> _Item:
-    """Return what arrives soon, before the earliest waiting entry is due; or nothing of nobody.
-
-    Whatever arrived before the time that it tells was returned before.
-    """
-    now = clock()
-    due = waiting[0][1] + window - now if waiting else WAKE
-    try:
-        return arrived.get(timeout=min(max(due, 0.0), WAKE))
-    except queue.Empty:
-        return "", None, now
-
-
-def _read(
-    node: str, stream: Iterable[Entry], arrived: queue.Queue[_Item], clock: Callable[[], float]
-) -> None:
+def _read(node: str, stream: Iterable[Entry], arrived: queue.Queue[_Item]) -> None:
     try:
         for entry in stream:
-            arrived.put((node, entry, clock()))
+            arrived.put(entry)
     except Exception as error:  # the thread's edge: whatever it was, the reader is told
-        arrived.put((node, error, clock()))
+        arrived.put(f"{node}: {error}")
     else:
-        arrived.put((node, None, clock()))
+        arrived.put("")
 
 
 def show(output: Output, entries: Iterable[Entry], nodes: tuple[str, ...]) -> None:
