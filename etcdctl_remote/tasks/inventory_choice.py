@@ -27,41 +27,20 @@ def inventory_path(given: str) -> Path:
         path = Path(named or DEFAULT).expanduser()
         mode = path.stat().st_mode
     except (FileNotFoundError, NotADirectoryError):
-        raise UsageError(f"{path}: no such file", _instead(path)) from None
+        raise UsageError(
+            f"{path}: no such file", "make one with `init`, or name it with --inventory"
+        ) from None
     except OSError as error:
         raise UsageError(f"{path}: cannot be read: {error.strerror}") from error
     except RuntimeError as error:
         raise UsageError(f"{named}: {error}") from error
     if stat.S_ISDIR(mode):
-        raise UsageError(f"{path} is a folder", _inside(path))
+        raise UsageError(
+            f"{path} is a folder", f"name the file, such as -i {path / DEFAULT}; `init` writes one"
+        )
     if stat.S_ISREG(mode):
         _refuse_example(path)
     return path
-
-
-def _instead(path: Path) -> str:
-    """Say what helps where there is no such file: one of nearly that name, or a new one."""
-    from ..desired.inventory.suggest import nearest
-
-    near = nearest(path.name, (each.name for each in _inventories(path.parent)))
-    way = "make one with `init`, or name it with --inventory"
-    return f"did you mean {path.with_name(near)}? Or {way}" if near else way
-
-
-def _inside(folder: Path) -> str:
-    """Say which files of a folder may have been meant."""
-    found = _inventories(folder)
-    best = [each for each in found if each.name == DEFAULT] or found
-    if not best:
-        return f"`init --inventory {folder / DEFAULT}` writes one in it"
-    return f"name the file: {' or '.join(f'-i {each}' for each in best[:3])}"
-
-
-def _inventories(folder: Path) -> list[Path]:
-    try:
-        return sorted(each for each in folder.iterdir() if each.suffix in (".yaml", ".yml"))
-    except OSError:
-        return []
 
 
 def _refuse_example(path: Path) -> None:

@@ -70,19 +70,14 @@ def test_whatever_else_is_read(text: str) -> None:
 
 
 def test_a_folder_is_no_inventory(here: Path) -> None:
-    """What it holds is named."""
+    """The usual name of the file in it is given."""
     (here / "mine").mkdir()
-    assert "mine is a folder\n  → `init --inventory mine/inventory.yaml` writes one in it" in refused("mine/")
-    (here / "mine/prod.yml").write_text(OWN)
-    assert "name the file: -i mine/prod.yml" in refused("mine")
-    (here / "mine/inventory.yaml").write_text(OWN)
-    assert refused("mine").endswith("name the file: -i mine/inventory.yaml")
+    assert "mine is a folder\n  → name the file, such as -i mine/inventory.yaml" in refused("mine/")
 
 
-def test_a_name_that_is_nearly_right(here: Path) -> None:
-    (here / "inventory.yaml").write_text(OWN)
-    assert "inventory.yml: no such file\n  → did you mean inventory.yaml?" in refused("inventory.yml")
-    assert "no such file\n  → make one with `init`" in refused("/nonexistent/inventory.yaml")
+def test_a_file_that_is_not_there() -> None:
+    """Both ways out are named."""
+    assert "no such file\n  → make one with `init`, or name it" in refused("/nonexistent/inventory.yaml")
 
 
 def test_what_cannot_be_looked_at_is_told() -> None:
