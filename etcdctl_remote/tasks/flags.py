@@ -9,7 +9,6 @@ from __future__ import annotations
 import signal
 import sys
 import threading
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from types import FrameType
@@ -41,9 +40,6 @@ HELP = {
 
 SPANS = ("within", "fail_within", "older_than")
 """Flags with a span of time: a negative one is told as such."""
-
-ONE_BREATH = 0.5
-"""Seconds in which a further SIGTERM is the same one."""
 
 
 class NoNumber(str):
@@ -112,22 +108,16 @@ def reported(output: str, *, changes: bool = False) -> Iterator[None]:
 def terminable() -> Iterator[None]:
     """Have SIGTERM end the task as Ctrl-C does: told, noted in the journal, the locks let go.
 
-    It does whatever Ctrl-C would do at that moment, so a second one ends the program at once. `timeout`
-    sends it to the process and to its group, twice in one breath: that is no second wish.
+    Only the first one counts: `timeout` sends it twice, to the process and to its group.
     """
     main = threading.current_thread() is threading.main_thread()
     if not main or signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL:
         yield
         return
-    first: list[float] = []
 
     def end(number: int, frame: FrameType | None) -> None:
-        now = time.monotonic()
-        if first and now - first[0] < ONE_BREATH:
-            return
-        first.append(now)
-        pressed = signal.getsignal(signal.SIGINT)
-        (pressed if callable(pressed) else signal.default_int_handler)(number, frame)
+        signal.signal(signal.SIGTERM, lambda *_: None)
+        raise KeyboardInterrupt
 
     signal.signal(signal.SIGTERM, end)
     try:
