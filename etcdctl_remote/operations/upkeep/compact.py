@@ -10,15 +10,13 @@ Dangers, and what is done about them:
 
 from __future__ import annotations
 
-import base64
 import json
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from statistics import median_high
 
-from ... import scripts, untrusted
-from ...desired.inventory.model import ClusterSpec
+from ... import scripts
 from ...errors import CommandFailed, Failed, Refused, UsageError
 from ...observed.state import ClusterState
 from ...plan.events import AtRevision
@@ -61,7 +59,7 @@ def compact(session: Session, consent: Consent, wanted: Wanted) -> Plan:
     todo = replace(
         todo,
         stages=(stage(now, revision),),
-        notes=(*filter(None, [owner]), *notes(session.cluster, now), lost(revision, current), *_absent(now)),
+        notes=(*filter(None, [owner]), lost(revision, current), *_absent(now)),
     )
     if consent.insisting(owner).given(todo):
         session.execute(todo)
@@ -123,47 +121,18 @@ def _absent(now: ClusterState) -> Iterator[str]:
         yield f"{', '.join(sorted(away))} does not answer, or is a learner: it follows by itself"
 
 
-def notes(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
-    """Say that etcd compacts by itself, as its members run."""
-    found: dict[str, list[str]] = {}
-    for name, host in sorted(now.hosts.items()):
-        flags = dict(flag.lstrip("-").partition("=")[::2] for flag in host.unit.flags or ())
-        settings = flags or cluster.node(name).settings
-        kept = settings.get("auto-compaction-retention", "0")
-        if kept not in ("", "0"):
-            unit = " revisions" if settings.get("auto-compaction-mode") == "revision" else ""
-            found.setdefault(f"{kept}{unit}", []).append(name)
-    for kept, names in found.items():
-        yield f"etcd compacts by itself, too, and keeps {kept} (`auto-compaction-retention` on {', '.join(names)})"
-
-
 # -- what members tell ---------------------------------------------------------------------------
 
 
 def apiserver(session: Session, now: ClusterState) -> str:
-    """Say that a kube-apiserver compacts this cluster, or will; empty where none has its objects there."""
-    found = _read(session, now, KUBERNETES)
-    if not found:
-        if not _read(session, now, REGISTRY, "--prefix", "--keys-only", "--limit=1"):
-            return ""
-        return (
-            f"a kube-apiserver keeps its objects in this cluster (keys below {REGISTRY}): it compacts by itself, every five "
-            "minutes unless told otherwise, and has not begun to"
-        )
-    to = _revision_in(found[0])
-    return (
-        f"a kube-apiserver compacts this cluster by itself, every five minutes unless told otherwise: last to revision {to} "
-        f"(its key {KUBERNETES})"
-    )
-
-
-def _revision_in(pair: object) -> str:
-    """Read the number that a kube-apiserver writes there; so may every client."""
-    value = pair.get("value") if isinstance(pair, dict) else None
-    try:
-        return str(untrusted.digits(base64.b64decode(str(value)).decode()))
-    except ValueError:
-        return "unknown"
+    """Say that a kube-apiserver compacts this cluster, or will; empty where none has its keys there."""
+    for key, *flags in ((KUBERNETES,), (REGISTRY, "--prefix", "--keys-only", "--limit=1")):
+        if _read(session, now, key, *flags):
+            return (
+                f"a kube-apiserver uses this cluster ({key} is there): it compacts by itself, every five minutes "
+                "unless told otherwise"
+            )
+    return ""
 
 
 def compacted(session: Session, now: ClusterState, revision: int) -> bool:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import base64
 import json
+import re
 from dataclasses import replace
 from typing import cast
 
@@ -166,26 +166,16 @@ def test_the_hash_of_a_member_that_was_never_compacted(before: str) -> None:
 @hostile.few
 @given(hostile.damaged('{"header":{"revision":5},"kvs":[{"key":"eA==","value":"NDI="}]}') | hostile.TEXT)
 def test_a_key_that_every_client_may_write(text: str) -> None:
-    """In it kube-apiservers agree on who compacts: its value is a number in what is said, or unknown."""
+    """In it kube-apiservers agree on who compacts: nothing of its value is in what is said."""
     answer = said(text.encode("utf-8", "replace").decode())
     opened = session(*(Canned(node.name, {"read compact_rev_key": answer}) for node in CLUSTER.nodes))
     told, why = hostile.refused(lambda: compact.apiserver(opened, state(listed())), Failed)
     if told is None:
         assert "gave no answer" in why
         return
-    assert (
-        not told
-        or "to revision unknown" in told
-        or "to revision 42" in told
-        or told.partition("revision ")[2][0].isdigit()
+    assert not told or re.fullmatch(
+        r"a kube-apiserver uses this cluster \(compact_rev_key is there\): [a-z ,]+", told
     )
-
-
-def test_the_revision_of_a_kube_apiserver() -> None:
-    """What it really writes."""
-    kvs = {"kvs": [{"value": base64.b64encode(b"4711").decode()}]}
-    hosts = (Canned(node.name, {"read compact_rev_key": said(json.dumps(kvs))}) for node in CLUSTER.nodes)
-    assert "last to revision 4711 " in compact.apiserver(session(*hosts), state(listed()))
 
 
 def test_one_member_does_not_say_how_far_the_cluster_is() -> None:

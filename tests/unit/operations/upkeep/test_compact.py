@@ -56,15 +56,14 @@ def test_not_beyond_where_the_cluster_is(found: Found) -> None:
 
 
 def test_whose_owner_compacts_is_asked_for(found: Found) -> None:
-    """A kube-apiserver does; --yes is not enough to go ahead of it. That etcd does, too, is told."""
+    """A kube-apiserver does; --yes is not enough to go ahead of it."""
     town = found()
     world = grown(town)
     with pytest.raises(UsageError, match="nobody to ask"):
         run(town, Wanted(900), owner="850")
     assert world.compacted == 0
     notes = run(town, Wanted(900), owner="850", confirm="demo").notes
-    assert "last to revision 850" in notes[0]
-    assert "keeps 1h (`auto-compaction-retention` on n1, n2, n3)" in notes[1]
+    assert "a kube-apiserver uses this cluster (compact_rev_key is there)" in notes[0]
     assert world.compacted == 900
 
 
@@ -77,7 +76,7 @@ def test_a_kube_apiserver_that_has_not_compacted_yet_is_seen(found: Found) -> No
         compact(young, consent(town.shown), Wanted(900))
     assert world.compacted == 0
     notes = compact(young, consent(town.shown, confirm="demo"), Wanted(900)).notes
-    assert "a kube-apiserver keeps its objects in this cluster (keys below /registry/)" in notes[0]
+    assert "a kube-apiserver uses this cluster (/registry/ is there)" in notes[0]
 
 
 def test_an_age_has_to_have_been_seen(found: Found) -> None:

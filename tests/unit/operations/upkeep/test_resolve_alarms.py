@@ -71,7 +71,7 @@ def test_where_a_kube_apiserver_compacts_it_is_asked_about(found: Found) -> None
     with pytest.raises(UsageError, match="nobody to ask"):
         run(town, owner="850")
     assert world.alarms
-    assert any("last to revision 850" in note for note in run(town, "demo", owner="850").notes)
+    assert any("a kube-apiserver uses this cluster" in note for note in run(town, "demo", owner="850").notes)
     assert world.alarms == []
 
 
