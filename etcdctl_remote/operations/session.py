@@ -77,21 +77,12 @@ class Session:
     link_trials: dict[Link, Trial] = field(default_factory=dict)
     """How each link between members was last found by a new connection."""
 
-    said: set[str] = field(default_factory=set)
-    """What was told, and is not to be told again in this run."""
-
     def past(self) -> Iterator[Entry]:
-        """Read what former runs have noted beside the inventory; what is damaged there is named, once."""
-        path = beside(self.cluster.source)
+        """Read what former runs have noted beside the inventory; what is damaged there is named."""
         try:
-            yield from entries(lines(path), self._once)
+            yield from entries(lines(beside(self.cluster.source)), self.ways.tell)
         except UsageError as problem:
-            self._once(f"{problem.message}; it may know of runs to finish")
-
-    def _once(self, line: str) -> None:
-        if line not in self.said:
-            self.said.add(line)
-            self.ways.tell(line)
+            self.ways.tell(problem.message)
 
     def without(self, left_out: Mapping[str, Problem]) -> Session:
         """Return the session without these hosts; they count as unreachable, for these reasons."""

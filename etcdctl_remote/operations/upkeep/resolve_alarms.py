@@ -14,8 +14,9 @@ Dangers, and what is done about them:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, replace
+from functools import partial
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
@@ -25,7 +26,6 @@ from ...observed.replacement import places
 from ...observed.rows import raised
 from ...observed.state import CORRUPT, ClusterState, Data
 from ...plan.board import board
-from ...plan.may import Risk
 from ...plan.permit import Permit, risks
 from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.upkeep import DisarmAlarms, ProveWrites
@@ -55,8 +55,8 @@ class Case:
 
 def resolve(session: Session, consent: Consent) -> Plan:
     """Resolve every alarm that stands; return what was planned."""
-    held = require_certificates(session)
-    now = observe_members(session, held)
+    observe = partial(observe_members, session, require_certificates(session))
+    now = observe()
     case = judged(session.cluster, now)
     if not case.kinds:
         return Plan(_title(session.cluster, case), notes=(Fact("no alarm stands"),))
@@ -71,21 +71,15 @@ def resolve(session: Session, consent: Consent) -> Plan:
     if consent.insisting(doubt, owner).given(todo):
         if first := Plan(todo.title, tuple(_first(at, case))):
             session.execute(first)
-        _shrink(session, lambda: observe_members(session, held), order(case.full, now), risks(todo))
-        session.execute(Plan(todo.title, tuple(freeing(observe_members(session, held), case))))
+        # Once the first has shrunk it is known whether that is enough, and the others may be spared.
+        nodes = order(case.full, now)
+        for some in filter(None, (nodes[:1], nodes[1:])):
+            one_by_one(session, observe, some, at.known, risks(todo))
+            refuse_full(session.cluster, observe(), some)
+        session.execute(Plan(todo.title, tuple(freeing(observe(), case))))
         if doubt:
             session.ways.tell(doubt)
     return todo
-
-
-def _shrink(
-    session: Session, look: Callable[[], ClusterState], nodes: Sequence[str], taken: Collection[Risk]
-) -> None:
-    """Defragment them; once the first has shrunk it is known whether that is enough, and the others may be spared."""
-    for some in (nodes[:1], nodes[1:]):
-        if some:
-            one_by_one(session, look, some, Known.of(session), taken)
-            refuse_full(session.cluster, look(), some)
 
 
 def judged(cluster: ClusterSpec, now: ClusterState) -> Case:

@@ -71,7 +71,7 @@ def test_damage_is_named_once_a_run(tmp_path: Path, line: str) -> None:
     path = tmp_path / "inventory.yaml"
     opened = replace(session(spec=replace(cluster(), source=path)), ways=Ways(tell=told.append))
     beside(path).write_text(f"{json.dumps(SOUND[0])}\n{line}\n\n{line}\n" + '{"run": "a", "at": "20')
-    assert [*opened.past(), *opened.past()] == [SOUND[0]] * 2
+    assert list(opened.past()) == [SOUND[0]]
     assert told == [f"passed over a damaged line of the journal: {line!r}, and 1 more"]
 
 
@@ -82,7 +82,7 @@ def test_a_journal_that_cannot_be_read_ends_no_task(tmp_path: Path) -> None:
     beside(path).mkdir()
     opened = replace(session(spec=replace(cluster(), source=path)), ways=Ways(tell=told.append))
     assert list(opened.past()) == []
-    assert "cannot be read: Is a directory; it may know of runs to finish" in told[0]
+    assert "cannot be read: Is a directory" in told[0]
 
 
 def test_lines_come_from_the_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
