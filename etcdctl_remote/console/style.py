@@ -7,7 +7,6 @@ live display uses it.
 from __future__ import annotations
 
 import os
-import unicodedata
 from collections.abc import Callable, Mapping
 from typing import TextIO
 
@@ -63,11 +62,3 @@ def columns(stream: TextIO, environ: Mapping[str, str]) -> int | None:
 def node_colours(nodes: tuple[str, ...]) -> dict[str, str]:
     """Give each node its colour, the same in every view of one run."""
     return {node: NODE_COLOURS[index % len(NODE_COLOURS)] for index, node in enumerate(nodes)}
-
-
-def cells(text: str) -> int:
-    """Count the terminal cells a line takes: wide East Asian characters take two."""
-    if text.isascii():
-        return len(text)
-    wide = sum(unicodedata.east_asian_width(char) in "WF" for char in text)
-    return len(text) + wide - sum(unicodedata.combining(char) != 0 for char in text)

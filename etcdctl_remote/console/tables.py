@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from .clean import one_line
-from .style import Paint, cells
+from .style import Paint
 
 GAP = "  "
 NARROWEST = 24
@@ -58,7 +58,7 @@ def _cell(cell: Cell | str) -> Cell:
 def _aligned(
     rows: list[tuple[Cell, ...]], right: list[bool], paint: Paint, width: int | None
 ) -> Iterator[str]:
-    widths = [max(cells(row[i].text) for row in rows) for i in range(len(right))]
+    widths = [max(len(row[i].text) for row in rows) for i in range(len(right))]
     room = _room(widths, width)
     for row in rows:
         last = textwrap.wrap(row[-1].text, room) if room else [row[-1].text]
@@ -78,6 +78,6 @@ def _room(widths: list[int], width: int | None) -> int | None:
 
 
 def _pad(cell: Cell, width: int, right: bool, paint: Paint) -> str:
-    blank = " " * (width - cells(cell.text))
+    blank = " " * (width - len(cell.text))
     text = paint(cell.text, cell.style)
     return blank + text if right else text + blank

@@ -35,12 +35,6 @@ def test_the_last_column_wraps_on_a_narrow_terminal() -> None:
     assert table.text(plain, 12) == "NODE  MESSAGE\nn1    one two three four five six seven\nn2    short"
 
 
-def test_wide_characters_take_two_cells() -> None:
-    """Columns stay aligned behind East Asian text and combining accents."""
-    table = Table(("A", "B"), (("日本", "x"), ("abcd", "y"), ("e\u0301", "z")))
-    assert table.text(plain) == "A     B\n日本  x\nabcd  y\ne\u0301     z"
-
-
 def test_a_table_without_rows_is_its_lines() -> None:
     """No headings over nothing."""
     assert Table(("NODE",), (), after=(Cell("no runs yet"),)).text(plain) == "no runs yet"
