@@ -17,23 +17,9 @@ def size(count: float) -> str:
 
 
 def go_duration(milliseconds: float) -> str:
-    """Write a duration as Go's `time.Duration` prints itself: `2.192932ms`, `1.5s`, `1m2.5s`."""
-    nanoseconds = round(milliseconds * 1e6)
-    if nanoseconds == 0:
-        return "0s"
-    for limit, unit in ((1_000, "ns"), (1_000_000, "µs"), (1_000_000_000, "ms")):
-        if nanoseconds < limit:
-            return f"{_decimal(nanoseconds, limit // 1000)}{unit}"
-    minutes, rest = divmod(nanoseconds, 60_000_000_000)
-    hours, minutes = divmod(minutes, 60)
-    whole = f"{hours}h{minutes}m" if hours else f"{minutes}m" if minutes else ""
-    return f"{whole}{_decimal(rest, 1_000_000_000)}s"
-
-
-def _decimal(count: int, unit: int) -> str:
-    whole, rest = divmod(count, unit)
-    digits = len(str(unit)) - 1
-    return f"{whole}.{rest:0{digits}d}".rstrip("0") if rest else str(whole)
+    """Write the time of one request as Go's `time.Duration` prints itself: `812.4µs`, `2.192932ms`, `1.5s`."""
+    unit, factor = ("µs", 1e3) if milliseconds < 1 else ("ms", 1) if milliseconds < 1000 else ("s", 1e-3)
+    return f"{milliseconds * factor:.9f}".rstrip("0").removesuffix(".") + unit
 
 
 def seconds(count: float) -> str:

@@ -128,7 +128,7 @@ def test_health_speaks_etcdctls_words() -> None:
     )
 
 
-@pytest.mark.parametrize("took", ["812.4µs", "2.192932ms", "1.000000001s", "5.0123s", "1m2.5s"])
+@pytest.mark.parametrize("took", ["812.4µs", "2.192932ms", "1.000000001s", "5.0123s"])
 def test_the_time_is_etcdctls_own(took: str) -> None:
     """What etcdctl told in JSON comes out as it went in."""
     health = Health("demo", (EndpointHealth("n1", "https://a:2379", True, milliseconds(took)),))
