@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ..plan.permit import risks
-from ..plan.step import Plan, Stage, Step
+from ..plan.step import Plan, Stage
 from .clean import clean, one_line
 from .style import Paint, plain
 
@@ -14,17 +14,6 @@ SHORT = 12
 """Changed lines: a diff up to this long is shown in the question too, a longer one counted."""
 
 _STYLES = {"+": "green", "-": "red", "@": "cyan"}
-
-
-@dataclass(frozen=True)
-class Change:
-    """One step on all the hosts where it is the same."""
-
-    hosts: tuple[str, ...]
-    title: str
-    diff: str
-    size: str
-    """`+12 −1`; empty without a diff of lines."""
 
 
 @dataclass(frozen=True)
@@ -47,19 +36,20 @@ class PlanView:
         return "\n".join([*lines, *([""] if stages else []), summary(self.plan)])
 
     def _stage(self, stage: Stage, paint: Paint) -> Iterator[str]:
-        changes = grouped(stage.steps, whole=self.diffs)
-        column = max(len(" ".join(change.hosts)) for change in changes)
-        for change in changes:
-            hosts = " ".join(change.hosts).ljust(column)
-            size = f"  {paint(change.size, 'dim')}" if change.size else ""
-            yield f"   {paint(hosts, 'cyan')}  {change.title}{size}"
-            if self.diffs or _worth_asking_about(change.diff):
-                yield from (f"       {_painted(line, paint)}" for line in change.diff.splitlines())
+        """Render equal steps of several hosts as one line, in the order of their first mention.
 
-
-def text(plan: Plan, paint: Paint = plain, *, diffs: bool = True) -> str:
-    """Render a plan; without `diffs` the short form, for the question before a deploy."""
-    return PlanView(plan, diffs).text(paint)
+        Equal means the same title, and the same diff where the diff is shown, else the same
+        number of lines: files that differ only in the node's own address are one line then.
+        """
+        hosts: dict[tuple[str, str, str], list[str]] = {}
+        for step in stage.steps:
+            shown = clean(step.diff) if self.diffs or _worth_asking_about(step.diff) else ""
+            hosts.setdefault((one_line(str(step)), counts(step.diff), shown), []).append(step.host)
+        names = {change: " ".join(dict.fromkeys(same)) for change, same in hosts.items()}
+        column = max(map(len, names.values()))
+        for (title, size, diff), where in names.items():
+            yield f"   {paint(where.ljust(column), 'cyan')}  {title}  {paint(size, 'dim')}".rstrip()
+            yield from (f"       {paint(line, _STYLES.get(line[:1], 'dim'))}" for line in diff.splitlines())
 
 
 def costs(plan: Plan) -> Iterator[str]:
@@ -107,27 +97,6 @@ def document(plan: Plan) -> dict[str, object]:
     return found | ({"incomplete": True} if plan.incomplete else {})
 
 
-def grouped(steps: Iterable[Step], *, whole: bool) -> tuple[Change, ...]:
-    """Fold equal steps of several hosts into one, in the order of their first mention.
-
-    Equal means the same title, and the same diff where the diff is shown, else the same
-    number of lines: files that differ only in the node's own address are one line then.
-    """
-    found: dict[tuple[str, str], list[Step]] = {}
-    for step in steps:
-        diff = step.diff if whole or _worth_asking_about(step.diff) else counts(step.diff)
-        found.setdefault((one_line(str(step)), diff), []).append(step)
-    return tuple(
-        Change(
-            hosts=tuple(dict.fromkeys(step.host for step in same)),
-            title=title,
-            diff=clean(same[0].diff),
-            size=counts(same[0].diff),
-        )
-        for (title, _), same in found.items()
-    )
-
-
 def counts(diff: str) -> str:
     """Count the lines of a unified diff: `+12 −1`."""
     lines = _changed(diff)
@@ -137,26 +106,12 @@ def counts(diff: str) -> str:
 
 
 def _changed(diff: str) -> list[str]:
-    """Return the added and removed lines; a file's header comes in pairs, before its first @@."""
-    lines = diff.splitlines()
-    heads = {i for i, line in enumerate(lines) if _heads(lines, i)}
-    return [line for i, line in enumerate(lines) if line[:1] in ("+", "-") and i not in heads]
-
-
-def _heads(lines: list[str], at: int) -> bool:
-    """Whether a line is one of the two `---`, `+++` right above a hunk."""
-    first = at if lines[at].startswith("--- ") else at - 1
-    three = lines[first : first + 3] if first >= 0 else []
-    return len(three) == 3 and all(
-        line.startswith(mark) for line, mark in zip(three, ("--- ", "+++ ", "@@ "), strict=True)
-    )
+    """Return the added and removed lines, without the headers of files."""
+    lines = (line for line in diff.splitlines() if not line.startswith(("--- ", "+++ ")))
+    return [line for line in lines if line.startswith(("+", "-"))]
 
 
 def _worth_asking_about(diff: str) -> bool:
     """Whether the question shows it: a short change of a file that is there already."""
     hunks = [line for line in diff.splitlines() if line.startswith("@@ ")]
     return any(not hunk.startswith("@@ -0,0 ") for hunk in hunks) and len(_changed(diff)) <= SHORT
-
-
-def _painted(line: str, paint: Paint) -> str:
-    return paint(line, _STYLES.get(line[:1], "dim"))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdctl_remote.console import plans
-from etcdctl_remote.console.style import ansi
+from etcdctl_remote.console.style import Paint, ansi, plain
 from etcdctl_remote.plan.may import Act, Intent, Risk
 from etcdctl_remote.plan.permit import Permit
 from etcdctl_remote.plan.step import Plan, Progress, Stage
@@ -46,9 +46,13 @@ PLAN = Plan(
 )
 
 
+def shown(plan: Plan, paint: Paint = plain, *, diffs: bool = True) -> str:
+    return plans.PlanView(plan, diffs).text(paint)
+
+
 def test_the_question_shows_the_short_form() -> None:
     """Equal steps in one line, new files counted, short changes shown, empty stages not at all."""
-    assert plans.text(PLAN, diffs=False) == (
+    assert shown(PLAN, diffs=False) == (
         "deploy demo: etcd 3.6.14\n"
         "note: an even number of nodes\n"
         "\n"
@@ -72,7 +76,7 @@ def test_the_question_shows_the_short_form() -> None:
 
 def test_the_plan_shows_every_diff() -> None:
     """Files that differ between hosts are listed host by host."""
-    text = plans.text(PLAN)
+    text = shown(PLAN)
     assert "   n1 n2 n3  create user etcd\n   n1        write e.env  +2\n" in text
     for node in ("n1", "n2", "n3"):
         assert f"       +B={node}\n" in text
@@ -82,21 +86,19 @@ def test_long_changes_are_counted_in_the_question() -> None:
     """A long diff of an existing file would hide the plan."""
     diff = "--- /u\n+++ /u\n@@ -1,1 +1,14 @@\n-x\n" + "\n".join(f"+{i}" for i in range(12))
     plan = Plan("p", (Stage("s", (Do("n1", "write /u", diff),)),))
-    assert plans.text(plan, diffs=False) == "p\n\n1. s\n   n1  write /u  +12 −1\n\n1 change on 1 host"
+    assert shown(plan, diffs=False) == "p\n\n1. s\n   n1  write /u  +12 −1\n\n1 change on 1 host"
 
 
 def test_nothing_to_do_is_said() -> None:
     """The second run."""
-    assert plans.text(Plan("deploy demo")) == (
-        "deploy demo\nnothing to do: every host is as the inventory says"
-    )
+    assert shown(Plan("deploy demo")) == ("deploy demo\nnothing to do: every host is as the inventory says")
     waits = Plan("recover demo", left_out=("n2", "n3"), incomplete=True)
-    assert plans.text(waits) == "recover demo\nnothing can be done yet; left out: n2 n3"
+    assert shown(waits) == "recover demo\nnothing can be done yet; left out: n2 n3"
 
 
 def test_colours_follow_the_diff() -> None:
     """Added green, removed red, hunks cyan, hosts cyan, titles bold."""
-    text = plans.text(PLAN, ansi, diffs=False)
+    text = shown(PLAN, ansi, diffs=False)
     assert "\x1b[31m---old-flag\x1b[0m" in text
     assert "\x1b[32m+--new-flag\x1b[0m" in text
     assert "\x1b[36m@@ -3,2 +3,2 @@\x1b[0m" in text
@@ -107,8 +109,8 @@ def test_remote_text_in_diffs_is_harmless() -> None:
     """A file's old content comes from the host."""
     diff = "--- /u\n+++ /u\n@@ -1,1 +1,1 @@\n-\x1b[2Jold\n+new"
     plan = Plan("p", (Stage("s", (Do("n1", "write /u", diff),)),))
-    assert "\x1b" not in plans.text(plan)
-    assert "       -old\n" in plans.text(plan)
+    assert "\x1b" not in shown(plan)
+    assert "       -old\n" in shown(plan)
 
 
 def test_the_document() -> None:
