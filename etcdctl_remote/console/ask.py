@@ -28,9 +28,9 @@ class Asker:
         """Whether somebody sees the question and can answer it."""
         return self.stdin.isatty() and self.output.stderr.isatty()
 
-    def confirm(self, question: str, *, flag: str = "--yes") -> bool:
+    def confirm(self, question: str) -> bool:
         """Ask yes or no; anything but yes means no, and is said to."""
-        self._insist(question, f"look at the plan first (`plan`, `--dry-run`), then give {flag}")
+        self._insist(question, "look at the plan first (`plan`, `--dry-run`), then give --yes")
         answer = self._answer(f"{one_line(question)} [y/N]: ")
         if answer.lower() in ("y", "yes"):
             return True
@@ -52,8 +52,9 @@ class Asker:
         self.output.note(f"aborted (the answer was {answer!r}): nothing was changed")
         return False
 
-    def password(self, prompt: str, *, hint: str = "run the task from a terminal") -> Secret:
+    def password(self, prompt: str) -> Secret:
         """Read a password or passphrase without echo; it is kept in memory only."""
+        hint = "run the task from a terminal"
         self._insist(prompt, hint)
         try:
             return Secret(self.hidden(f"{one_line(prompt)}: ").encode())

@@ -58,10 +58,6 @@ class Output:
     def _results(self) -> TextIO:
         return self.stdout if self.format == "text" else self.stderr
 
-    def say(self, line: str, style: str = "") -> None:
-        """Write a line that is part of the result; with JSON it is a mere note."""
-        self._write(self._results, self.paint(clean(line), style))
-
     def emit(self, line: str) -> None:
         """Write a line of the result that its maker has cleaned and coloured."""
         self._write(self._results, line)

@@ -5,9 +5,8 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, nullcontext
 from datetime import UTC, datetime
-from types import TracebackType
 
 from ..plan.events import Event, Listener, Said, StageStarted, StepDone, StepFailed, Waiting
 from ..quantities import seconds
@@ -21,7 +20,7 @@ CALM = 1.0
 def progress(output: Output) -> AbstractContextManager[Listener]:
     """Return the display for this output; it listens from `with` to its end."""
     if not output.terminal:
-        return Lines(output)
+        return nullcontext(Lines(output))
     from .live import Live
 
     return Live(output)
@@ -42,14 +41,6 @@ class Lines:
         self._began = monotonic()
         self._waited = float("-inf")
 
-    def __enter__(self) -> Listener:
-        return self
-
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
-        return
-
     def __call__(self, event: Event) -> None:
         """Write the line of an event, if it has one."""
         match event:
@@ -66,8 +57,6 @@ class Lines:
             case Waiting(reason):
                 if self._news(reason):
                     self._line(f"waiting: {reason}")
-            case _:
-                pass
 
     def _news(self, reason: str) -> bool:
         """Whether the reason is another one, and the last line about it old enough."""

@@ -6,9 +6,11 @@ the task (pyinvoke/invoke#982). For the same reason a value that looks like a fl
 
 from __future__ import annotations
 
+import functools
 import signal
 import sys
 import threading
+import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from types import FrameType
@@ -80,28 +82,29 @@ def reported(output: str, *, changes: bool = False) -> Iterator[None]:
     """Show a problem as the format asks for, and end with its exit code."""
     try:
         yield
-    except (Problem, KeyboardInterrupt) as ended:
-        from ..console.failures import show
-        from ..console.output import Output
-
-        problem = ended if isinstance(ended, Problem) else _interrupted(ended, changes)
-        show(Output("json" if output == "json" else "text"), problem)
-        raise Exit(code=problem.exit_code) from ended
     except (Exit, BrokenPipeError):
         raise
-    except Exception as bug:
-        import traceback
-
+    except (Exception, KeyboardInterrupt) as ended:
         from ..console.failures import show
         from ..console.output import Output
 
-        print(veiled(traceback.format_exc()), file=sys.stderr, end="")
-        seen = "".join(traceback.format_exception_only(bug)).strip()
-        failed = Failed(
-            f"a bug: {seen}", "report it with the lines above; `audit` lists what was done before"
-        )
-        show(Output("json" if output == "json" else "text"), failed)
-        raise Exit(code=failed.exit_code) from bug
+        problem = _problem(ended, changes)
+        show(Output("json" if output == "json" else "text"), problem)
+        raise Exit(code=problem.exit_code) from ended
+
+
+def _problem(ended: BaseException, changes: bool) -> Problem:
+    """Say what ended a task and what to do next; of a bug the traceback is printed first."""
+    if isinstance(ended, Problem):
+        return ended
+    if isinstance(ended, LeftAtQuestion):
+        return Interrupted("interrupted at the question; nothing was changed")
+    if isinstance(ended, KeyboardInterrupt):
+        again = str(ended) or "run the task again: it goes on from where the cluster is"
+        return Interrupted("interrupted", again if changes else "")
+    print(veiled("".join(traceback.format_exception(ended))), file=sys.stderr, end="")
+    seen = "".join(traceback.format_exception_only(ended)).strip()
+    return Failed(f"a bug: {seen}", "report it with the lines above; `audit` lists what was done before")
 
 
 @contextmanager
@@ -126,14 +129,6 @@ def terminable() -> Iterator[None]:
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
-def _interrupted(ended: KeyboardInterrupt, changes: bool) -> Interrupted:
-    """Say what to do after Ctrl-C: as the interrupt itself says, if it does; who only looked left nothing half done."""
-    if isinstance(ended, LeftAtQuestion):
-        return Interrupted("interrupted at the question; nothing was changed")
-    again = str(ended) or "run the task again: it goes on from where the cluster is"
-    return Interrupted("interrupted", again if changes else "")
-
-
 def refuse_flags(arguments: dict[str, object]) -> None:
     """Refuse values that look like flags: a value was forgotten, or --help came too late; and no numbers."""
     for name, value in arguments.items():
@@ -149,23 +144,11 @@ def refuse_flags(arguments: dict[str, object]) -> None:
             )
 
 
-def tried(arguments: dict[str, object]) -> bool:
-    """Take Invoke's --dry for our --dry-run; refuse it where there is none, for it would be ignored."""
-    if "dry_run" not in arguments:
-        raise UsageError("--dry: this task has no dry run", "leave it out; nothing was done")
-    return True
-
-
 def choose_output(output: str) -> str:
     """Check --output."""
     if output not in ("text", "json"):
         raise UsageError(f"--output {output}", "text or json")
     return output
-
-
-def keep_compiled() -> None:
-    """Have Python keep what it compiles, unless its user forbids it: Invoke does, and then each run compiles all anew."""
-    sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
 
 
 Body = Callable[..., None]
@@ -183,19 +166,21 @@ def helps(**texts: str) -> Callable[[Body], Body]:
 
 def command(body: Body) -> Command:
     """Make a function a task: its problems become messages and exit codes."""
-    import functools
 
     @functools.wraps(body)
     def run(context: Context, **arguments: Any) -> None:
-        keep_compiled()
+        # Invoke turns bytecode off, and then each run compiles everything anew.
+        sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
         present()
         output = str(arguments.get("output", "text"))
         changes = "dry_run" in arguments and not (arguments["dry_run"] or context.config.run.dry)
-        with terminable(), reported(output if output == "json" else "text", changes=changes):
+        with terminable(), reported(output, changes=changes):
             refuse_flags(arguments)
             choose_output(output)
             if context.config.run.dry:
-                arguments["dry_run"] = tried(arguments)
+                if "dry_run" not in arguments:
+                    raise UsageError("--dry: this task has no dry run", "leave it out; nothing was done")
+                arguments["dry_run"] = True
             body(context, **arguments)
 
     return Command(run, auto_shortflags=False)

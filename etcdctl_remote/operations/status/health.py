@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
+from functools import partial
 
 from ... import scripts
 from ...desired.inventory.model import NodeSpec, url
-from ...errors import Problem, Unreachable, bare, none_reached
+from ...errors import Problem, Unreachable, answered, bare, none_reached
 from ...observed import etcdctl
 from ...observed.etcdctl import argv
 from ...observed.report import EndpointHealth, Health
@@ -20,20 +21,11 @@ TIMEOUT = 5
 _STATUS = "\n@@status\n"
 
 
-@dataclass(frozen=True)
-class _Mute:
-    """A host that lets nobody ask."""
-
-    why: Unreachable
-
-
 def health(session: Session) -> Health:
     """Check every member of the inventory; an unreachable node is unhealthy, never left out."""
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
-    answers = session.fleet.each(lambda host: _ask(session, host), doing="health")
-    asked = {name: answer for name, answer in answers.items() if not isinstance(answer, _Mute)}
-    mute = {name: answer.why for name, answer in answers.items() if isinstance(answer, _Mute)}
+    asked, mute = answered(session.fleet.spread(session.fleet.hosts, partial(_ask, session)), "health")
     lost = {**session.unreachable, **mute}
     if not asked:
         none = none_reached(lost)
@@ -69,33 +61,18 @@ def _judged(found: EndpointHealth, told: Endpoint | None, different: str) -> End
     return replace(found, healthy=False, error=wrong) if found.healthy and wrong else found
 
 
-def _ask(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None] | _Mute:
-    """Ask for a read, and where it went through for the member's own status, in one round trip.
-
-    A host that lets nobody ask is an answer too: the others' shall be heard.
-    """
+def _ask(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None]:
+    """Ask for a read, and where it went through for the member's own status, in one round trip."""
     node = session.cluster.node(host.name)
-    command = (
-        *argv(session.cluster, node),
-        f"--command-timeout={TIMEOUT}s",
-        "-w",
-        "json",
-        "endpoint",
-    )
+    args = (*argv(session.cluster, node), f"--command-timeout={TIMEOUT}s", "-w", "json", "endpoint")
+    read = Command(scripts.load("etcdctl/health"), args, about="health", writes=False, timeout=TIMEOUT + 10)
     try:
-        result = host.run(
-            Command(
-                scripts.load("etcdctl/health"), command, about="health", writes=False, timeout=TIMEOUT + 10
-            ),
-            check=False,
-        )
-    except Unreachable as problem:
-        return _Mute(problem)
+        result = host.run(read, check=False)
+    except Unreachable:
+        raise
     except Problem as problem:
-        lost = EndpointHealth(
-            node.name, session.cluster.client_url(node), False, None, bare(node.name, problem)
-        )
-        return lost, None
+        endpoint = session.cluster.client_url(node)
+        return EndpointHealth(node.name, endpoint, False, None, bare(node.name, problem)), None
     answer, _, status = result.text.partition(_STATUS)
     return _read(session, node, answer, result.stderr.decode("utf-8", "replace")), _status(status)
 

@@ -81,12 +81,12 @@ def test_without_a_terminal_the_flag_is_named(blind: str) -> None:
     with pytest.raises(UsageError) as name:
         asked.typed("demo", "data is lost")
     with pytest.raises(UsageError) as password:
-        asked.password("sudo password", hint="allow sudo without one")
+        asked.password("sudo password")
     assert "--yes" in yes.value.hint
     assert yes.value.message == "Carry out these 14 steps? There is no terminal to ask on"
     assert name.value.message == (
         "there is no terminal to ask on; nothing was changed. What you would agree to: data is lost"
     )
     assert "--confirm demo" in name.value.hint
-    assert password.value.hint == "allow sudo without one"
+    assert password.value.hint == "run the task from a terminal"
     assert stdin.tell() == 0

@@ -204,7 +204,7 @@ def test_notes_appear_above_and_as_written() -> None:
     with display() as (live, output, err):
         live(StageStarted(1, 1, "Install", ("n1",)))
         output.warn("n1: [bold]clock[/bold] is 0.7 s ahead")
-        output.say("a result")
+        output.show("a result")
     assert "warning: n1: [bold]clock[/bold] is 0.7 s ahead\n" in err.getvalue()
     assert "a result\n" in err.getvalue()
 
@@ -235,8 +235,9 @@ def test_events_of_five_threads_while_it_redraws() -> None:
 
 def test_only_a_terminal_gets_the_display() -> None:
     """A file, a pipe and a dumb terminal get lines."""
-    assert isinstance(progress(files()[0]), Lines)
-    assert isinstance(progress(terminals(environ={"TERM": "dumb"})[0]), Lines)
+    for output in (files()[0], terminals(environ={"TERM": "dumb"})[0]):
+        with progress(output) as listen:
+            assert isinstance(listen, Lines)
     assert isinstance(progress(terminals()[0]), Live)
 
 

@@ -14,10 +14,14 @@ from tests.unit.console.streams import files, terminals
 from tests.waiting import PATIENCE
 
 
+def coloured(line: str, style: str) -> Table:
+    return Table((), (), before=(Cell(line, style),))
+
+
 def test_text_goes_where_a_pipe_expects_it() -> None:
     """Results on standard output; notes and warnings on standard error."""
     output, out, err = files()
-    output.say("a line")
+    output.show("a line")
     output.note("a note")
     output.warn("mind this")
     output.result("the result", {"never": "shown"})
@@ -28,7 +32,7 @@ def test_text_goes_where_a_pipe_expects_it() -> None:
 def test_json_is_one_document_on_standard_output() -> None:
     """All else is on standard error, a second document too: a parser sees exactly one."""
     output, out, err = files("json")
-    output.say("a line")
+    output.show("a line")
     output.show("a plan")
     output.result("text of the first", {"changes": 1, "name": "größer"})
     output.result("text of the second", {"changes": 2})
@@ -39,7 +43,7 @@ def test_json_is_one_document_on_standard_output() -> None:
 def test_remote_text_cannot_steer_the_terminal() -> None:
     """Escape sequences of a host are gone before ours are added."""
     output, out, err = terminals()
-    output.say("from \x1b[2J\x1b]0;title\x07the host", "red")
+    output.show(coloured("from \x1b[2J\x1b]0;title\x07the host", "red"))
     output.note("[red]not markup[/red]")
     assert out.getvalue() == "\x1b[31mfrom the host\x1b[0m\n"
     assert err.getvalue() == "[red]not markup[/red]\n"
@@ -49,11 +53,11 @@ def test_no_color_and_dumb_terminals_are_honoured() -> None:
     """NO_COLOR with any value, TERM=dumb, and a file get no escape sequence."""
     for environ in ({"NO_COLOR": "1"}, {"TERM": "dumb"}):
         output, out, err = terminals(environ=environ)
-        output.say("green", "green")
+        output.show(coloured("green", "green"))
         output.warn("plain")
         assert (out.getvalue(), err.getvalue()) == ("green\n", "warning: plain\n")
     output, file, _ = files()
-    output.say("green", "green")
+    output.show(coloured("green", "green"))
     assert file.getvalue() == "green\n"
 
 
@@ -72,7 +76,7 @@ def test_a_terminal_without_unicode_still_gets_the_line() -> None:
     """A character that the stream cannot write becomes a question mark, not a traceback."""
     raw = io.BytesIO()
     stream = io.TextIOWrapper(raw, encoding="ascii")
-    Output("text", stream, io.StringIO(), {}).say("✓ größer")
+    Output("text", stream, io.StringIO(), {}).show("✓ größer")
     assert raw.getvalue() == b"? gr??er\n"
 
 
@@ -97,7 +101,7 @@ def test_lines_of_many_threads_do_not_mix() -> None:
 
 def test_a_reader_that_leaves_ends_the_task_quietly() -> None:
     """`logs | head -1`: no traceback, and the exit code that SIGPIPE would give."""
-    script = "from etcdctl_remote.console.output import Output\nfor i in range(100000): Output().say(f'line {i}')\n"
+    script = "from etcdctl_remote.console.output import Output\nfor i in range(100000): Output().show(f'line {i}')\n"
     with subprocess.Popen(
         [sys.executable, "-c", script], stdout=subprocess.PIPE, stderr=subprocess.PIPE
     ) as process:
@@ -119,5 +123,5 @@ def test_lost_notes_do_not_stop_a_change() -> None:
     out = io.StringIO()
     output = Output("text", out, Gone(), {})
     output.note("n1 | start etcd … done")
-    output.say("deployed")
+    output.show("deployed")
     assert out.getvalue() == "deployed\n"

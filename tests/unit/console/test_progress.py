@@ -32,13 +32,13 @@ class Clock:
 def test_one_line_for_what_matters() -> None:
     """Stages, finished steps and failures; neither the start of a step nor each piece of a transfer."""
     output, out, err = files()
-    with Lines(output, lambda: datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC)) as tell:
-        tell(StageStarted(1, 2, "Install", ("n1", "n2")))
-        tell(StepStarted("n1", "install etcd 3.6.14 into /opt/etcd/v3.6.14"))
-        tell(Transferred("n1", 5, 10))
-        tell(StepDone("n1", "install etcd 3.6.14 into /opt/etcd/v3.6.14", 0.84))
-        tell(Said("n1", "not\nquite"))
-        tell(StepFailed("n2", "start etcd", "exit 1:\nport \x1b[31mtaken"))
+    tell = Lines(output, lambda: datetime(2026, 11, 21, 5, 12, 33, tzinfo=UTC))
+    tell(StageStarted(1, 2, "Install", ("n1", "n2")))
+    tell(StepStarted("n1", "install etcd 3.6.14 into /opt/etcd/v3.6.14"))
+    tell(Transferred("n1", 5, 10))
+    tell(StepDone("n1", "install etcd 3.6.14 into /opt/etcd/v3.6.14", 0.84))
+    tell(Said("n1", "not\nquite"))
+    tell(StepFailed("n2", "start etcd", "exit 1:\nport \x1b[31mtaken"))
     assert out.getvalue() == ""
     assert err.getvalue() == (
         f"{AT} stage 1 of 2: Install (n1 n2)\n"
@@ -52,10 +52,10 @@ def test_waiting_is_told_when_it_changes_and_calmly() -> None:
     """Ten observations a second give one line; another reason the next, a second later."""
     output, _, err = files()
     clock = Clock()
-    with Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock) as tell:
-        for tick in range(40):
-            clock.now = 100 + tick / 10
-            tell(Waiting("n1: starting" if tick < 5 else "n2: starting"))
+    tell = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
+    for tick in range(40):
+        clock.now = 100 + tick / 10
+        tell(Waiting("n1: starting" if tick < 5 else "n2: starting"))
     assert [line.partition(" ")[2] for line in err.getvalue().splitlines()] == [
         "waiting: n1: starting",
         "waiting: n2: starting",
@@ -66,11 +66,11 @@ def test_a_long_wait_is_told_ever_more_calmly() -> None:
     """An hour of figures that change with each look gives some fifty lines, not thousands."""
     output, _, err = files()
     clock = Clock()
-    with Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock) as tell:
-        tell(StageStarted(1, 1, "Start n4", ("n4",)))
-        for second in range(3600):
-            clock.now = 100 + second
-            tell(Waiting(f"n4 has {second} MiB"))
+    tell = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
+    tell(StageStarted(1, 1, "Start n4", ("n4",)))
+    for second in range(3600):
+        clock.now = 100 + second
+        tell(Waiting(f"n4 has {second} MiB"))
     assert 40 < len(err.getvalue().splitlines()) < 80
 
 
@@ -78,11 +78,11 @@ def test_a_new_stage_may_wait_for_the_same_again() -> None:
     """The reason is news in another stage."""
     output, _, err = files()
     clock = Clock()
-    with Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock) as tell:
-        tell(Waiting("no leader"))
-        tell(StageStarted(2, 2, "Restart n2", ("n2",)))
-        clock.now += 2
-        tell(Waiting("no leader"))
+    tell = Lines(output, lambda: datetime(2026, 11, 21, tzinfo=UTC), clock)
+    tell(Waiting("no leader"))
+    tell(StageStarted(2, 2, "Restart n2", ("n2",)))
+    clock.now += 2
+    tell(Waiting("no leader"))
     assert err.getvalue().count("waiting: no leader") == 2
 
 
