@@ -5,7 +5,7 @@ the member back only where that task cannot help: without a quorum, during a dow
 member of the old line.
 
 The former release starts only until the cluster has agreed on the new line. A member that runs and reaches no
-peer is left as it is: no other release would open its ports.
+peer is left as it is: no other release would open its ports. So is one whose host is shutting down.
 """
 
 from __future__ import annotations
@@ -28,6 +28,7 @@ from ..rollout.check_links import refuse_cut_off
 from ..rollout.desired_state import stale, without_bootstrap_flags
 from ..rollout.planner import data_stayed
 from ..rollout.restart_member import restart_stages
+from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.verify import paths
 from ..session import Session
 from .steps import GO_ON, ReleaseChange, installed, replaceable
@@ -58,7 +59,9 @@ def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: P
     """End a run whose restart failed with `problem`; first put the member back if the new release is the cause."""
     now = _observe(session, change, back)
     host = now.hosts.get(back.node)
-    if host is None or host.serving or not _tried(host, back.new, change.spec(back.new, now, back.node)):
+    if host is None or host.halting or host.serving:
+        raise problem
+    if not _tried(host, back.new, change.spec(back.new, now, back.node)):
         raise problem
     refuse_cut_off(session, change.generation, now)
     if why := _too_late(now, back):
@@ -68,7 +71,7 @@ def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: P
             _advice(change, now, back.node),
             rerun=True,
         ) from problem
-    _start_old(session, change, back, problem)
+    _start_old(session, change, back, now, problem)
 
 
 def stranded(session: Session, change: ReleaseChange, now: ClusterState, target: Version) -> Fallback | None:
@@ -105,11 +108,12 @@ def _left_down(change: ReleaseChange, now: ClusterState, target: Version) -> Fal
 def put_back_stranded(session: Session, consent: Consent, change: ReleaseChange, back: Fallback) -> Plan:
     """Show the plan for a `stranded` member and ask; unless it is a dry run, the run ends with what came of it."""
     now = _observe(session, change, back)
+    refuse_unreachable(now)
     note = f"{back.node} does not start with etcd {back.new}: it is put back; then {GO_ON}"
     todo = replace(plan(change, back, now), notes=(note,))
     if consent.given(todo):
         problem = Failed(f"`logs --node {back.node}` says why")
-        _start_old(session, replace(change, agreed=risks(todo)), back, problem)
+        _start_old(session, replace(change, agreed=risks(todo)), back, now, problem)
     return todo
 
 
@@ -122,11 +126,12 @@ def plan(change: ReleaseChange, back: Fallback, now: ClusterState) -> Plan:
     return Plan(f"put {node} back on etcd {back.old}", tuple(stage for stage in stages if stage.steps))
 
 
-def _start_old(session: Session, change: ReleaseChange, back: Fallback, problem: Problem) -> NoReturn:
+def _start_old(
+    session: Session, change: ReleaseChange, back: Fallback, now: ClusterState, problem: Problem
+) -> NoReturn:
     """Restart the member with its former release, and end the run with both results."""
     node, new, old = back.node, back.new, back.old
     session.ways.tell(f"{node} does not come back with etcd {new}; it is put back on {old}")
-    now = _observe(session, change, back)
     try:
         session.execute(within(plan(change, back, now), change.agreed))
     except Interrupted:

@@ -11,6 +11,7 @@ from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.plan.steps.node import RestartEtcd
 from tests.unit.operations.certificates.test_store import consent
 from tests.unit.operations.lineage import reloaded
 from tests.unit.operations.releases.test_interrupted import NEW, OLD, cut_off
@@ -188,3 +189,35 @@ def test_a_unit_that_no_etcd_was_started_with_is_not_put_back(at: Found) -> None
     with pytest.raises(Failed, match=r"n2 did not come back .* was put back on 3\.5\.33, and serves"):
         upgrade(town, NEW)
     assert there.machines["n2"].ready
+
+
+@pytest.mark.parametrize("halting", ["reboot", ""], ids=["announced", "unannounced"])
+def test_a_host_that_goes_down_in_its_restart(at: Found, halting: str) -> None:
+    """It is seen once more, without its etcd, and then no more: the run ends with a message, and the next goes on."""
+    town = at("3.5.33")
+    there = world(town)
+    do, observe, looks = there._do, there.observe, []
+
+    def going_down(*asked):
+        now = observe(*asked)
+        looks.append(now)
+        hosts = {**now.hosts, "n2": replace(now.hosts["n2"], halting=halting)}
+        if len(looks) > 1:
+            del hosts["n2"]
+        return replace(now, hosts=hosts)
+
+    def refused(step):
+        if isinstance(step, RestartEtcd) and step.host == "n2":
+            there.stop("n2")
+            there.observe = going_down
+            raise Failed("n2: the transaction is destructive")
+        do(step)
+
+    there._do = refused
+    with pytest.raises(Failed, match="the transaction is destructive"):
+        upgrade(town, NEW)
+    assert any("put back" in line for line in town.told) != bool(halting)
+    there._do, there.observe = do, observe
+    there.start("n2")
+    upgrade(town, NEW)
+    whole(town, NEW)
