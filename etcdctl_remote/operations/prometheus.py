@@ -21,16 +21,14 @@ Sample = tuple[str, Mapping[str, str], float]
 """The name without its prefix, the labels, the value."""
 
 
-def writable(name: str) -> Path:
-    """Return the file of this name; refuse one that could not be written in the end, before anything is done."""
-    path = Path(name).expanduser()
+def writable(path: Path) -> None:
+    """Refuse a file that could not be written in the end, before anything is done."""
     if path.is_dir():
         raise _unwritable(path, "it is a directory")
     if not path.parent.is_dir():
         raise _unwritable(path, f"there is no directory {path.parent}")
     if not os.access(path.parent, os.W_OK | os.X_OK):
         raise _unwritable(path, f"{path.parent} cannot be written to")
-    return path
 
 
 def write(path: Path, text: str) -> None:

@@ -102,6 +102,7 @@ def backup_list(
     --check exits 1 if a place has no drilled backup as young as `backup.max_age`: for monitoring.
     """
     from datetime import UTC, datetime
+    from pathlib import Path
 
     from ..backups.open import opened
     from ..console.backups import BackupsView, document
@@ -110,7 +111,9 @@ def backup_list(
     from ..operations.prometheus import writable
 
     out = screen(output)
-    file = writable(metrics) if metrics else None
+    file = Path(metrics).expanduser() if metrics else None
+    if file:
+        writable(file)
     cluster = load(inventory_path(inventory))
     report = listed(cluster, opened(cluster, ways_on(out).password), datetime.now(UTC))
     out.result(BackupsView(report), document(report))

@@ -3,14 +3,21 @@
 from __future__ import annotations
 
 import functools
+from typing import TYPE_CHECKING
 
 from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 
+from ..errors import UsageError, collecting, refuse_mistakes
 from .certificate_store import certs_backup, certs_init, certs_restore
 from .flags import command, helps, inventory_path
 from .running import Asked, change, changing, look, screen, unasking, ways_on
+
+if TYPE_CHECKING:
+    from datetime import timedelta
+    from pathlib import Path
+
 
 # -- look --------------------------------------------------------------------------------------
 
@@ -34,14 +41,10 @@ def certs_list(
     --fail-within 30d exits 1 if one ends by then or is not as it should be: for monitoring.
     """
     from ..console.certificates import CertificatesView, document
-    from ..desired.inventory.durations import parse_duration
     from ..operations.certificates import metrics as textfile
     from ..operations.certificates.list import certs as operation
-    from ..operations.prometheus import writable
 
-    window = parse_duration(within, "--within") if within is not None else None
-    limit = parse_duration(fail_within, "--fail-within") if fail_within is not None else None
-    file = writable(metrics) if metrics else None
+    window, limit, file = _monitoring(within, fail_within, metrics)
     found = look("certs", lambda opened: operation(opened, window), inventory, output)
     screen(output).result(CertificatesView(found, limit), document(found, limit))
     if file:
@@ -50,6 +53,29 @@ def certs_list(
         raise Exit(code=3)
     if limit is not None and (found.damaged or found.failing(limit)):
         raise Exit(code=1)
+
+
+def _monitoring(
+    within: str | None, fail_within: str | None, metrics: str
+) -> tuple[timedelta | None, timedelta | None, Path | None]:
+    """Read the flags of `certs`; every mistake in them at once."""
+    from pathlib import Path
+
+    from ..desired.inventory.durations import parse_duration
+    from ..operations.prometheus import writable
+
+    file = Path(metrics).expanduser() if metrics else None
+    wrong: list[UsageError] = []
+    window, limit = None, None
+    with collecting(wrong):
+        window = parse_duration(within, "--within") if within is not None else None
+    with collecting(wrong):
+        limit = parse_duration(fail_within, "--fail-within") if fail_within is not None else None
+    if file:
+        with collecting(wrong):
+            writable(file)
+    refuse_mistakes(wrong)
+    return window, limit, file
 
 
 # -- for applications --------------------------------------------------------------------------

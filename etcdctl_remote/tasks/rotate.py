@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import functools
-from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from invoke.context import Context
 
-from ..errors import UsageError
+from ..errors import UsageError, collecting, refuse_mistakes
 from .flags import helps, inventory_path
 from .running import Asked, change, changing
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
 
     from ..operations.certificates.replace_ca import Task
     from ..pki.generation import Due
@@ -54,65 +53,111 @@ def rotate_certs(
 
     replaces = ca or bool(ca_only)
     for_leaves = {"--only": only, "--node": node, "--within": within is not None, "--force": force}
-    for_leaves |= {"--if-needed": if_needed}
+    for_leaves |= {"--if-needed": if_needed, "--back": back}
     pauses = {"--pause-before-leaves": pause_before_leaves, "--pause-before-drop": pause_before_drop}
-    _refuse_mixed(for_leaves, {"--back": back}, {"--ca": replaces, **pauses})
+    for_cas = {"--ca": replaces, **pauses}
+    wrong = [*_apart(for_leaves, for_cas), *_wrong_values(only, within, ca_only)]
+    refuse_mistakes([*wrong, *_strange(asked.inventory, node, ca_only)])
     if replaces:
-        task = _replacement(asked, ca_only, leaves=pause_before_leaves, drop=pause_before_drop)
+        task = _replacement(ca_only, leaves=pause_before_leaves, drop=pause_before_drop)
         run = functools.partial(replace_ca, task=task)
         change("rotate-certs", run, asked, "done", noted={"ca": ca_only or "all", "pause": task.pause})
         return
-    if pause_before_leaves or pause_before_drop:
-        raise UsageError("a pause without --ca", "give --ca as well: a pause belongs to a replacement")
-    due = _due(asked, only, node, within)
-    renew = roll_back if back else functools.partial(rotate, due=replace(due, force=force))
+    renew = functools.partial(rotate, due=_due(only, node, within, force=force))
     noted = {"only": only, "node": node, "within": within, "force": force, "back": back}
-    change("rotate-certs", renew, asked, "done", partial=True, noted=noted, quiet=if_needed)
+    change(
+        "rotate-certs",
+        roll_back if back else renew,
+        asked,
+        "done",
+        partial=True,
+        noted=noted,
+        quiet=if_needed,
+    )
 
 
-def _refuse_mixed(*groups: Mapping[str, object]) -> None:
-    """Refuse flags of more than one group: a run renews leaves, or goes back, or replaces CAs."""
-    given = [" ".join(flag for flag, value in group.items() if value) for group in groups]
-    if len(mixed := list(filter(None, given))) > 1:
-        raise UsageError(
-            " beside ".join(mixed), "a run renews leaves, goes --back, or replaces CAs: give the flags of one"
-        )
-
-
-def _due(asked: Asked, only: str, nodes: list[str], within: str | None) -> Due:
-    """Read the flags that say which leaves are looked at."""
+def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due:
+    """Say which leaves are looked at."""
     from ..desired.inventory.durations import parse_duration
-    from ..desired.inventory.reader import load
-    from ..operations.certificates.rotate import refuse_unknown
     from ..pki.generation import Due
     from ..pki.profiles import Kind
 
-    known = [kind.value for kind in Kind]
-    words = [word.strip() for word in only.split(",")] if only else known
-    if unknown := [word for word in words if word not in known]:
-        raise UsageError(f"--only {', '.join(unknown)}", f"of: {', '.join(known)}")
-    window = parse_duration(within, "--within") if within is not None else None
-    refuse_unknown(nodes, load(inventory_path(asked.inventory)))
-    return Due(window, tuple(kind for kind in Kind if kind.value in words), nodes or None)
+    words = _words(only)
+    kinds = tuple(kind for kind in Kind if not words or kind.value in words)
+    return Due(
+        parse_duration(within, "--within") if within is not None else None, kinds, nodes or None, force
+    )
 
 
-def _replacement(asked: Asked, ca_only: str, *, leaves: bool, drop: bool) -> Task:
-    """Read the flags that say which CAs are replaced, and where that stops."""
-    from ..desired.inventory.reader import load
-    from ..operations.certificates.replace_ca import Pause, Task, refuse_shared
+def _replacement(ca_only: str, *, leaves: bool, drop: bool) -> Task:
+    """Say which CAs are replaced, and where that stops."""
+    from ..operations.certificates.replace_ca import Pause, Task
     from ..pki.rotation import BOTH
 
+    pause: Pause = "before-leaves" if leaves else "before-drop" if drop else ""
+    return Task(frozenset(which for which in BOTH if ca_only in ("", which)), pause)
+
+
+def _words(only: str) -> list[str]:
+    return [word.strip() for word in only.split(",")] if only else []
+
+
+def _wrong_values(only: str, within: str | None, ca_only: str) -> list[UsageError]:
+    from ..desired.inventory.durations import parse_duration
+    from ..pki.profiles import Kind
+    from ..pki.rotation import BOTH
+
+    wrong: list[UsageError] = []
+    if within is not None:
+        with collecting(wrong):
+            parse_duration(within, "--within")
+    known = [kind.value for kind in Kind]
+    if unknown := [word for word in _words(only) if word not in known]:
+        wrong.append(UsageError(f"--only {', '.join(unknown)}", f"of: {', '.join(known)}"))
     if ca_only and ca_only not in BOTH:
-        raise UsageError(f"--ca-only {ca_only}", "client or peer")
-    if leaves and drop:
-        raise UsageError(
+        wrong.append(UsageError(f"--ca-only {ca_only}", "client or peer"))
+    return wrong
+
+
+def _strange(inventory: str, nodes: list[str], ca_only: str) -> list[UsageError]:
+    """Hold the flags against the inventory, before any host is asked."""
+    from ..desired.inventory.reader import load
+    from ..operations.certificates.replace_ca import refuse_shared
+    from ..operations.certificates.rotate import refuse_unknown
+    from ..pki.rotation import BOTH
+
+    wrong: list[UsageError] = []
+    with collecting(wrong):
+        cluster = load(inventory_path(inventory))
+        with collecting(wrong):
+            refuse_unknown(nodes, cluster)
+        refuse_shared(cluster, [which for which in BOTH if ca_only == which] or BOTH)
+    return wrong
+
+
+def _apart(leaves: Mapping[str, object], authorities: Mapping[str, object]) -> Iterator[UsageError]:
+    """Tell of flags for leaves beside flags for CAs (new CAs renew every leaf), and of others that don't go together."""
+    here = [flag for flag, value in leaves.items() if value]
+    there = [flag for flag, value in authorities.items() if value]
+    others = [flag for flag in here if flag != "--back"]
+    if here and there:
+        yield UsageError(
+            f"{' '.join(here)} beside {' '.join(there)}",
+            "a replacement of the CA renews every leaf: leave out one of the two",
+        )
+    if there and not authorities["--ca"]:
+        yield UsageError(
+            f"{' '.join(there)} without --ca", "give --ca as well: a pause belongs to a replacement"
+        )
+    if others != here and others:
+        yield UsageError(
+            f"--back beside {' '.join(others)}", "--back takes the whole state before: leave out the others"
+        )
+    if authorities["--pause-before-leaves"] and authorities["--pause-before-drop"]:
+        yield UsageError(
             "--pause-before-leaves and --pause-before-drop at once",
             "the first pause comes first: give one, and the other when you go on",
         )
-    which = frozenset(each for each in BOTH if ca_only in ("", each))
-    refuse_shared(load(inventory_path(asked.inventory)), which)
-    pause: Pause = "before-leaves" if leaves else "before-drop" if drop else ""
-    return Task(which, pause)
 
 
 TASKS = (rotate_certs,)

@@ -32,12 +32,18 @@ class Asked:
 
 
 def refuse_bad(path: Path, act: str, nodes: Sequence[str]) -> None:
-    """Refuse an act that is none, and a question without a member."""
+    """Refuse an act that is none, and a question without a member; all at once."""
+    wrong = []
     if act not in list(Act):
-        raise UsageError(f"--act {act}", f"one of: {', '.join(Act)}")
+        wrong.append(UsageError(f"--act {act}", f"one of: {', '.join(Act)}"))
+    names = [node.name for node in reader.load(path).nodes]
     if not nodes:
-        names = ", ".join(node.name for node in reader.load(path).nodes)
-        raise UsageError("--node is missing: which member?", f"one of: {names}, or a member's hex id")
+        wrong.append(
+            UsageError(
+                "--node is missing: which member?", f"one of: {', '.join(names)}, or a member's hex id"
+            )
+        )
+    refuse_mistakes(wrong)
 
 
 def may(session: Session, act: str, nodes: Sequence[str]) -> Asked:

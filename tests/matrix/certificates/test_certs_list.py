@@ -85,8 +85,9 @@ def monitored(lab: Lab) -> None:
     assert set(re.findall(r"^etcdctl_remote_certificate_ok\{.*\} (\d)$", text, re.M)) == {"1"}
     soon = drive.run(lab, "certs", "--fail-within", "400d")
     assert (soon.code, "fails: n1 (server" in soon.out) == (1, True), soon
-    bad = drive.run(lab, "certs", "--metrics", str(lab.state / "none" / "x.prom"))
+    bad = drive.run(lab, "certs", "--fail-within", "soon", "--metrics", str(lab.state / "none" / "x.prom"))
     assert bad.code == 2, bad
+    assert "'soon' is no span of time" in bad.err
     assert "there is no directory" in bad.err
 
 

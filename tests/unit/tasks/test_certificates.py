@@ -68,23 +68,17 @@ def test_the_metrics_are_written_whatever_was_seen(tmp_path: Path, monkeypatch: 
     )
 
 
-@pytest.mark.parametrize(
-    ("flags", "mistake"),
-    [
-        ({"within": "x"}, "--within 'x'"),
-        ({"fail_within": "3"}, "--fail-within '3'"),
-        ({"metrics": "/"}, "--metrics /: it is a directory"),
-    ],
-)
-def test_a_mistake_is_told_before_any_host_is_asked(
-    flags: dict[str, str], mistake: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+def test_every_mistake_at_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """With exit code 2."""
+    """Before any host is asked."""
     monkeypatch.setattr(certificates, "look", lambda *_: pytest.fail("it looked"))
     with pytest.raises(Exit) as caught:
-        certificates.certs_list(Context(), **flags)
+        certificates.certs_list(Context(), within="x", fail_within="3", metrics=str(tmp_path))
     assert caught.value.code == 2
-    assert mistake in capsys.readouterr().err
+    told = capsys.readouterr().err
+    for mistake in ("--within 'x'", "--fail-within '3'", f"--metrics {tmp_path}: it is a directory"):
+        assert mistake in told
 
 
 @pytest.mark.parametrize(("flag", "value"), [("--within", ""), ("--fail-within", ""), ("--within", "-5d")])

@@ -1,4 +1,4 @@
-"""The flags of `rotate-certs`: what goes together, and what is a mistake."""
+"""The flags of `rotate-certs`: what goes together, and every mistake at once."""
 
 from __future__ import annotations
 
@@ -135,10 +135,13 @@ def test_going_back_and_agreement_are_handed_on(call: Call, ask: Ask) -> None:
         ({"within": "soon"}, ["--within 'soon'"]),
         ({"only": "leaf"}, ["--only leaf", "of: server, peer, client"]),
         ({"only": "peer,ca,leaf"}, ["--only ca, leaf"]),
-        ({"only": "leaf", "within": "x"}, ["--only leaf"]),
+        ({"only": "leaf", "within": "x"}, ["--only leaf", "--within 'x'"]),
         ({"ca_only": "server"}, ["--ca-only server", "client or peer"]),
         ({"ca": True, "pause_before_leaves": True, "pause_before_drop": True}, ["--pause-before-leaves and"]),
-        ({"pause_before_drop": True}, ["a pause without --ca"]),
+        (
+            {"ca_only": "x", "pause_before_leaves": True, "pause_before_drop": True},
+            ["--ca-only x", "--pause-before-leaves and"],
+        ),
         ({"ca": True, "force": True}, ["--force beside --ca"]),
         ({"ca_only": "peer", "node": ["n1"]}, ["--node beside --ca"]),
         (
@@ -146,21 +149,33 @@ def test_going_back_and_agreement_are_handed_on(call: Call, ask: Ask) -> None:
             ["--only --within --if-needed beside --pause-before-drop"],
         ),
         ({"back": True, "ca": True}, ["--back beside --ca"]),
-        ({"back": True, "force": True, "node": ["n1"]}, ["--node --force beside --back"]),
-        ({"back": True, "if_needed": True}, ["--if-needed beside --back"]),
+        ({"back": True, "force": True, "node": ["n1"]}, ["--back beside --node --force"]),
+        ({"back": True, "if_needed": True}, ["--back beside --if-needed"]),
         ({"node": ["n1", "n9"]}, ["--node n9: no such node in the inventory", "one of: n1, n2"]),
         ({"node": ["n1,n2"]}, ["--node n1,n2: no such node in the inventory", "--node NAME once for each"]),
+        ({"node": ["n9"], "within": "x"}, ["--node n9", "--within 'x'"]),
     ],
 )
 def test_wrong_flags_are_wrong_usage(
     call: Call, ask: Ask, capsys: Told, flags: dict[str, object], said: list[str]
 ) -> None:
-    """Exit code 2 and the first mistake, before anything is opened."""
+    """Exit code 2 and every mistake, before anything is opened."""
     with pytest.raises(Exit) as caught:
         ask(**flags)
     assert caught.value.code == 2
     told = " ".join(capsys.readouterr().err.split())
     for words in said:
+        assert words in told
+    assert call.opened == 0
+
+
+def test_every_mistake_of_every_kind_at_once(call: Call, ask: Ask, capsys: Told) -> None:
+    """Flags that do not go together, and values that are none, in one run."""
+    with pytest.raises(Exit) as caught:
+        ask(within="x", only="leaf", back=True, ca=True, ca_only="server")
+    assert caught.value.code == 2
+    told = " ".join(capsys.readouterr().err.split())
+    for words in ("--within 'x'", "--only leaf", "--ca-only server", "beside --ca", "--back beside"):
         assert words in told
     assert call.opened == 0
 

@@ -96,7 +96,7 @@ def test_it_is_replaced_at_once(tmp_path: Path) -> None:
     """Readable for the collector, nothing left beside it."""
     file = tmp_path / "etcd.prom"
     file.write_text("old")
-    prometheus.writable(str(file))
+    prometheus.writable(file)
     metrics.write(file, report())
     assert file.read_text("utf-8") == metrics.exposition(report())
     assert file.stat().st_mode & 0o777 == 0o644
@@ -106,11 +106,11 @@ def test_it_is_replaced_at_once(tmp_path: Path) -> None:
 def test_a_file_that_cannot_be_written(tmp_path: Path) -> None:
     """Wrong usage, with the reason; nothing is left behind."""
     with pytest.raises(UsageError, match="it is a directory"):
-        prometheus.writable(str(tmp_path))
+        prometheus.writable(tmp_path)
     with pytest.raises(UsageError, match="there is no directory"):
-        prometheus.writable(str(tmp_path / "none" / "x.prom"))
+        prometheus.writable(tmp_path / "none" / "x.prom")
     with pytest.raises(UsageError, match="there is no directory"):
-        prometheus.writable("/dev/null/x.prom")
+        prometheus.writable(Path("/dev/null/x.prom"))
     (tmp_path / "x.prom").mkdir()
     with pytest.raises(UsageError, match=r"--metrics .*x\.prom: Is a directory"):
         metrics.write(tmp_path / "x.prom", report())
