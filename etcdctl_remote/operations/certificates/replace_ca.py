@@ -13,7 +13,7 @@ by deploy's plan. Dangers, and what is done about them:
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from typing import Literal
@@ -23,11 +23,9 @@ from ...errors import Failed, Refused, UsageError
 from ...observed.state import ClusterState
 from ...pki import rotation
 from ...pki.generation import Generation, State, renewed
-from ...pki.reasons import Change, Renewal
 from ...pki.rotation import Which
 from ...plan.permit import UNNAMED, risks, within
-from ...plan.step import Plan, Step
-from ...plan.steps.node import InstallUnit
+from ...plan.step import Plan, Stage
 from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, planner, switch_certificates
@@ -190,49 +188,19 @@ def _remaining(present: DesiredState, which: Collection[Which], clock: datetime)
 
 def _plan(cluster: ClusterSpec, states: tuple[Generation, ...], now: ClusterState) -> Plan:
     """Plan all states: the first from what is seen, each further one as if those before were done."""
-    stages = []
+    stages: list[Stage] = []
+    notes = [*cluster.warnings]
     for state in states:
         want, named = DesiredState(cluster, state, {}), rotation.reached(state).capitalize()
-        for stage in _plan_state(want, now).stages:
-            steps = tuple(map(_without_digest_diff, stage.steps))
-            stages.append(replace(stage, title=f"{named}: {stage.title}", steps=steps))
+        stages += (replace(stage, title=f"{named}: {stage.title}") for stage in _plan_state(want, now).stages)
+        notes += state.news
         now = planner.as_deployed(want, now)
+    notes.append("who leads, and so restarts last, is looked at anew in each state")
     end = (
         "" if rotation.of(states[-1]).state is State.TRUST_NEW else f", up to {rotation.reached(states[-1])}"
     )
-    todo = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), (*cluster.warnings, *_notes(states)))
+    todo = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), tuple(notes))
     return with_unsigned(todo, DesiredState(cluster, states[0], {}), *states[1:])
-
-
-def _without_digest_diff(step: Step) -> Step:
-    """Leave out the diff of a unit in which only the digest changes: its CAs are what it is a digest of."""
-    if not isinstance(step, InstallUnit):
-        return step
-    lines = [line for line in step.diff.splitlines() if line[:1] in "+-" and line[:3] not in ("+++", "---")]
-    return replace(step, diff="") if all("ETCDCTL_REMOTE_DIGEST=" in line for line in lines) else step
-
-
-def _notes(states: tuple[Generation, ...]) -> Iterator[str]:
-    """Say what is issued, and what is decided later."""
-    for state in states:
-        yield from _folded(state.issued)
-    yield "who leads, and so restarts last, is looked at anew in each state"
-
-
-def _folded(changes: Iterable[Change]) -> Iterator[str]:
-    """Tell in one line of leaves that are issued for one reason, where each of those nodes gets each of them."""
-    found: dict[str, list[Renewal]] = {}
-    for change in changes:
-        if isinstance(change, Renewal):
-            found.setdefault(change.why, []).append(change)
-        else:
-            yield str(change)
-    for why, same in found.items():
-        kinds, nodes = dict.fromkeys(one.kind.value for one in same), dict.fromkeys(one.node for one in same)
-        if len(same) == len(kinds) * len(nodes):
-            yield f"{' and '.join(kinds)} certificates for {', '.join(nodes)} ({why})"
-        else:
-            yield from map(str, same)
 
 
 def _plan_state(want: DesiredState, now: ClusterState) -> Plan:
