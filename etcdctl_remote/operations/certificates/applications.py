@@ -37,6 +37,23 @@ class Cutoff:
     applications: tuple[str, ...]
     hint: str
 
+    def message(self, here: Generation) -> str:
+        """Say that the replacement stays in the state `here` for these applications."""
+        return f"paused after {rotation.reached(here)}: the next one cuts off {', '.join(self.applications)}"
+
+
+@dataclass(frozen=True)
+class Route:
+    """The states that one run goes through, and what that means for applications."""
+
+    states: tuple[Generation, ...]
+    waits: bool
+    """Whether it ends earlier than was asked for, because the next state would cut off an application."""
+    left_behind: tuple[str, ...]
+    """The notes on applications that it cuts off: they take the cluster's name."""
+    notes: tuple[str, ...]
+    """All notes for the plan."""
+
 
 @dataclass(frozen=True)
 class Applications:
@@ -45,6 +62,17 @@ class Applications:
     cluster: str
     store: Path
     now: datetime
+    overruled: bool
+    """Whether `--confirm` was given: then no application is waited for."""
+
+    def route(self, asked: tuple[Generation, ...]) -> Route:
+        """Keep the states up to the first one that cannot be left without cutting off an application."""
+        cutoffs = {number: found for number, here in enumerate(asked[:-1], 1) if (found := self.cutoff(here))}
+        if cutoffs and not self.overruled:
+            return Route(asked[: min(cutoffs)], True, (), (*self._notes(asked[0]), WAITS))
+        names = dict.fromkeys(name for each in cutoffs.values() for name in each.applications)
+        left_behind = tuple(f"left behind: {name}" for name in names)
+        return Route(asked, False, left_behind, (*self._notes(asked[0]), *left_behind))
 
     def cutoff(self, here: Generation) -> Cutoff | None:
         """Say what the state after `here` would cut off; None if nothing. A peer CA concerns no application."""
@@ -73,23 +101,12 @@ class Applications:
         return Cutoff(tuple(lines), f"{_advice(found, state)}. {goes_on}")
 
     def refuse_cutoff(self, here: Generation) -> None:
-        """Refuse to leave the state `here` while that would cut off an application."""
-        if found := self.cutoff(here):
-            cut = ", ".join(found.applications)
-            raise Refused(f"paused after {rotation.reached(here)}: the next one cuts off {cut}", found.hint)
+        """Refuse to leave the state `here` while that would cut off an application, unless that is overruled."""
+        if not self.overruled and (found := self.cutoff(here)):
+            raise Refused(found.message(here), found.hint)
 
-    def reachable(self, states: tuple[Generation, ...]) -> tuple[Generation, ...]:
-        """Keep the states up to the first one that cannot be left without cutting off an application."""
-        return states[: next((number for number, here in enumerate(states, 1) if self.cutoff(here)), None)]
-
-    def left_behind(self, states: Sequence[Generation]) -> tuple[str, ...]:
-        """Name the applications that a run through these states cuts off."""
-        found = filter(None, map(self.cutoff, states[:-1]))
-        return tuple(dict.fromkeys(f"left behind: {line}" for each in found for line in each.applications))
-
-    def notes(self, states: Sequence[Generation]) -> Iterator[str]:
+    def _notes(self, first: Generation) -> Iterator[str]:
         """Say what clients need, and by when: the register may not know all of them."""
-        first = states[0]
         if "client" not in rotation.under_way(first):
             return
         old = rotation.old_and_new(first)[0].client
@@ -113,7 +130,6 @@ class Applications:
         )
         if concerned:
             yield f"to be issued anew before that, once members have certificates of the new CA: {', '.join(concerned)}"
-        yield from self.left_behind(states)
 
     def _unregistered(self, here: Generation) -> Cutoff:
         """Say what every application needs before the next state, and how to confirm that all have it."""

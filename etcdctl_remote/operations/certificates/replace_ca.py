@@ -34,10 +34,9 @@ from ..rollout.check_links import refuse_cutting_off
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import refuse_lacking, require_certificates
 from ..rollout.plan_notes import with_unsigned
-from ..rollout.safety_checks import refuse_unsafe
 from ..session import Session, resolved
 from . import expired_ca
-from .applications import WAITS, Applications
+from .applications import Applications, Route
 
 Pause = Literal["", "before-leaves", "before-drop"]
 PAUSES: dict[State, Pause] = {State.TRUST_BOTH: "before-leaves", State.NEW_LEAVES: "before-drop"}
@@ -58,94 +57,46 @@ def replace_ca(session: Session, consent: Consent, task: Task) -> Plan:
     if rotation.expired(held.authorities, clock):
         return expired_ca.replace_expired_ca(session, consent, held)
     refuse_lacking(cluster, held)
-    present = DesiredState(cluster, session.prepare(replacing=True), {})
-    now = apply.observe(session, present)
-    refuse_wrong_clock(now)
-    if expired_ca.interrupted(present, now):
-        return expired_ca.replace_expired_ca(session, consent, held)
-    _refuse_missing_release(cluster, now)
 
-    applications = Applications(cluster.name, session.store().root, clock)
-    asked = _up_to(task.pause, _remaining(present, task.which, clock))
-    states = asked if consent.confirm else applications.reachable(asked)
-    waits = len(states) < len(asked)
-    todo = _plan(cluster, states, now)
-    if todo:
-        todo = replace(todo, notes=(*todo.notes, *applications.notes(states), *([WAITS] if waits else [])))
-    elif waits:
-        applications.refuse_cutoff(states[-1])
+    want = DesiredState(cluster, session.prepare(replacing=True), {})
+    now = apply.observe(session, want)
+    refuse_wrong_clock(now)
+    if expired_ca.interrupted(want, now):
+        return expired_ca.replace_expired_ca(session, consent, held)
+    _refuse(session, want, now)
+
+    applications = Applications(cluster.name, session.store().root, clock, overruled=bool(consent.confirm))
+    route = applications.route(_up_to(task.pause, _remaining(want, task.which, clock)))
+    todo = _plan(cluster, route, now)
+    if route.waits and not todo:
+        applications.refuse_cutoff(route.states[-1])
     if consent.dry_run:
         return todo
     if todo:
-        refuse_cutting_off(session, present.generation, now, todo.hosts, leaves=False)
-        _confirm(consent.insisting(*applications.left_behind(states)), todo, waits=waits)
+        refuse_cutting_off(session, want.generation, now, todo.hosts, leaves=False)
+        _confirm(consent, route, todo)
 
     with with_canary(session, todo, on=now.has_quorum):
-        _apply_state(session, states[0], todo)
-        for _ in states[1:]:
-            reached = require_certificates(session)
-            if not consent.confirm:  # the register may have changed since the plan was made
-                applications.refuse_cutoff(reached)
-            _apply_state(session, renewed(rotation.advanced(reached), cluster, clock), todo)
-    _conclude(session, applications, waits=waits)
+        reached = _enter(session, route.states[0], todo)
+        for _ in route.states[1:]:
+            applications.refuse_cutoff(reached)  # the register may have changed since the plan was made
+            reached = _enter(session, renewed(rotation.advanced(reached), cluster, clock), todo)
+    if route.waits:
+        applications.refuse_cutoff(reached)
+    _conclude(session, applications, reached)
     return todo
 
 
-def _apply_state(session: Session, state: Generation, agreed: Plan) -> None:
-    """Bring the cluster to one state, and verify it: nothing is left to do, and no member shows an old leaf."""
+def _enter(session: Session, state: Generation, agreed: Plan) -> Generation:
+    """Bring the cluster to one state, by a fresh plan that risks no more than was agreed; return it as saved."""
     want = apply.signed(session, DesiredState(session.cluster, state, {}))
     now = apply.observe(session, want)
-    todo = _plan_state(want, now)
+    _refuse(session, want, now)
+    todo = planner.plan(want, now)
     apply.check_leaves(session, want, now, todo)
     apply.execute(session, want, now, within(todo, (*risks(agreed), *UNNAMED)))
-    apply.verify(session, want, agreed)
-    shown = session.observe(dials=tuple(session.fleet.hosts))
-    wrong = {name: why for name in shown.hosts if (why := switch_certificates.not_shown(want, shown, name))}
-    if wrong:
-        raise Failed("not every member shows what it was given", "`certs`; then run it again", wrong)
-
-
-def _conclude(session: Session, applications: Applications, *, waits: bool) -> None:
-    """Record the end of the replacement, or say how it goes on; Refused if it `waits` for applications."""
-    reached = require_certificates(session)
-    if rotation.of(reached).state is State.TRUST_NEW:
-        session.save(rotation.advanced(reached))
-        session.ways.tell(
-            f"copy certs/{session.cluster.name} to a safe place again: older copies are of no use now"
-        )
-        return
-    try:
-        applications.refuse_cutoff(reached)
-    except Refused as refusal:
-        if waits:
-            raise
-        session.ways.tell(f"{refusal.message}. {refusal.hint}")
-    else:
-        session.ways.tell(f"paused after {rotation.reached(reached)}: `rotate-certs --ca` goes on")
-
-
-def _confirm(consent: Consent, todo: Plan, *, waits: bool) -> None:
-    """Ask. Where a restart alone takes --confirm, name a command that does not also cut off applications."""
-    try:
-        if todo:
-            consent.given(todo)
-    except UsageError as error:
-        if not waits or not any(risk.named for risk in risks(todo)):
-            raise
-        line = f"`rotate-certs --ca --pause-before-leaves --confirm {consent.cluster}`"
-        raise UsageError(error.message, f"to agree, and then bring applications along: {line}") from error
-
-
-def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ...]:
-    """Keep the states up to a pause; UsageError where that is past."""
-    if not pause:
-        return states
-    for number, state in enumerate(states, 1):
-        if PAUSES.get(rotation.of(state).state) == pause:
-            return states[:number]
-    raise UsageError(
-        f"--pause-{pause}: the replacement is past that, at {rotation.reached(states[0])}", "leave it out"
-    )
+    _verify(session, want, agreed)
+    return require_certificates(session)
 
 
 def _refuse_which(cluster: ClusterSpec, held: Generation, which: Collection[Which]) -> None:
@@ -166,8 +117,9 @@ def refuse_shared(cluster: ClusterSpec, which: Collection[Which]) -> None:
         raise UsageError("--ca-only: clients and peers share one CA (`pki.peer_ca: same`)", "leave it out")
 
 
-def _refuse_missing_release(cluster: ClusterSpec, now: ClusterState) -> None:
-    """Refuse where a release is missing: that is deploy's to bring."""
+def _refuse(session: Session, want: DesiredState, now: ClusterState) -> None:
+    """Refuse a host without the release, all that deploy refuses, and a cluster without a quorum."""
+    cluster = want.cluster
     lacking = {
         name: f"etcd {cluster.version} is not installed there"
         for name, host in now.hosts.items()
@@ -175,6 +127,12 @@ def _refuse_missing_release(cluster: ClusterSpec, now: ClusterState) -> None:
     }
     if lacking:
         raise Refused("a CA is replaced on hosts that are as the inventory says", "`deploy` first", lacking)
+    apply.refuse(session, want, now)
+    if not now.has_quorum:
+        raise Refused(
+            f"{cluster.name} has no quorum: a CA is replaced under a cluster that serves",
+            "`health` and `logs` say why; where leaves have expired, `rotate-certs` comes first",
+        )
 
 
 def _remaining(present: DesiredState, which: Collection[Which], clock: datetime) -> tuple[Generation, ...]:
@@ -186,29 +144,63 @@ def _remaining(present: DesiredState, which: Collection[Which], clock: datetime)
     return tuple(states)
 
 
-def _plan(cluster: ClusterSpec, states: tuple[Generation, ...], now: ClusterState) -> Plan:
+def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ...]:
+    """Keep the states up to a pause; UsageError where that is past."""
+    if not pause:
+        return states
+    for number, state in enumerate(states, 1):
+        if PAUSES.get(rotation.of(state).state) == pause:
+            return states[:number]
+    raise UsageError(
+        f"--pause-{pause}: the replacement is past that, at {rotation.reached(states[0])}", "leave it out"
+    )
+
+
+def _plan(cluster: ClusterSpec, route: Route, now: ClusterState) -> Plan:
     """Plan all states: the first from what is seen, each further one as if those before were done."""
     stages: list[Stage] = []
     notes = [*cluster.warnings]
-    for state in states:
+    for state in route.states:
         want, named = DesiredState(cluster, state, {}), rotation.reached(state).capitalize()
-        stages += (replace(stage, title=f"{named}: {stage.title}") for stage in _plan_state(want, now).stages)
+        stages += (replace(each, title=f"{named}: {each.title}") for each in planner.plan(want, now).stages)
         notes += state.news
         now = planner.as_deployed(want, now)
     notes.append("who leads, and so restarts last, is looked at anew in each state")
-    end = (
-        "" if rotation.of(states[-1]).state is State.TRUST_NEW else f", up to {rotation.reached(states[-1])}"
-    )
+    last = route.states[-1]
+    end = "" if rotation.of(last).state is State.TRUST_NEW else f", up to {rotation.reached(last)}"
     todo = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), tuple(notes))
-    return with_unsigned(todo, DesiredState(cluster, states[0], {}), *states[1:])
+    todo = with_unsigned(todo, DesiredState(cluster, route.states[0], {}), *route.states[1:])
+    return replace(todo, notes=(*todo.notes, *route.notes)) if todo else todo
 
 
-def _plan_state(want: DesiredState, now: ClusterState) -> Plan:
-    refuse_unsafe(want, now)
-    switch_certificates.refuse_lost_revocations(want, now)
-    if not now.has_quorum:
-        raise Refused(
-            f"{want.cluster.name} has no quorum: a CA is replaced under a cluster that serves",
-            "`health` and `logs` say why; where leaves have expired, `rotate-certs` comes first",
+def _confirm(consent: Consent, route: Route, todo: Plan) -> None:
+    """Ask. Where a restart alone takes --confirm, name a command that does not also cut off applications."""
+    try:
+        consent.insisting(*route.left_behind).given(todo)
+    except UsageError as error:
+        if not route.waits or not any(risk.named for risk in risks(todo)):
+            raise
+        line = f"`rotate-certs --ca --pause-before-leaves --confirm {consent.cluster}`"
+        raise UsageError(error.message, f"to agree, and then bring applications along: {line}") from error
+
+
+def _verify(session: Session, want: DesiredState, agreed: Plan) -> None:
+    """Observe again: nothing may be left to do for this state, and no member shows an old leaf."""
+    apply.verify(session, want, agreed)
+    shown = session.observe(dials=tuple(session.fleet.hosts))
+    wrong = {name: why for name in shown.hosts if (why := switch_certificates.not_shown(want, shown, name))}
+    if wrong:
+        raise Failed("not every member shows what it was given", "`certs`; then run it again", wrong)
+
+
+def _conclude(session: Session, applications: Applications, reached: Generation) -> None:
+    """Record the end of the replacement, or say how it goes on after a pause."""
+    if rotation.of(reached).state is State.TRUST_NEW:
+        session.save(rotation.advanced(reached))
+        session.ways.tell(
+            f"copy certs/{session.cluster.name} to a safe place again: older copies are of no use now"
         )
-    return planner.plan(want, now)
+    elif cutoff := applications.cutoff(reached):
+        session.ways.tell(f"{cutoff.message(reached)}. {cutoff.hint}")
+    else:
+        session.ways.tell(f"paused after {rotation.reached(reached)}: `rotate-certs --ca` goes on")
