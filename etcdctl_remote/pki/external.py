@@ -12,10 +12,7 @@ from collections.abc import Collection, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime
-from functools import cached_property
 from pathlib import Path
-
-from cryptography import x509
 
 from ..desired.inventory.model import ExternalSpec
 from ..errors import Failed, Refused, UsageError
@@ -23,7 +20,6 @@ from ..secret import Secret
 from . import formats
 from .authority import Credential
 from .disk import Disk, exclusive, writing
-from .inspect import is_ca
 from .outgoing_csr import KeyedCsr, Request, accepted
 
 PENDING = "pending"
@@ -51,7 +47,7 @@ def by_command(
         if problem:
             return None, [problem]
         try:
-            return accepted(asked, request, formats.certificates(answer, f"{request.label}.p12"), now)
+            return accepted(asked, request, formats.certificates(answer, f"{request.label}.p12"), now), []
         except ValueError as error:
             return None, [str(error)]
 
@@ -101,18 +97,6 @@ def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> t
 
 
 @dataclass(frozen=True)
-class Answer:
-    """What lies beside a request."""
-
-    name: str = ""
-    """Of the file."""
-    credential: Credential | None = None
-    wrong: tuple[str, ...] = ()
-    absent: str = ""
-    """Why what is there is no answer yet."""
-
-
-@dataclass(frozen=True)
 class Folder:
     """Where requests wait, and the store where their keys do."""
 
@@ -129,19 +113,22 @@ class Folder:
         for request in requests:
             pending = _read(self.store / PENDING / request.label)
             asked = pending if pending and pending.fits(request.profile) else KeyedCsr.make(request.profile)
-            found = self._answer(request, asked, now)
-            if found.credential:
-                signed[request.label] = found.credential
-            elif found.wrong:
-                wrong[found.name] = "; ".join(found.wrong)
+            name = f"{request.label}.crt"
+            try:
+                credential = self._answer(request, asked, now)
+            except ValueError as error:
+                wrong[name] = str(error)
+                continue
+            if credential:
+                signed[request.label] = credential
             else:
-                missing[f"{request.label}.csr"] = f"{request}{found.absent}"
+                earlier = f" ({name} there is of an earlier request: not yet signed)"
+                missing[f"{request.label}.csr"] = f"{request}{earlier if (self.path / name).exists() else ''}"
                 unanswered[request.label] = asked
         if wrong:
             raise UsageError(
                 f"{self.path}: what lies there signed cannot be taken; none is in use",
-                "a certificate to append may also be put into that folder, once for all, as a file of its own; what is "
-                "wrong otherwise: sign the request beside it again; then run the task again",
+                "append the certificate that is named, or else sign the request beside it again; then run the task again",
                 wrong,
             )
         if missing:
@@ -159,28 +146,11 @@ class Folder:
             missing,
         )
 
-    def _answer(self, request: Request, asked: KeyedCsr, now: datetime) -> Answer:
-        """Find what was signed, by whatever suffix; what is wrong with it, or why there is none yet."""
-        found = Answer()
-        for path in self._beside(request.label):
-            certificates, problem = _certificates(path)
-            if any(map(asked.is_for, certificates)):
-                credential, wrong = accepted(asked, request, certificates, now, self._authorities)
-                return Answer(path.name, credential, tuple(wrong))
-            if problem:
-                found = Answer(path.name, wrong=(problem,))
-            elif not found.wrong:
-                found = Answer(absent=f" ({path.name} there is of an earlier request: not yet signed)")
-        return found
-
-    def _beside(self, label: str) -> list[Path]:
-        return [path for suffix in formats.SUFFIXES if (path := self.path / f"{label}{suffix}").exists()]
-
-    @cached_property
-    def _authorities(self) -> tuple[x509.Certificate, ...]:
-        """What lies in the folder of CAs: an intermediate is put there once for all."""
-        found = (path for path in sorted(self.path.iterdir()) if path.suffix in formats.SUFFIXES)
-        return tuple(one for path in found for one in _certificates(path)[0] if is_ca(one))
+    def _answer(self, request: Request, asked: KeyedCsr, now: datetime) -> Credential | None:
+        """Take the chain beside a request; None if there is none for this key. ValueError says what is wrong."""
+        path = self.path / f"{request.label}.crt"
+        answer = formats.read(path) if path.exists() else ()
+        return accepted(asked, request, answer, now) if any(map(asked.is_for, answer)) else None
 
     def _write(self, unanswered: Mapping[str, KeyedCsr]) -> None:
         """Keep the keys first: a request whose key is lost is worth nothing."""
@@ -201,14 +171,6 @@ class Folder:
                 if Secret(path.read_bytes()) in keys:
                     for name in (self.path / f"{path.stem}.csr", path.with_suffix(".csr"), path):
                         name.unlink(missing_ok=True)
-
-
-def _certificates(path: Path) -> tuple[tuple[x509.Certificate, ...], str]:
-    """Read a file that the CA wrote; or say what is wrong with it."""
-    try:
-        return formats.read(path), ""
-    except ValueError as error:
-        return (), str(error)
 
 
 def _read(place: Path) -> KeyedCsr | None:

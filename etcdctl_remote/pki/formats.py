@@ -18,8 +18,6 @@ from cryptography.hazmat.primitives.serialization import pkcs7
 
 from ..desired.inventory.encoding import as_ascii, whole
 
-SUFFIXES = (".crt", ".cer", ".pem", ".der", ".p7b", ".p7c")
-"""What such files are called."""
 _BLOCK = re.compile(
     rb"-----BEGIN (CERTIFICATE|X509 CERTIFICATE|PKCS7|CMS)-----(.+?)-----END \1-----", re.DOTALL
 )

@@ -95,24 +95,20 @@ class KeyedCsr:
 
 
 def accepted(
-    asked: KeyedCsr,
-    request: Request,
-    answer: Sequence[x509.Certificate],
-    now: datetime,
-    known: Sequence[x509.Certificate] = (),
-) -> tuple[Credential | None, list[str]]:
-    """Check what came back; the credential, or everything that is wrong with it.
+    asked: KeyedCsr, request: Request, answer: Sequence[x509.Certificate], now: datetime
+) -> Credential:
+    """Check what came back, and make a credential of it; ValueError says everything that is wrong.
 
-    The leaf may stand anywhere in it. What stands above it is taken from there, or from what is `known`. It may begin
-    a little later than `now`: it was signed since, by another clock. Each node's own is asked before anything is
-    installed.
+    The leaf may stand anywhere in it. It may begin a little later than `now`: it was signed since, by another
+    clock. Each node's own is asked before anything is installed.
     """
     certificate = next(filter(asked.is_for, answer), answer[0])
-    path = chain.towards(certificate, (*answer, *known), request.authority.chain)
+    path = chain.towards(certificate, answer, request.authority.chain)
     pem = chain.pem([certificate, *(one for one in path[1:] if not chain.is_root(one))])
     leaf = read_leaf(pem)
-    wrong = [*_leaf_errors(asked, request, leaf, now), *_chain_errors(path, request.authority, now)]
-    return (None, wrong) if wrong else (Credential(pem, asked.key), [])
+    if wrong := [*_leaf_errors(asked, request, leaf, now), *_chain_errors(path, request.authority, now)]:
+        raise ValueError("; ".join(wrong))
+    return Credential(pem, asked.key)
 
 
 def _leaf_errors(asked: KeyedCsr, request: Request, leaf: Leaf, now: datetime) -> Iterator[str]:

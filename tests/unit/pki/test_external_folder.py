@@ -103,21 +103,21 @@ def test_wrong_answers_are_named_all_at_once(
     assert Store.beside(folder).load() is None
 
 
-def test_an_intermediate_is_put_there_once_for_all(
+def test_a_missing_intermediate_is_appended(
     folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """Where each answer is a leaf alone, as DER, called as that CA calls it."""
+    """Where each answer is a leaf alone, as DER: what is named is appended as PEM."""
     refusal(folder, Refused)
     requests = Store.beside(folder).root / "requests"
     for csr in requests.glob("*.csr"):
         by = peer_ca if csr.stem.endswith("-peer") else ca
         leaf = openssl.sign(by, csr.read_bytes(), tmp_path)
-        csr.with_suffix(".cer").write_bytes(openssl.openssl("x509", "-outform", "DER", stdin=leaf))
+        csr.with_suffix(".crt").write_bytes(openssl.openssl("x509", "-outform", "DER", stdin=leaf))
     problem = refusal(folder, UsageError)
     assert len(problem.hosts) == 6
-    assert "append the certificate of 'signer'" in problem.hosts["n1-server.cer"]
-    assert "put into that folder, once for all" in problem.hint
-    (requests / "issuing.crt").write_bytes(ca.certificate.read_bytes())
+    assert "append the certificate of 'signer'" in problem.hosts["n1-server.crt"]
+    for name in problem.hosts:
+        (requests / name).write_bytes((requests / name).read_bytes() + ca.certificate.read_bytes())
     fine(deploy(folder), folder, tmp_path)
 
 

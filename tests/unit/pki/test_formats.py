@@ -66,14 +66,12 @@ def test_every_form_is_understood(form: str, asked: KeyedCsr, tmp_path: Path) ->
     leaf = openssl.sign(signer, asked.csr, tmp_path)
     sent = FORMS[form](leaf, signer.certificate.read_bytes(), root.certificate.read_bytes())
     certificates = formats.certificates(sent, "app.crt")
-    made, wrong = accepted(asked, trusting(root), certificates, datetime.now(UTC))
-    assert wrong == []
-    assert made is not None
+    made = accepted(asked, trusting(root), certificates, datetime.now(UTC))
     assert made.certificate_pem == leaf + signer.certificate.read_bytes()
 
 
 def test_a_missing_intermediate_is_named(asked: KeyedCsr, tmp_path: Path) -> None:
-    """Of two, the one that lacks; and it may be known from elsewhere."""
+    """Of two, the one that lacks; with both appended the answer is taken."""
     root = openssl.root(tmp_path, "root")
     middle = openssl.below(root, tmp_path, "middle")
     signer = openssl.below(middle, tmp_path, "signer")
@@ -81,10 +79,12 @@ def test_a_missing_intermediate_is_named(asked: KeyedCsr, tmp_path: Path) -> Non
     above = {made: chain.load(made.certificate.read_bytes()) for made in (signer, middle)}
     now, request = datetime.now(UTC), trusting(root)
     for sent, lacks in ((leaf, "signer"), (leaf + above[signer], "middle"), (leaf + above[middle], "signer")):
-        _, (said,) = accepted(asked, request, sent, now)
-        assert f"append the certificate of '{lacks}', if 'root' has signed that" in said
-    made, wrong = accepted(asked, request, leaf, now, above[middle] + above[signer])
-    assert (made is None, wrong) == (False, [])
+        with pytest.raises(
+            ValueError, match=f"append the certificate of '{lacks}', if 'root' has signed that"
+        ):
+            accepted(asked, request, sent, now)
+    made = accepted(asked, request, leaf + above[middle] + above[signer], now)
+    assert made.carried == above[signer] + above[middle]
 
 
 def test_the_way_to_who_is_trusted_is_found(asked: KeyedCsr, tmp_path: Path) -> None:
@@ -95,9 +95,7 @@ def test_the_way_to_who_is_trusted_is_found(asked: KeyedCsr, tmp_path: Path) -> 
     other = chain.load(openssl.sign(new, csr, tmp_path, openssl.CA))
     leaf = chain.load(openssl.sign(signer, asked.csr, tmp_path))
     first = chain.load(signer.chain.read_bytes())
-    made, wrong = accepted(asked, trusting(new), (*leaf, *first, *other), datetime.now(UTC))
-    assert wrong == []
-    assert made is not None
+    made = accepted(asked, trusting(new), (*leaf, *first, *other), datetime.now(UTC))
     assert made.carried == other
 
 
