@@ -73,22 +73,3 @@ def leads_to(
 ) -> bool:
     """Whether one of `trusted` signed `leaf`, directly or through the intermediates in `carried`."""
     return any(signed(one, ca) for one in upwards(leaf, (*carried, *trusted)) for ca in trusted)
-
-
-def towards(
-    first: x509.Certificate, pool: Sequence[x509.Certificate], ends: Sequence[x509.Certificate]
-) -> tuple[x509.Certificate, ...]:
-    """Find the way from `first` through `pool` to one of `ends`; as far as `upwards` comes if there is none.
-
-    A CA that two others have signed has two ways up, and only one may be trusted.
-    """
-    return _way((first,), (*ends, *pool), ends) or upwards(first, (*ends, *pool))
-
-
-def _way(
-    path: tuple[x509.Certificate, ...], pool: Sequence[x509.Certificate], ends: Sequence[x509.Certificate]
-) -> tuple[x509.Certificate, ...]:
-    if path[-1] in ends:
-        return path
-    above = (one for one in pool if one not in path and signed(path[-1], one))
-    return next((found for one in above if (found := _way((*path, one), pool, ends))), ())

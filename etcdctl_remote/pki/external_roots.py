@@ -34,9 +34,7 @@ def _roots(path: Path) -> Authority:
     roots = [one for one in found if chain.is_root(one) and is_ca(one)]
     below = [one for one in found if one not in roots]
     others = [
-        plain_name(one.subject)
-        for one in below
-        if not (is_ca(one) and chain.towards(one, below, roots)[-1] in roots)
+        plain_name(one.subject) for one in below if not (is_ca(one) and chain.leads_to(one, below, roots))
     ]
     if others:
         raise ValueError(

@@ -103,7 +103,7 @@ def accepted(
     clock. Each node's own is asked before anything is installed.
     """
     certificate = next(filter(asked.is_for, answer), answer[0])
-    path = chain.towards(certificate, answer, request.authority.chain)
+    path = chain.upwards(certificate, (*request.authority.chain, *answer))
     pem = chain.pem([certificate, *(one for one in path[1:] if not chain.is_root(one))])
     leaf = read_leaf(pem)
     if wrong := [*_leaf_errors(asked, request, leaf, now), *_chain_errors(path, request.authority, now)]:

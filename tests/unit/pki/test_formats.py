@@ -87,15 +87,17 @@ def test_a_missing_intermediate_is_named(asked: KeyedCsr, tmp_path: Path) -> Non
     assert made.carried == above[signer] + above[middle]
 
 
-def test_the_way_to_who_is_trusted_is_found(asked: KeyedCsr, tmp_path: Path) -> None:
-    """Where two roots have signed one intermediate, and both certificates of it came."""
+def test_of_two_issuers_the_first_is_followed(asked: KeyedCsr, tmp_path: Path) -> None:
+    """Where two roots have signed one intermediate, the certificate by the trusted one has to stand first."""
     old, new = openssl.root(tmp_path, "old"), openssl.root(tmp_path, "new")
     signer = openssl.below(old, tmp_path, "signer")
     csr = openssl.openssl("req", "-new", "-key", signer.key, "-subj", "/O=Example/CN=signer")
     other = chain.load(openssl.sign(new, csr, tmp_path, openssl.CA))
     leaf = chain.load(openssl.sign(signer, asked.csr, tmp_path))
     first = chain.load(signer.chain.read_bytes())
-    made = accepted(asked, trusting(new), (*leaf, *first, *other), datetime.now(UTC))
+    with pytest.raises(ValueError, match="does not lead to 'new': it was signed by 'old'"):
+        accepted(asked, trusting(new), (*leaf, *first, *other), datetime.now(UTC))
+    made = accepted(asked, trusting(new), (*leaf, *other, *first), datetime.now(UTC))
     assert made.carried == other
 
 
