@@ -47,7 +47,7 @@ def by_command(
         if problem:
             return None, [problem]
         try:
-            return accepted(asked, request, formats.certificates(answer, f"{request.label}.p12"), now), []
+            return accepted(asked, request, formats.certificates(answer), now), []
         except ValueError as error:
             return None, [str(error)]
 

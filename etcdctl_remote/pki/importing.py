@@ -6,7 +6,6 @@ wrong with it is said at once.
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
@@ -114,10 +113,10 @@ def _opened(content: Secret, path: Path, passphrase: Ask) -> object:
     except TypeError:
         given = passphrase(f"of {path}")
     except ValueError:
-        if formats.is_pkcs12(content.reveal):
-            line = formats.pkcs12_command(shlex.quote(str(path)), "-nocerts", ".key")
-            raise ValueError(f"is PKCS#12: `{line}` takes the key out") from None
-        raise ValueError("holds no private key (PKCS#1, PKCS#8 or SEC1, as PEM or DER)") from None
+        raise ValueError(
+            "holds no private key (PKCS#1, PKCS#8 or SEC1, as PEM or DER; out of a .p12 or .pfx, "
+            "`openssl pkcs12 -in FILE -nocerts -out ca.key` takes it)"
+        ) from None
     try:
         return load(content.reveal, given.reveal)
     except (ValueError, TypeError):

@@ -47,21 +47,10 @@ def _parsed(content: bytes, source: str) -> x509.CertificateSigningRequest:
         return read(content)
     except ValueError as error:
         raise UsageError(
-            f"{source} is no request for a certificate (PKCS#10, PEM or DER): {_diagnosis(content)}",
+            f"{source} is no request for a certificate (PKCS#10, PEM or DER)",
             "make one: openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
             "-keyout app.key -subj /CN=app -out app.csr",
         ) from error
-
-
-def _diagnosis(content: bytes) -> str:
-    """Say what it is instead, as far as that can be seen."""
-    if not content.strip():
-        return "it is empty"
-    if b"PRIVATE KEY-----" in content:
-        return "it holds a private key, which stays with its owner"
-    if b"-----BEGIN CERTIFICATE-----" in content:
-        return "it holds a certificate"
-    return "it is damaged, or something else"
 
 
 def _fit(key: object, source: str, usages: tuple[Usage, ...]) -> PublicKey:

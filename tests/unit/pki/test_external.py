@@ -113,7 +113,7 @@ def test_what_comes_back_is_checked(
     (tmp_path / "wrong.pem").write_bytes(openssl.sign(stranger, csr, tmp_path))
     wrong = by(cluster, ca, peer_ca, ["cat", "wrong.pem"], ["cat"])
     said = refusal(wrong, Failed).hosts
-    assert said["n1-peer"] == "is the request, which is still to be signed"
+    assert said["n1-peer"].startswith("holds no certificate")
     for part in (
         "has another key than the request",
         "has the common name 'root', not 'etcd-server-n1'",

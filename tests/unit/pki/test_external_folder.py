@@ -99,7 +99,7 @@ def test_wrong_answers_are_named_all_at_once(
     assert problem.exit_code == 2
     assert len(problem.hosts) == 9
     assert problem.hosts["n1-peer.crt"].startswith("does not lead to 'peer-root': it was signed by")
-    assert problem.hosts["n3-client.crt"] == "is no certificate: neither PEM, DER nor PKCS#7"
+    assert problem.hosts["n3-client.crt"].startswith("holds no certificate as PEM, DER or PKCS#7")
     assert Store.beside(folder).load() is None
 
 

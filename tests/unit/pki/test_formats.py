@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
@@ -65,7 +64,7 @@ def test_every_form_is_understood(form: str, asked: KeyedCsr, tmp_path: Path) ->
     signer = openssl.below(root, tmp_path, "signer")
     leaf = openssl.sign(signer, asked.csr, tmp_path)
     sent = FORMS[form](leaf, signer.certificate.read_bytes(), root.certificate.read_bytes())
-    certificates = formats.certificates(sent, "app.crt")
+    certificates = formats.certificates(sent)
     made = accepted(asked, trusting(root), certificates, datetime.now(UTC))
     assert made.certificate_pem == leaf + signer.certificate.read_bytes()
 
@@ -107,18 +106,10 @@ def test_what_is_something_else_is_told(tmp_path: Path) -> None:
     packed = tmp_path / "app.p12"
     words = ("-export", "-in", ca.certificate, "-inkey", ca.key, "-passout", "pass:x", "-out", packed)
     openssl.openssl("pkcs12", *words)
-    said = {
-        ca.key.read_bytes(): "holds a private key",
-        openssl.openssl("req", "-new", "-key", ca.key, "-subj", "/CN=x"): "is the request",
-        b" \n": "is empty",
-        b"junk": "neither PEM, DER nor PKCS#7",
-        packed.read_bytes(): f"`openssl pkcs12 -in {packed} -nokeys -out {tmp_path}/app.pem`",
-    }
-    for content, part in said.items():
-        with pytest.raises(ValueError, match=re.escape(part)):
-            formats.certificates(content, str(packed))
-    line = said[packed.read_bytes()].strip("`").split()[1:]
-    openssl.openssl(*line, "-passin", "pass:x")
-    assert formats.certificates((tmp_path / "app.pem").read_bytes(), "") == chain.load(
-        ca.certificate.read_bytes()
-    )
+    request = openssl.openssl("req", "-new", "-key", ca.key, "-subj", "/CN=x")
+    for content in (ca.key.read_bytes(), request, b" \n", b"junk", packed.read_bytes()):
+        with pytest.raises(ValueError, match="holds no certificate as PEM, DER or PKCS#7") as caught:
+            formats.certificates(content)
+    line = str(caught.value).split("`")[1].replace("FILE", str(packed)).split()[1:]
+    printed = openssl.openssl(*line, "-passin", "pass:x")
+    assert formats.certificates(printed) == chain.load(ca.certificate.read_bytes())

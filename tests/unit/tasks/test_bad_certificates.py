@@ -78,7 +78,7 @@ ISSUE = ("certs.issue", "--name", "app", "--out", "out")
 
 IMPORTS = {
     "missing": ((*IMPORT, "none.crt,none.key"), "none.crt cannot be read: No such file", "none.key cannot"),
-    "unreadable": ((*IMPORT, "garbage.crt,good.key"), "garbage.crt is no certificate: neither PEM, DER", ""),
+    "unreadable": ((*IMPORT, "garbage.crt,good.key"), "garbage.crt holds no certificate as PEM, DER", ""),
     "no key": ((*IMPORT, "good.crt,good.crt"), "good.crt: holds no private key", ""),
     "mismatched": ((*IMPORT, "good.crt,other.key"), "other.key is not the key of good.crt", "'good'"),
     "expired": ((*IMPORT, "ended-chain.crt,ended.key"), "ended-chain.crt: 'ended' expired on", ""),
@@ -102,7 +102,7 @@ def test_a_ca_that_cannot_be_taken_in(case: str, folder: Callable[[bool], Path])
 
 OTHERS = {
     "a changed request": ((*ISSUE, "--csr", "bad.csr"), "bad.csr: the signature is not that of the key", ""),
-    "no request": ((*ISSUE, "--csr", "good.crt"), "good.crt is no request", "it holds a certificate"),
+    "no request": ((*ISSUE, "--csr", "good.crt"), "good.crt is no request", "openssl req -new"),
     "a node's name": (("certs.issue", "--name", "n1"), "--name n1: that is the node n1", ""),
     "nobody's bundle": (("certs.export", "--name", "nobody", "--out", "out"), "to 'nobody'", "certs.issue"),
     "nobody's certificate": (("certs.revoke", "--name", "nobody"), "issued to 'nobody'", "--serial"),
