@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import subprocess
 from collections.abc import Collection, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime
 from pathlib import Path
@@ -26,48 +25,30 @@ PENDING = "pending"
 """Where in the store the private keys of requests wait."""
 TIMEOUT = 60.0
 """Seconds for one run of a command."""
-_AT_ONCE = 4
-"""Commands side by side."""
 _MEND = "mend the disk and run again; nothing else was changed"
-
-Answers = dict[str, Credential]
-"""What was signed, by label."""
 
 
 def by_command(
     spec: ExternalSpec, requests: Sequence[Request], home: Path, now: datetime
 ) -> Mapping[str, Credential]:
-    """Run the command for each request; Failed tells what each one that failed has said."""
-    wrong: dict[str, str] = {}
-    signed: Answers = {}
-
-    def ask(request: Request) -> tuple[Credential | None, list[str]]:
+    """Run the command for one request after the other; Failed at the first that is not signed as asked."""
+    signed: dict[str, Credential] = {}
+    for request in requests:
         asked = KeyedCsr.make(request.profile)
-        answer, problem = _run(spec, request, asked, home)
-        if problem:
-            return None, [problem]
         try:
-            return accepted(asked, request, formats.certificates(answer), now), []
+            answer = formats.certificates(_run(spec, request, asked, home))
+            signed[request.label] = accepted(asked, request, answer, now)
         except ValueError as error:
-            return None, [str(error)]
-
-    with ThreadPoolExecutor(_AT_ONCE) as workers:
-        for request, (credential, mistakes) in zip(requests, workers.map(ask, requests), strict=True):
-            if credential:
-                signed[request.label] = credential
-            else:
-                wrong[request.label] = "; ".join(mistakes)
-    if wrong:
-        raise Failed(
-            f"{len(wrong)} of {len(requests)} certificates were not signed as asked; none is in use",
-            "mend what `pki.external.command` runs, then run the task again",
-            wrong,
-        )
+            raise Failed(
+                "a certificate was not signed as asked; no new one is in use",
+                "mend what `pki.external.command` runs, then run the task again",
+                {request.label: str(error)},
+            ) from error
     return signed
 
 
-def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> tuple[bytes, str]:
-    """Run the command with the request on its standard input; what it wrote, or what went wrong."""
+def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> bytes:
+    """Run the command with the request on its standard input; return what it wrote. ValueError if it fails."""
     argv = spec.peer_command if request.kind == "peer" and spec.peer_command else spec.command
     told = {
         "NODE": request.owner,
@@ -87,13 +68,13 @@ def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> t
             argv, input=asked.csr, capture_output=True, cwd=home, env={**os.environ, **told}, timeout=TIMEOUT
         )
     except OSError as error:
-        return b"", f"{argv[0]} cannot be run: {error.strerror}"
-    except subprocess.TimeoutExpired:
-        return b"", f"{argv[0]} did not end within {TIMEOUT:.0f} s"
+        raise ValueError(f"{argv[0]} cannot be run: {error.strerror}") from error
+    except subprocess.TimeoutExpired as error:
+        raise ValueError(f"{argv[0]} did not end within {TIMEOUT:.0f} s") from error
     if done.returncode:
         said = done.stderr.decode("utf-8", "replace").strip() or "it said nothing"
-        return b"", f"{argv[0]} ended with exit code {done.returncode}: {said}"
-    return done.stdout, ""
+        raise ValueError(f"{argv[0]} ended with exit code {done.returncode}: {said}")
+    return done.stdout
 
 
 @dataclass(frozen=True)
@@ -106,7 +87,7 @@ class Folder:
 
     def sign(self, requests: Sequence[Request], now: datetime) -> Mapping[str, Credential]:
         """Take what was signed; as long as anything is missing, leave the requests and refuse."""
-        signed: Answers = {}
+        signed: dict[str, Credential] = {}
         wrong: dict[str, str] = {}
         missing: dict[str, str] = {}
         unanswered: dict[str, KeyedCsr] = {}
