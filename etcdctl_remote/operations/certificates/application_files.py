@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import os
-import shlex
 from collections.abc import Iterator, Mapping
-from pathlib import Path
 
 from ...pki.applications import KINDS, stem
 from ...pki.bundle import CA, Bundle
@@ -43,30 +40,9 @@ def _unreadable(given: Bundle, before: Mapping[str, ExistingFile], one: Issued) 
         or (key in before and not before[key].private)
     ):
         return
-    told = f"{given.folder / key} can be read by you alone, and {one.name} has to read it, " + (
-        f"usually as the user {user}" if user else "as the USER it runs as"
-    )
-    shut = next((place for place in given.folder.parents if not _open(place)), None)
-    if shut:
-        yield (
-            f"{told}: copy the files to each host where it runs, into a folder that is open to that user ({shut} is not), "
-            "and name that one there"
-        )
-        return
-    if os.geteuid():
-        yield (
-            f"{told}: copy the files to each host where it runs, into a folder of that user's, and name that one there; "
-            f"{given.folder} stays yours, for newer ones are written to it"
-        )
-        return
-    places = [*([] if _open(given.folder) else [given.folder]), given.folder / key]
-    words = ["chown", user or "USER", *map(str, places)]
+    reader = f"the user {user}" if user else "the user it runs as"
     yield (
-        f"{told}: `{shlex.join(words)}`, here or on each host where it runs, with the files in the same folder there; "
-        "a new key keeps the owner, group and mode of the one in its place"
+        f"{given.folder / key} can be read by you alone, and {one.name} has to read it: copy the files to each host "
+        f"where it runs, into a folder of {reader}, and name that folder in its settings. A new key keeps the owner, "
+        "group and mode of the one in its place"
     )
-
-
-def _open(folder: Path) -> bool:
-    """Whether others than its owner get into a folder."""
-    return bool(folder.stat().st_mode & 0o011)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shlex
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -73,33 +72,15 @@ def test_a_new_key_has_the_readers_of_the_one_before(
     assert set(keys) == {before["patroni.key"]}
 
 
-@as_root
 def test_who_has_to_read_a_key_is_told_the_first_time(spec: ClusterSpec, tmp_path: Path) -> None:
-    """With the line that lets him; typed, it is not told again."""
-    for asked, user in ((IssueOptions(kind="patroni"), "postgres"), (IssueOptions("billing"), "USER")):
-        out = tmp_path / user
+    """And where to copy it; not of the operator's own, nor of one that root reads."""
+    for asked, user in ((IssueOptions(kind="patroni"), "postgres"), (IssueOptions("billing"), "it runs as")):
+        out = tmp_path / (asked.name or asked.kind)
         (note,) = issue(spec, replace(asked, out=str(out)), NOW).notes
-        (line,) = [part for part in note.split("`") if "chown" in part]
-        words = shlex.split(line)
-        name = asked.name or asked.kind
-        assert words[words.index("chown") + 1 :] == [user, str(out), str(out / f"{name}.key")]
-        assert "the files in the same folder" in note
+        assert note.startswith(f"{out / out.name}.key can be read by you alone")
+        assert f"copy the files to each host where it runs, into a folder of the user {user}," in note
     assert export(spec, IssueOptions(out=str(tmp_path / "own")), NOW).notes == ()
     assert issue(spec, IssueOptions(kind="apiserver", out=str(tmp_path / "api")), NOW).notes == ()
-    home = tmp_path / "home"
-    home.mkdir(mode=0o700)
-    (note,) = issue(spec, IssueOptions("billing", out=str(home / "billing")), NOW).notes
-    assert f"({home} is not)" in note
-
-
-def test_nobody_gives_away_the_folder_that_newer_files_go_to(
-    spec: ClusterSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Only root could write there again: anybody else copies the files."""
-    monkeypatch.setattr(os, "geteuid", lambda: POSTGRES)
-    (note,) = issue(spec, IssueOptions(kind="patroni", out=str(tmp_path / "out")), NOW).notes
-    assert "copy the files to each host where it runs, into a folder of that user's" in note
-    assert "chown" not in note
 
 
 @as_root
