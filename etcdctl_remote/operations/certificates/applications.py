@@ -154,13 +154,11 @@ def _advice(found: Sequence[Holder], state: State) -> str:
     commands = dict.fromkeys(f"`{_command(each, state)}`" for each in found)
     reads = dict.fromkeys(READS.get(each.one.kind, OTHERS) for each in found)
     copy = f"copy the files to where the application reads them, if that is elsewhere ({'; '.join(reads)})"
-    away = dict.fromkeys(each.folder for each in found if each.unwritable)
-    other = f"; {', '.join(away)} is not yours to write to: name another folder, and have root copy the files from there"
-    return f"{', '.join(commands)}, and {copy}{other if away else ''}"
+    return f"{', '.join(commands)}, and {copy}"
 
 
 def _command(holder: Holder, state: State) -> str:
-    folder = "FOLDER" if holder.unwritable or not holder.folder else holder.folder
+    folder = holder.folder or "FOLDER"
     if state is State.TRUST_BOTH and "client" in holder.one.leaf.usages:
         return shlex.join(["certs.export", "--name", holder.one.name, "--out", folder])
     return holder.one.reissue_command(folder)
