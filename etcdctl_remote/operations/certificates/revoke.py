@@ -23,7 +23,6 @@ from ...pki.crl import Revocations, Target
 from ...pki.generation import Generation
 from ...pki.keyring import Sealed
 from ...plan.step import Plan
-from ...plan.steps.node import RestartEtcd
 from ..consent import Consent
 from ..rollout import apply, planner, switch_certificates
 from ..rollout.canary import with_canary
@@ -38,16 +37,15 @@ OPEN = (
     "a connection that is open already stays open until it breaks: stop the program that holds one, or restart "
     "the members one by one"
 )
-FIRST = (
-    "the first list for {}: etcd reads only at its start that there is one, so every member restarts once, one "
-    "at a time; later ones need none"
+RESTARTS = (
+    "etcd learns only at its start that a port has a list: for the first one every member restarts once, one at a "
+    "time; later ones need no restart"
 )
 UNKNOWN = (
     "nobody here knows a certificate of this serial: compare it with `openssl x509 -noout -serial`; mistyped, the "
     "one that was meant stays accepted, and there is no undo"
 )
 KNOWN_THERE = "every node has this list already: only the store here takes it in"
-LATER = "no member restarts for this: etcd reads the list at each new connection"
 
 
 def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
@@ -106,7 +104,7 @@ def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Seque
     if not todo:
         taken_in = want.generation.revocations != held.revocations
         return replace(todo, notes=(*todo.notes, *([KNOWN_THERE] if taken_in else [])))
-    notes = (*_unknown(want, now, targets), *todo.notes, *_restarts(want, now, todo), OPEN)
+    notes = (*_unknown(want, now, targets), *todo.notes, RESTARTS, OPEN)
     if drift:
         return replace(
             todo, notes=(*notes, "the hosts are not as the inventory says: what `deploy` would do goes along")
@@ -124,20 +122,6 @@ def _unknown(want: DesiredState, now: ClusterState, targets: Sequence[Target]) -
     }
     lost = [one for one in targets if not one.known and one.revoked.serial not in there]
     return (UNKNOWN,) if lost else ()
-
-
-def _restarts(want: DesiredState, now: ClusterState, todo: Plan) -> tuple[str, ...]:
-    """Say whether members restart, and why: for which ports some of them read no list yet."""
-    if not any(isinstance(step, RestartEtcd) for stage in todo.stages for step in stage.steps):
-        return (LATER,)
-    reading = switch_certificates.lists_in_use(now).values()
-    first = [
-        f"{port}s"
-        for port, file in crl.FILES.items()
-        if file in want.generation.revocations.files
-        and not (reading and all(file in each for each in reading))
-    ]
-    return (FIRST.format(" and ".join(first)),) if first else ()
 
 
 def _refused_anew(want: DesiredState, now: ClusterState, serial: str) -> bool:

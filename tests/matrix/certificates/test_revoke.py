@@ -138,7 +138,7 @@ def by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None:
     drive.tells(done, "twin of the same serial")
     assert "proven on n1, n2, n3" in done.err
     assert "goes along" not in done.out + done.err
-    drive.tells(done, "the first list for peers", "every member restarts once")
+    drive.tells(done, "every member restarts once")
     for node in lab3.nodes:
         mode = execute(node, 'stat -Lc "%a %U" "$1"', f"{drive.PKI}/ca.crl").split()
         assert mode == ["644", "root"]

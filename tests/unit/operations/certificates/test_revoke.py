@@ -18,7 +18,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.revocation import RevokeOptions, found, listed
-from etcdctl_remote.operations.certificates.revoke import FIRST, LATER, OPEN
+from etcdctl_remote.operations.certificates.revoke import OPEN, RESTARTS
 from etcdctl_remote.operations.certificates.revoke import plan as plan_revocation
 from etcdctl_remote.operations.rollout import planner as converge
 from etcdctl_remote.operations.rollout import switch_certificates
@@ -37,7 +37,6 @@ from tests.unit.operations.rollout.test_planner import bare
 from tests.unit.operations.world import World, run
 
 NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
-CLIENTS = FIRST.format("clients")
 INVENTORY = """
 cluster: demo
 version: "{version}"
@@ -100,7 +99,7 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
     first, plan = revoking(want, RevokeOptions("app"))
     todo = plan(first, world.observe())
     assert sorted(restarts(todo)) == ["n1", "n2", "n3"]
-    assert [note for note in (CLIENTS, LATER, OPEN) if note in todo.notes] == [CLIENTS, OPEN]
+    assert todo.notes[-2:] == (RESTARTS, OPEN)
     assert "app (serial" in todo.title
     world.forget()
     run(todo, world)
@@ -112,7 +111,7 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
     todo = plan(second, world.observe())
     assert todo
     assert restarts(todo) == []
-    assert [note for note in (CLIENTS, LATER, OPEN) if note in todo.notes] == [LATER, OPEN]
+    assert todo.notes[-2:] == (RESTARTS, OPEN)
     assert [stage.title for stage in todo.stages] == [
         f"Switch {name} to its new list of revoked certificates" for name in ("n1", "n2", "n3")
     ]
@@ -149,8 +148,7 @@ def test_the_first_list_of_peers_is_said_to_be_that(tmp_path: Path) -> None:
     later, plan = revoking(want, RevokeOptions(serial="abc"))
     todo = plan(later, world.observe())
     assert sorted(restarts(todo)) == ["n1", "n2", "n3"]
-    assert FIRST.format("peers") in todo.notes
-    assert not [note for note in todo.notes if "first revocation" in note or "for clients" in note]
+    assert RESTARTS in todo.notes
 
 
 @pytest.mark.parametrize("release", ["3.4.23", "3.5.16", "3.5.30", "3.6.12"])

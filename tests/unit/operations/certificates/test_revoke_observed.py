@@ -16,7 +16,7 @@ from etcdctl_remote.observed.certificates.acceptance import Acceptance
 from etcdctl_remote.operations.certificates import revocation_check
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.revocation import RevokeOptions
-from etcdctl_remote.operations.certificates.revoke import FIRST, KNOWN_THERE, OPEN, UNKNOWN, revoke
+from etcdctl_remote.operations.certificates.revoke import KNOWN_THERE, OPEN, RESTARTS, UNKNOWN, revoke
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.pki import crl
@@ -40,7 +40,7 @@ def test_a_serial_nobody_knows_is_revoked_where_nothing_else_is_to_do(tmp_path: 
     todo = planned(found)
     assert set(todo.hosts) == {"n1", "n2", "n3"}
     assert todo.notes[0] == UNKNOWN
-    assert todo.notes[-2:] == (FIRST.format("clients and peers"), OPEN)
+    assert todo.notes[-2:] == (RESTARTS, OPEN)
     assert not [note for note in todo.notes if "goes along" in note]
 
 
