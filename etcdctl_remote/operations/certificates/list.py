@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from ...errors import Problem, bare, gather
 from ...observed.certificates.judging import judge
 from ...observed.certificates.on_node import NodeCertificates, look
-from ...observed.certificates.verdicts import Report, Survey, Verdict
+from ...observed.certificates.verdicts import Report, Survey
 from ...pki.generation import Generation
 from ...pki.issued import Issued, for_listing
 from ...pki.resealing import protection_warnings
@@ -21,14 +21,6 @@ def certs(session: Session, within: timedelta | None = None) -> Report:
 
     `within`: what counts as expiring; None: when a third of a life is left.
     """
-    report = _report(session, within)
-    if any(fault.verdict is Verdict.DIFFERS_FROM_DISK for row in report.rows for fault in row.faults):
-        # Another run may have rotated just then: disk and wire are not read in the same moment.
-        return _report(session, within)
-    return report
-
-
-def _report(session: Session, within: timedelta | None) -> Report:
     cluster, pki = session.cluster, session.cluster.pki
     held, damaged = _held(session)
     applications, unreadable = _applications(session, held)
