@@ -213,32 +213,13 @@ def _record(row: Row, limit: timedelta | None) -> Mapping[str, object]:
         "signs": row.signs if row.authority else None,
         "mode": f"{file.mode:04o}" if file else None,
         "owner": f"{file.owner}:{file.group}" if file else None,
-        **(
-            dict.fromkeys(_LEAF)
-            if leaf is None
-            else {
-                "subject": leaf.subject,
-                "issuer": leaf.issuer,
-                "names": sorted(leaf.names),
-                "usages": list(leaf.usages),
-                "serial": leaf.serial,
-                "fingerprint": leaf.fingerprint,
-                "key_type": leaf.key_type,
-                "not_before": leaf.not_before.isoformat(),
-                "not_after": leaf.not_after.isoformat(),
-            }
-        ),
+        "subject": leaf and leaf.subject,
+        "issuer": leaf and leaf.issuer,
+        "names": leaf and sorted(leaf.names),
+        "usages": leaf and list(leaf.usages),
+        "serial": leaf and leaf.serial,
+        "fingerprint": leaf and leaf.fingerprint,
+        "key_type": leaf and leaf.key_type,
+        "not_before": leaf and leaf.not_before.isoformat(),
+        "not_after": leaf and leaf.not_after.isoformat(),
     }
-
-
-_LEAF = (
-    "subject",
-    "issuer",
-    "names",
-    "usages",
-    "serial",
-    "fingerprint",
-    "key_type",
-    "not_before",
-    "not_after",
-)

@@ -14,6 +14,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from ..desired.inventory.encoding import as_ascii
 from ..errors import UsageError
 from .authority import PublicKey
+from .inspect import key_type
 from .profiles import Usage
 
 LIMIT = 1 << 16
@@ -27,7 +28,8 @@ def requested_key(content: bytes, source: str, usages: tuple[Usage, ...]) -> Pub
     """Return the public key of a request, PEM or DER; UsageError if it is not to be signed."""
     request = _parsed(content, source)
     try:
-        proven, key = request.is_signature_valid, request.public_key()
+        request.public_key()  # raises for a type that the library does not know
+        proven = request.is_signature_valid
     except (InvalidSignature, UnsupportedAlgorithm, ValueError, TypeError) as error:
         raise UsageError(
             f"{source}: its key or its signature is of a kind that cannot be used", f"make one: {_WANTED}"
@@ -37,7 +39,7 @@ def requested_key(content: bytes, source: str, usages: tuple[Usage, ...]) -> Pub
             f"{source}: the signature is not that of the key in it: changed or cut on its way",
             "have its owner make it again",
         )
-    return _fit(key, source, usages)
+    return _fit(request, source, usages)
 
 
 def _parsed(content: bytes, source: str) -> x509.CertificateSigningRequest:
@@ -53,23 +55,16 @@ def _parsed(content: bytes, source: str) -> x509.CertificateSigningRequest:
         ) from error
 
 
-def _fit(key: object, source: str, usages: tuple[Usage, ...]) -> PublicKey:
+def _fit(request: x509.CertificateSigningRequest, source: str, usages: tuple[Usage, ...]) -> PublicKey:
     """Refuse weak keys, and those that one side of a handshake may not know.
 
     Go, and so etcd, takes an Ed25519 client; many a client refuses an Ed25519 server.
     """
+    key = request.public_key()
     if isinstance(key, rsa.RSAPublicKey) and _SMALLEST_RSA <= key.key_size <= _LARGEST_RSA:
         return key
     if isinstance(key, ec.EllipticCurvePublicKey) and key.curve.name in _CURVES:
         return key
     if isinstance(key, ed25519.Ed25519PublicKey) and "server" not in usages:
         return key
-    raise UsageError(f"{source}: its key is {_described(key)}", f"make one that is {_WANTED}")
-
-
-def _described(key: object) -> str:
-    if isinstance(key, rsa.RSAPublicKey):
-        return f"RSA of {key.key_size} bits"
-    if isinstance(key, ec.EllipticCurvePublicKey):
-        return f"ECDSA on {key.curve.name}"
-    return type(key).__name__.removesuffix("PublicKey")
+    raise UsageError(f"{source}: its key is {key_type(request)}", f"make one that is {_WANTED}")

@@ -94,9 +94,9 @@ def test_garbage_is_refused(content: bytes) -> None:
 @pytest.mark.parametrize(
     ("key", "said"),
     [
-        (rsa.generate_private_key(65537, WEAK), "RSA of 1024 bits"),
-        (ec.generate_private_key(ec.SECP521R1()), "ECDSA on secp521r1"),
-        (ec.generate_private_key(ec.SECP256K1()), "ECDSA on secp256k1"),
+        (rsa.generate_private_key(65537, WEAK), "rsa-1024"),
+        (ec.generate_private_key(ec.SECP521R1()), "ecdsa-secp521r1"),
+        (ec.generate_private_key(ec.SECP256K1()), "ecdsa-secp256k1"),
     ],
 )
 def test_keys_that_are_weak_or_unknown_to_others_are_refused(key: Any, said: str) -> None:
@@ -109,5 +109,5 @@ def test_ed25519_is_for_clients_only() -> None:
     """Go takes such a client; many a client refuses such a server."""
     content = request(ed25519.Ed25519PrivateKey.generate())
     assert isinstance(requested_key(content, "f", ("client",)), ed25519.Ed25519PublicKey)
-    with pytest.raises(UsageError, match="Ed25519"):
+    with pytest.raises(UsageError, match="its key is ed25519"):
         requested_key(content, "f", ("server", "client"))
