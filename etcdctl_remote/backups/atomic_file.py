@@ -14,7 +14,7 @@ from io import BufferedRandom
 from pathlib import Path
 
 from ..errors import Failed, Refused
-from ..pki.disk import Disk
+from ..pki import disk
 
 PIECE = 1 << 20
 """Bytes that are read and written at a time."""
@@ -48,7 +48,7 @@ def writing(path: Path) -> Iterator[BufferedRandom]:
                 _name(part, path)
             finally:
                 part.unlink(missing_ok=True)
-        Disk().sync(path.parent)
+        disk.sync(path.parent)
     except FileExistsError as error:
         raise taken(str(path.parent), path.name) from error
     except OSError as error:

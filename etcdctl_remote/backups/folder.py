@@ -9,7 +9,7 @@ from io import BufferedRandom
 from pathlib import Path
 
 from ..errors import Failed
-from ..pki.disk import Disk
+from ..pki import disk
 from .atomic_file import PIECE, failed, sweep, taking, told, writing
 from .store import Sent, listed
 
@@ -68,7 +68,7 @@ class Folder:
         """Delete a file; see `Store.remove`."""
         with told(f"{self.url}: {name} cannot be deleted", "see whose the folder is"):
             (self.path / name).unlink(missing_ok=True)
-            Disk().sync(self.path)
+            disk.sync(self.path)
 
     def _make(self) -> None:
         """Make the folder for its owner only; inside a repository git is told to leave it alone."""
@@ -78,7 +78,7 @@ class Folder:
         self.made = True
         if any((parent / ".git").exists() for parent in self.path.resolve().parents):
             (self.path / ".gitignore").write_text("*\n", encoding="ascii")
-        Disk().sync(self.path.parent)
+        disk.sync(self.path.parent)
 
 
 def _sum_on_disk(file: BufferedRandom) -> bytes:

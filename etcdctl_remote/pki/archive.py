@@ -16,7 +16,8 @@ from pathlib import Path, PurePosixPath
 
 from ..errors import UsageError
 from ..secret import Secret
-from .disk import PARTIAL, Disk
+from . import disk
+from .disk import PARTIAL
 
 LARGEST = 256 << 20
 """Bytes; that of 250 nodes has about twenty million."""
@@ -117,7 +118,7 @@ def _content(tar: tarfile.TarFile, entry: tarfile.TarInfo, name: str) -> bytes |
     return stream.read()
 
 
-def write(archive: Archive, root: Path, disk: Disk) -> None:
+def write(archive: Archive, root: Path) -> None:
     """Bring a store to the disk, durably, at a place where nothing is."""
     shutil.rmtree(root, ignore_errors=True)
     disk.directory(root)

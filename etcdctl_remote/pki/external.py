@@ -16,9 +16,9 @@ from pathlib import Path
 from ..desired.inventory.model import ExternalSpec
 from ..errors import Failed, Refused, UsageError
 from ..secret import Secret
-from . import formats
+from . import disk, formats
 from .authority import Credential
-from .disk import Disk, exclusive, writing
+from .disk import exclusive, writing
 from .outgoing_csr import KeyedCsr, Request, accepted
 
 PENDING = "pending"
@@ -83,7 +83,6 @@ class Folder:
 
     path: Path
     store: Path
-    disk: Disk
 
     def sign(self, requests: Sequence[Request], now: datetime) -> Mapping[str, Credential]:
         """Take what was signed; as long as anything is missing, leave the requests and refuse."""
@@ -137,12 +136,12 @@ class Folder:
         """Keep the keys first: a request whose key is lost is worth nothing."""
         with writing("the requests", self.path, _MEND):
             for folder in (self.store / PENDING, self.path):
-                self.disk.directory(folder)
+                disk.directory(folder)
             with exclusive(self.store / ".lock"):
                 for label, asked in unanswered.items():
-                    self.disk.put(self.store / PENDING / f"{label}.key", asked.key.reveal)
-                    self.disk.put(self.store / PENDING / f"{label}.csr", asked.csr)
-                    self.disk.put(self.path / f"{label}.csr", asked.csr)
+                    disk.put(self.store / PENDING / f"{label}.key", asked.key.reveal)
+                    disk.put(self.store / PENDING / f"{label}.csr", asked.csr)
+                    disk.put(self.path / f"{label}.csr", asked.csr)
 
     def tidy(self, saved: Collection[Credential]) -> None:
         """Remove the requests that were answered, and their keys, which lie with the certificates now."""

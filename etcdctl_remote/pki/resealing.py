@@ -10,7 +10,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from ..errors import Failed
-from . import reading
+from . import disk, reading
 from .disk import exclusive, writing
 from .keyring import by_passphrase
 from .store import Store
@@ -69,12 +69,12 @@ def _reseal_key(store: Store, path: Path) -> None:
     plain, sealed = path.with_suffix(".key"), path.with_suffix(f".{reading.SEALED}")
     opened = reading.authority(path, store.keys.open).opened
     if store.keys.spec.protect == "none":
-        store.disk.put(plain, opened.reveal)
-        store.disk.forget(sealed)
+        disk.put(plain, opened.reveal)
+        disk.forget(sealed)
     else:
         content = store.seal(opened)
-        store.disk.put(sealed, content)
+        disk.put(sealed, content)
         if sealed.read_bytes() != content:
             raise Failed(f"{sealed} is not what was written; {plain.name} stays", "look at the disk")
         store.keys.prove(content, opened, str(sealed))
-        store.disk.forget(plain)
+        disk.forget(plain)

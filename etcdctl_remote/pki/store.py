@@ -30,9 +30,9 @@ from pathlib import Path
 from ..desired.inventory.model import ClusterSpec
 from ..errors import Refused, UsageError
 from ..secret import Secret
-from . import backup_key, external, issued, reading
+from . import backup_key, disk, external, issued, reading
 from .authority import Authority, Credential
-from .disk import PARTIAL, Disk, exclusive, writing
+from .disk import PARTIAL, exclusive, writing
 from .generation import (
     EXPIRED,
     Authorities,
@@ -62,7 +62,6 @@ class Store:
     """The certificates of one cluster under `root`; only `save` writes."""
 
     root: Path
-    disk: Disk = field(default_factory=Disk)
     keys: Keyring = field(default_factory=Keyring)
     """What opens and seals the keys of CAs."""
 
@@ -150,12 +149,12 @@ class Store:
         # A killed run may have saved an answer and left its request: that would be taken for a renewal.
         if held := self.load():
             self.tidy(cluster, tuple(held.credentials.values()))
-        return external.Folder(spec.folder, self.root, self.disk).sign(requests, now)
+        return external.Folder(spec.folder, self.root).sign(requests, now)
 
     def tidy(self, cluster: ClusterSpec, saved: Collection[Credential]) -> None:
         """Remove the requests that these certificates answer."""
         if (spec := cluster.pki.external) and spec.folder:
-            external.Folder(spec.folder, self.root, self.disk).tidy(saved)
+            external.Folder(spec.folder, self.root).tidy(saved)
 
     def save(self, generation: Generation) -> None:
         """Make this state the current one, durably; nothing to do if it holds nothing new.
@@ -176,8 +175,8 @@ class Store:
         content = {"cluster_id": f"{formed.cluster_id:x}", "seen": formed.seen.isoformat()}
         with self._writing(), exclusive(self.root / ".lock"):
             if not place.exists():
-                self.disk.directory(place.parent)
-                self.disk.tree(place, {reading.FORMED: json.dumps(content, indent=1).encode() + b"\n"})
+                disk.directory(place.parent)
+                disk.tree(place, {reading.FORMED: json.dumps(content, indent=1).encode() + b"\n"})
 
     def append(self, files: Mapping[str, bytes], folder: str = issued.FOLDER) -> str:
         """Add a numbered record to the register, durably; return its number. See `issued.entry_files`, `delivery.record`."""
@@ -200,7 +199,7 @@ class Store:
             )
         with self._writing(), exclusive(self.root / ".lock"):
             if not (self.root / backup_key.FILE).exists():
-                self.disk.put(self.root / backup_key.FILE, backup_key.new())
+                disk.put(self.root / backup_key.FILE, backup_key.new())
         return backup_key.read(self.root)
 
     def _writing(self) -> AbstractContextManager[None]:
@@ -209,7 +208,7 @@ class Store:
 
     def _save(self, generation: Generation) -> None:
         files = _files(generation)
-        self.disk.directory(self.root)
+        disk.directory(self.root)
         with exclusive(self.root / ".lock"):
             if reading.seen(self.root) != generation.seen:
                 raise Refused(
@@ -264,13 +263,13 @@ class Store:
 
     def _add(self, folder: str, files: dict[str, bytes]) -> str:
         """Write `files` as the next numbered directory; return its name."""
-        self.disk.directory(self.root / folder)
+        disk.directory(self.root / folder)
         name = f"{int((reading.numbered(self.root / folder) or ('0',))[-1]) + 1:04d}"
-        self.disk.tree(self.root / folder / name, files)
+        disk.tree(self.root / folder / name, files)
         return name
 
     def _point(self, name: str) -> None:
-        self.disk.link(self.root / "current", f"generations/{name}")
+        disk.link(self.root / "current", f"generations/{name}")
 
     def _restore_link(self) -> None:
         with exclusive(self.root / ".lock"):
@@ -280,13 +279,13 @@ class Store:
 
     def _prune(self) -> None:
         for name in reading.numbered(self.root / "generations")[:-KEPT]:
-            self.disk.remove(self.root / "generations" / name)
+            disk.remove(self.root / "generations" / name)
 
     def _sweep(self) -> None:
         """Remove what an interrupted run left half done."""
         for folder in (self.root / name for name in ("ca", "generations", "formed", "given", issued.FOLDER)):
             for leftover in folder.glob(f"{PARTIAL}*"):
-                self.disk.remove(leftover)
+                disk.remove(leftover)
 
 
 def _files(generation: Generation) -> dict[str, bytes]:

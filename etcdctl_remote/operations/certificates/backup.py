@@ -13,6 +13,7 @@ from pathlib import Path
 from ...desired.inventory.encoding import whole
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
+from ...pki import disk
 from ...pki.archive import LARGEST, Archive, Tree, pack, tree, unpack, write
 from ...pki.backup_key import FILE
 from ...pki.disk import PARTIAL, exclusive, writing
@@ -46,7 +47,7 @@ def backup(
     to = recipients or passphrase.get(f"for {out.name}", new=True)
     content = encrypt(pack(found), to)
     with writing("the backup", out, _MEND):
-        store.disk.put(out, content)
+        disk.put(out, content)
     return found
 
 
@@ -69,7 +70,7 @@ def restore(
     if store.root.exists() and tree(store.root) == found.tree:
         return ""
     with staged(store) as restored:
-        write(found, restored.root, store.disk)
+        write(found, restored.root)
         _refuse_unfit(cluster, restored, source, moving=moving)
         return swap_in(store, restored.root, now)
 
@@ -122,13 +123,11 @@ def swap_in(store: Store, partial: Path, now: datetime) -> str:
     root = store.root
     if not root.exists():
         partial.rename(root)
-        store.disk.sync(root.parent)
+        disk.sync(root.parent)
         return f"{root} restored"
     aside = root.with_name(f"{root.name}{ASIDE}{now:%Y%m%dT%H%M%S}")
     with exclusive(root / ".lock"):
-        store.disk.before(f"rename {root} {aside}")
         root.rename(aside)
-        store.disk.before(f"rename {partial} {root}")
         partial.rename(root)
-        store.disk.sync(root.parent)
+        disk.sync(root.parent)
     return f"{root} restored; what was there is in {aside.name}"

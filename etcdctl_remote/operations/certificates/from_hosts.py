@@ -54,7 +54,7 @@ def restore_from_hosts(session: Session, now: datetime) -> Result:
         return Result()
     files = session.fleet.each(lambda host: _read(host, hosts[host.name]), hosts, "read certificates")
     with staged(store) as restored:
-        write(Archive(cluster.name, signing_key_file(store.root)), restored.root, store.disk)
+        write(Archive(cluster.name, signing_key_file(store.root)), restored.root)
         generation = from_nodes.save(restored, cluster, token, files)
         done = swap_in(store, restored.root, now)
     session.remember(generation, seen)

@@ -5,12 +5,15 @@ from __future__ import annotations
 import itertools
 import os
 import signal
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import Any
+
+import pytest
 
 from etcdctl_remote.desired.inventory.model import NodeSpec
-from etcdctl_remote.pki.disk import Disk
 
 NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
 NODES = tuple(NodeSpec(f"n{i}", f"n{i}", address=f"10.0.0.{i}") for i in (1, 2, 3))
@@ -21,7 +24,33 @@ def contents(root: Path) -> dict[str, bytes]:
     return {str(path.relative_to(root)): path.read_bytes() for path in root.rglob("*") if path.is_file()}
 
 
-def killed_at(change: int, work: Callable[[Disk], object], kind: str = "") -> int:
+@contextmanager
+def before_each_change(hook: Callable[[str], object]) -> Iterator[None]:
+    """Call `hook` ahead of each system call that changes the disk, with a line that says which."""
+
+    def watch(name: str, line: Callable[..., str]) -> None:
+        call = getattr(os, name)
+
+        def watched(*args: Any, **more: Any) -> Any:
+            if said := line(*args):
+                hook(said)
+            return call(*args, **more)
+
+        patch.setattr(os, name, watched)
+
+    with pytest.MonkeyPatch.context() as patch:
+        watch("open", lambda path, flags, *_: f"write {path}" if flags & os.O_EXCL else "")
+        watch("fsync", lambda number: f"fsync {Path(f'/proc/self/fd/{number}').readlink()}")
+        watch("mkdir", lambda path, *_: f"mkdir {path}")
+        watch("symlink", lambda target, path, *_: f"symlink {path} {target}")
+        for name in ("rename", "replace"):
+            watch(name, lambda old, new: f"rename {old} {new}")
+        for name in ("unlink", "rmdir"):
+            watch(name, lambda path: f"delete {path}")
+        yield
+
+
+def killed_at(change: int, work: Callable[[], object], kind: str = "") -> int:
     """Work in a process that kills itself ahead of a change to the disk, counted from 0; its wait status.
 
     With `kind` only such changes count.
@@ -29,13 +58,14 @@ def killed_at(change: int, work: Callable[[Disk], object], kind: str = "") -> in
     count = itertools.count()
 
     def die(step: str) -> None:
-        if kind in step and next(count) == change:
+        if step.startswith(kind) and next(count) == change:
             os.kill(os.getpid(), signal.SIGKILL)
 
     child = os.fork()
     if child == 0:
         try:
-            work(Disk(die))
+            with before_each_change(die):
+                work()
             os._exit(0)
         finally:
             os._exit(1)

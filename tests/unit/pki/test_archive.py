@@ -15,7 +15,6 @@ from hypothesis import strategies as st
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.pki import archive
 from etcdctl_remote.pki.archive import Archive, pack, unpack, write
-from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.secret import Secret
 
 STORE = Archive(
@@ -43,7 +42,7 @@ def tar(entries: Iterable[tuple[str, bytes | str]]) -> Secret:
 def test_the_link_leads_into_the_store(target: str, tmp_path: Path) -> None:
     """Wherever the store lay that was packed."""
     found = unpack(tar([("demo/generations/0003/n1/x", b"x"), ("demo/current", target)]), "x.age")
-    write(found, tmp_path / "demo", Disk())
+    write(found, tmp_path / "demo")
     assert (tmp_path / "demo" / "current").resolve() == tmp_path / "demo" / "generations" / "0003"
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import itertools
 import os
-from dataclasses import replace
 
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
@@ -47,7 +46,7 @@ def test_only_beside_certificates(cluster: ClusterSpec) -> None:
 def test_killed_anywhere(store: Store) -> None:
     """There is a whole key or none, and the next run has one."""
     for change in itertools.count():
-        status = killed_at(change, lambda disk: replace(store, disk=disk).signer())
+        status = killed_at(change, store.signer)
         there = backup_key.read(store.root).keys
         assert store.signer().signed(TEXT, store.signer().sign(TEXT))
         assert not there or there[0].sign(TEXT).hex() == store.signer().sign(TEXT)

@@ -13,7 +13,6 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec, Version
 from etcdctl_remote.errors import Failed, Refused, UsageError
-from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.pki.generation import Formed, Generation, refuse_other_nodes
 from etcdctl_remote.pki.store import Store
 
@@ -155,17 +154,13 @@ def test_two_destroys_later_the_first_can_still_be_undone(store: Store, cluster:
     assert held(store).leaves
 
 
-def _remember(root: Path, token: str, disk: Disk) -> None:
-    Store(root, disk).remember(token, SERVED)
-
-
 def test_remembering_killed_anywhere_is_all_or_nothing(store: Store, cluster: ClusterSpec) -> None:
     """The store loads at every moment, and the next run completes it."""
     for change in itertools.count():
         token = held(store).token
         store.save(held(store).with_new_token())
         token = held(store).token
-        status = killed_at(change, partial(_remember, store.root, token))
+        status = killed_at(change, partial(store.remember, token, SERVED))
         assert held(store).formed in (None, SERVED)
         store.remember(token, SERVED)
         assert held(store).formed == SERVED

@@ -275,7 +275,7 @@ def test_a_state_before_that_somebody_overtook_is_not_saved(cluster: ClusterSpec
 
 def _save_dying(store: Store, generation: Generation, change: int) -> int:
     """Save in a process of its own that kills itself ahead of its `change`-th change; its wait status."""
-    return killed_at(change, lambda disk: Store(store.root, disk).save(generation))
+    return killed_at(change, lambda: store.save(generation))
 
 
 @pytest.mark.long

@@ -17,7 +17,6 @@ from etcdctl_remote.desired.inventory.model import CaKeySpec, ClusterSpec, PkiSp
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.operations.certificates.init import Imports, certs_init
 from etcdctl_remote.pki import keyring
-from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.keyring import Keyring, Passphrase, by_passphrase, decrypt, encrypt
 from etcdctl_remote.pki.resealing import protection_warnings
@@ -286,11 +285,9 @@ def test_a_swapped_sealed_key_is_found_out(cluster: ClusterSpec, age: CaKeySpec)
         save(opened(sealed), sealed, ALL)
 
 
-def reinit(
-    cluster: ClusterSpec, person: Callable[[str], Secret] | None = None, disk: Disk | None = None
-) -> list[str]:
+def reinit(cluster: ClusterSpec, person: Callable[[str], Secret] | None = None) -> list[str]:
     """Run certs.init on a store that exists."""
-    store = replace(opened(cluster, person), disk=disk or Disk())
+    store = opened(cluster, person)
     return list(certs_init(cluster, store, Imports(), dry_run=False).done)
 
 

@@ -16,13 +16,12 @@ import pytest
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpec
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.pki import authority
-from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import KEPT, Store
 from etcdctl_remote.secret import Secret
 
-from .stores import NODES, NOW, contents
+from .stores import NODES, NOW, before_each_change, contents
 
 
 def test_the_first_time_everything_is_issued_and_said(cluster: ClusterSpec) -> None:
@@ -245,9 +244,10 @@ def test_no_key_is_ever_open_even_for_an_instant(cluster: ClusterSpec) -> None:
             if path.is_file() and mode & 0o077:
                 seen.append(path)
 
-    store, before = Store(Store.beside(cluster).root, Disk(look)), os.umask(0)
+    store, before = Store.beside(cluster), os.umask(0)
     try:
-        store.save(store.prepare(cluster, NOW))
+        with before_each_change(look):
+            store.save(store.prepare(cluster, NOW))
     finally:
         os.umask(before)
     assert seen == []
@@ -257,8 +257,9 @@ def test_everything_is_on_the_disk_before_the_link_says_so(cluster: ClusterSpec)
     """Each file and directory is synced before a rename can make it visible."""
     log: list[str] = []
     root = Store.beside(cluster).root
-    store = Store(root, Disk(log.append))
-    store.save(store.prepare(cluster, NOW))
+    store = Store(root)
+    with before_each_change(log.append):
+        store.save(store.prepare(cluster, NOW))
     written = {line.removeprefix("write ") for line in log if line.startswith("write ")}
     last = max(
         number for number, line in enumerate(log) if line == f"rename {root}/.partial-current {root}/current"

@@ -16,12 +16,11 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpe
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki.applications import IssueOptions
-from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.pki.issued import entry_files, issued
 from etcdctl_remote.pki.store import Store
 from tests.waiting import PATIENCE
 
-from .stores import NOW, killed_at
+from .stores import NOW, before_each_change, killed_at
 
 NODES = tuple(NodeSpec(f"n{i}", f"n{i}", address=f"10.0.0.{i}") for i in (1, 2))
 
@@ -34,7 +33,7 @@ def cluster(tmp_path: Path) -> ClusterSpec:
 def _save_dying(store: Store, cluster: ClusterSpec, change: int) -> int:
     """Save in a process of its own that kills itself ahead of its `change`-th change; its wait status."""
     generation = store.prepare(cluster, NOW)
-    return killed_at(change, lambda disk: Store(store.root, disk).save(generation))
+    return killed_at(change, lambda: store.save(generation))
 
 
 def test_a_first_save_killed_anywhere_is_finished_by_the_next_run(cluster: ClusterSpec) -> None:
@@ -43,7 +42,7 @@ def test_a_first_save_killed_anywhere_is_finished_by_the_next_run(cluster: Clust
     first = Store(certs / "first").prepare(cluster, NOW)
     for change in itertools.count():
         store = Store(certs / f"killed-{change}")
-        status = killed_at(change, lambda disk: Store(store.root, disk).save(first))  # noqa: B023 (called at once)
+        status = killed_at(change, lambda: store.save(first))  # noqa: B023 (called at once)
         ca = [path.read_bytes() for path in store.root.glob("ca/0001/ca.crt")]
         again = store.prepare(cluster, NOW)
         assert [again.ca_bundle] == ca or not ca, change
@@ -88,7 +87,6 @@ import sys
 from pathlib import Path
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from datetime import datetime, UTC
 root = Path(sys.argv[1])
@@ -145,14 +143,15 @@ def test_while_one_writes_the_other_is_told(cluster: ClusterSpec) -> None:
         seen.append(caught.value.message)
 
     other = store.prepare(wish, NOW)
-    Store(store.root, Disk(intrude)).save(store.prepare(wish, NOW))
+    with before_each_change(intrude):
+        store.save(store.prepare(wish, NOW))
     assert len(seen) > 20
     assert all("another process is changing these certificates" in message for message in seen)
 
 
 def _enrol_dying(store: Store, files: Mapping[str, bytes], change: int) -> int:
     """Enter a certificate in a process of its own that kills itself; its wait status."""
-    return killed_at(change, lambda disk: Store(store.root, disk).append(files))
+    return killed_at(change, lambda: store.append(files))
 
 
 def test_an_entry_in_the_register_is_whole_or_not_there(cluster: ClusterSpec) -> None:

@@ -15,10 +15,9 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PkiSpec
 from etcdctl_remote.errors import Failed, Problem, Refused, UsageError
-from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.pki.store import Store
 
-from .stores import NOW, contents
+from .stores import NOW, before_each_change, contents
 
 
 def _at(name: str) -> Callable[[Path], None]:
@@ -183,8 +182,8 @@ def test_a_full_disk_leaves_the_old_state(store: Store, cluster: ClusterSpec) ->
             raise OSError(28, "No space left on device", change)
 
     wish = replace(cluster, pki=PkiSpec(names=("x.example",)))
-    with pytest.raises(Failed, match="No space left on device"):
-        Store(store.root, Disk(full)).save(store.prepare(wish, NOW))
+    with pytest.raises(Failed, match="No space left on device"), before_each_change(full):
+        store.save(store.prepare(wish, NOW))
     assert store.prepare(cluster, NOW).issued == ()
     store.save(store.prepare(wish, NOW))
     assert not list(store.root.rglob(".partial-*"))

@@ -20,13 +20,12 @@ from etcdctl_remote.operations.certificates.backup import backup, restore
 from etcdctl_remote.pki import backup_key
 from etcdctl_remote.pki.archive import Archive, pack, tree
 from etcdctl_remote.pki.backup_key import FILE
-from etcdctl_remote.pki.disk import Disk
 from etcdctl_remote.pki.generation import Due, Formed
 from etcdctl_remote.pki.keyring import Keyring, Passphrase, encrypt
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.secret import Secret
 from tests.unit.memory import in_memory
-from tests.unit.pki.stores import killed_at
+from tests.unit.pki.stores import before_each_change, killed_at
 
 NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
 
@@ -191,8 +190,8 @@ def test_a_restore_killed_anywhere_is_finished_by_the_next(
         store.save(store.prepare(cluster, NOW, Due(force=True)))
         present = tree(store.root)
 
-        def dying(disk: Disk) -> None:
-            restore(cluster, replace(store, disk=disk), out, keys(identity), NOW)
+        def dying() -> None:
+            restore(cluster, store, out, keys(identity), NOW)
 
         status = killed_at(change, dying, "rename")
         restore(cluster, store, out, keys(identity), NOW)
@@ -227,8 +226,8 @@ def test_a_backup_that_cannot_be_written_leaves_nothing(
             raise OSError(28, "No space left on device")
 
     (out := tmp_path / "out").mkdir()
-    with pytest.raises(Failed, match="No space left"):
-        backup(cluster, replace(store, disk=Disk(full)), out / "x.age", to, phrase)
+    with pytest.raises(Failed, match="No space left"), before_each_change(full):
+        backup(cluster, store, out / "x.age", to, phrase)
     assert list(out.iterdir()) == []
 
 
@@ -242,8 +241,8 @@ def test_a_copy_from_before_backups_were_signed(
     for change in (0, 1, 2):
         store.save(store.prepare(cluster, NOW, Due(force=True)))
 
-        def dying(disk: Disk, at: datetime = NOW + timedelta(seconds=2 * change)) -> None:
-            restore(cluster, replace(store, disk=disk), old, keys(identity), at)
+        def dying(at: datetime = NOW + timedelta(seconds=2 * change)) -> None:
+            restore(cluster, store, old, keys(identity), at)
 
         assert os.WIFSIGNALED(killed_at(change, dying, "rename")) is (change < 2)
         restore(cluster, store, old, keys(identity), NOW + timedelta(seconds=2 * change + 1))
