@@ -134,11 +134,13 @@ def by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None:
     assert refused.code == 2, refused
     drive.tells(refused, "error: ", "nobody here knows a certificate of this serial")
     drive.tells(refused, f"to agree, give --confirm {lab3.name}")
+    before = drive.pids(lab3)
     done = drive.must(lab3, *unheard, "--confirm", lab3.name)
     drive.tells(done, "twin of the same serial")
     assert "proven on n1, n2, n3" in done.err
     assert "goes along" not in done.out + done.err
-    drive.tells(done, "every member restarts once")
+    after = drive.pids(lab3)
+    assert all(after[name] not in (0, before[name]) for name in before), "the first list for peers"
     for node in lab3.nodes:
         mode = execute(node, 'stat -Lc "%a %U" "$1"', f"{drive.PKI}/ca.crl").split()
         assert mode == ["644", "root"]
