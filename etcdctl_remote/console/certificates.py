@@ -11,7 +11,6 @@ from ..observed.certificates.verdicts import (
     APPLICATION,
     LAPTOP,
     MILD,
-    OWNERS,
     Fault,
     Report,
     Row,
@@ -170,18 +169,13 @@ def _renewal(report: Report, row: Row, limit: timedelta) -> str:
 
 
 def _first(row: Row) -> str:
-    """Say what ends first, when, and what to do."""
+    """Say what ends first, and when. What to do once it is due stands above."""
     if row.leaf is None or row.days is None:
         return ""
     whose = "" if row.node == "-" else f" of {row.node}"
     what = f"the {row.role} {row.leaf.subject}" if row.authority else f"the {row.role} certificate{whose}"
     when = f"in {row.days} days" if row.days >= 0 else "and has expired"
-    after = f" after {row.later:%Y-%m-%d}" if row.later else ""
-    default = "`rotate-certs --ca` replaces it" if row.authority else f"`rotate-certs` renews it{after}"
-    if row.anew:
-        default = OWNERS if row.authority else f"`{row.anew}` makes another"
-    do = row.faults[0].do if row.faults else default
-    return f"first to expire: {what}, on {row.leaf.not_after:%Y-%m-%d}, {when}: {do}"
+    return f"first to expire: {what}, on {row.leaf.not_after:%Y-%m-%d}, {when}"
 
 
 def document(report: Report, limit: timedelta | None = None) -> dict[str, object]:

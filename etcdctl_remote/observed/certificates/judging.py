@@ -22,7 +22,6 @@ from .verdicts import (
     APPLICATION,
     DISK,
     LAPTOP,
-    OWNERS,
     WIRE,
     Fault,
     Row,
@@ -32,6 +31,8 @@ from .verdicts import (
 )
 
 _OPEN = 0o007
+_OWNERS = "have its owner make another, then `rotate-certs --force`"
+"""What to do about an intermediate whose key is elsewhere."""
 
 
 def judge(survey: Survey) -> tuple[Row, ...]:
@@ -109,7 +110,7 @@ def _authority(survey: Survey, row: Row, *more: Fault) -> Row:
         return row
     window = survey.within or min(row.leaf.last_third, timedelta(days=survey.cluster.pki.leaf_days))
     ahead = survey.nodes[row.node].ahead if row.node in survey.nodes else None
-    found = fitness.dates(survey, row.node, row.leaf, ahead, window, OWNERS if row.anew else ROTATE_CA)
+    found = fitness.dates(survey, row.node, row.leaf, ahead, window, _OWNERS if row.anew else ROTATE_CA)
     fit = is_ca(row.leaf.certificate)
     unfit = () if fit else (Fault(Verdict.WRONG_USAGES, "it is no CA's certificate", DEPLOY),)
     signs = row.leaf.fingerprint == fitness.signing(survey, row.role)

@@ -20,8 +20,6 @@ LAPTOP, DISK, WIRE = "laptop", "disk", "wire"
 CLIENT_CA, PEER_CA, APPLICATION = "client CA", "peer CA", "application"
 CLIENT_INTERMEDIATE, PEER_INTERMEDIATE = "client intermediate CA", "peer intermediate CA"
 """Roles besides `server`, `peer` and `client`."""
-OWNERS = "have its owner make another, then `rotate-certs --force`"
-"""What to do about an intermediate whose key is elsewhere."""
 
 
 class Verdict(StrEnum):
@@ -105,14 +103,6 @@ class Row:
     def days(self) -> int | None:
         """Whole days left; negative once it has ended."""
         return None if self.left is None else self.left // timedelta(days=1)
-
-    @property
-    def later(self) -> datetime | None:
-        """When the last third of its life begins, in which it is renewed; None once it has begun."""
-        if self.leaf is None or self.left is None:
-            return None
-        third = self.leaf.last_third
-        return self.leaf.not_after - third if self.left > third else None
 
     def failing(self, within: timedelta) -> bool:
         """Whether monitoring should call: a bad verdict, or an end within this time."""

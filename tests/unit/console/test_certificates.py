@@ -97,7 +97,7 @@ def test_what_has_expired_is_said_so() -> None:
     """No "in -3 days"."""
     old = Row("n1", "server", "disk", leaf("x", "11112222", 1), -3 * DAY)
     text = CertificatesView(Report("demo", BORN, (old,))).text(plain)
-    assert "on 2030-05-18, and has expired: `rotate-certs` renews it" in text
+    assert text.endswith("on 2030-05-18, and has expired")
 
 
 def test_what_fails_by_its_date_alone_is_said_so() -> None:
@@ -120,22 +120,6 @@ def test_no_renewal_is_advised_that_would_not_last() -> None:
         assert [key for key in ("pki.leaf_days", "pki.ca_days") if key in text] == none
     short = Report("demo", BORN, (row("n1", "server", "disk", leaf("x", "11112222", 20)),), leaf_days=365)
     assert "ends within 363d: `rotate-certs --within 363d`" in CertificatesView(short, 363 * DAY).text(plain)
-
-
-def test_a_renewal_is_advised_once_it_would_happen() -> None:
-    """Before the last third of its life `rotate-certs` does nothing: from which day on is said."""
-    fresh = leaf("x", "11112222", 365)
-    for left, said in (
-        (300, "in 300 days: `rotate-certs` renews it after "),
-        (100, "`rotate-certs` renews it\n"),
-    ):
-        one = Row("n1", "server", "disk", fresh, left * DAY)
-        text = CertificatesView(Report("demo", fresh.not_after - left * DAY, (one,))).text(plain) + "\n"
-        assert said in text
-    due = fresh.not_after - (fresh.not_after - fresh.not_before) / 3
-    assert f"renews it after {due:%Y-%m-%d}" in CertificatesView(
-        Report("demo", BORN, (row("n1", "server", "disk", fresh),))
-    ).text(plain)
 
 
 def test_the_document(snapshot: SnapshotAssertion) -> None:

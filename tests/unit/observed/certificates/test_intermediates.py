@@ -107,7 +107,7 @@ def test_its_end_is_told_and_fails(outside: bool, do: str) -> None:
 
 
 def test_it_ends_before_what_it_has_signed() -> None:
-    """It is named as the first to expire, by its name, with what to do."""
+    """It is named as the first to expire, by its name."""
     told = report(seen(held(days=200)))
     assert told.first
     assert told.first.role == CLIENT_INTERMEDIATE
