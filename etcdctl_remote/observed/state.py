@@ -225,8 +225,8 @@ class Served:
     accepted: bool = False
     """Whether it took the certificate we showed, and answered."""
     error: str = ""
-    carried: bytes = b""
-    """PEM of what it showed behind the leaf."""
+    carried: bytes | None = None
+    """PEM of what it showed behind the leaf; None where that cannot be told."""
     closed: bool = False
     """Whether it closed the connection without a word."""
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import replace
 from datetime import timedelta
 
 from cryptography import x509
@@ -61,12 +60,6 @@ def bundle(pem: bytes | None) -> tuple[Leaf, ...]:
     return tuple(found)
 
 
-def first_leaf(pem: bytes | None) -> Leaf | None:
-    """Read the first certificate of a chain, with those behind it; None if there is none."""
-    found = bundle(pem)
-    return replace(found[0], carried=tuple(one.certificate for one in found[1:])) if found else None
-
-
 def faults(
     survey: Survey, node: str, kind: Kind, leaf: Leaf, cure: str, ahead: timedelta | None = None
 ) -> Iterator[Fault]:
@@ -115,16 +108,25 @@ def _issuer(survey: Survey, node: str, kind: Kind, leaf: Leaf, cure: str) -> Ite
         "the laptop's bundle": held_bundle(survey, role),
         f"{BUNDLES[role]} of {node}": bundle(seen.pem(BUNDLES[role])) if seen else (),
     }
+    between = [*leaf.carried, *(one.certificate for one in _intermediates(survey, node, kind))]
     strange = [
         where
         for where, cas in trusting.items()
-        if cas and not chain.leads_to(leaf.certificate, leaf.carried, [ca.certificate for ca in cas])
+        if cas and not chain.leads_to(leaf.certificate, between, [ca.certificate for ca in cas])
     ]
     if strange:
         yield Fault(Verdict.WRONG_ISSUER, f"{leaf.issuer} is not in {' nor in '.join(strange)}", cure)
-    elif survey.held and not survey.held.authorities.signer(kind).signed(leaf.certificate, leaf.carried):
+    elif survey.held and not survey.held.authorities.signer(kind).signed(leaf.certificate, between):
         now = survey.held.authorities.signer(kind).common_name
         yield Fault(Verdict.WRONG_ISSUER, f"{leaf.issuer} signed it, {now} signs now", cure)
+
+
+def _intermediates(survey: Survey, node: str, kind: Kind) -> tuple[Leaf, ...]:
+    """What stands behind this leaf in its files: on the wire the chain is not seen."""
+    held = survey.held.credentials.get((node, kind)) if survey.held else None
+    seen = survey.nodes.get(node)
+    files = (held.certificate_pem if held else None, seen.pem(f"{kind.stem}.crt") if seen else None)
+    return tuple(one for pem in files for one in bundle(pem)[1:])
 
 
 def _profile(survey: Survey, node: str, kind: Kind) -> Profile | None:

@@ -15,7 +15,7 @@ from ...pki.issued import Issued
 from ...pki.profiles import Kind
 from ..state import Served
 from . import fitness
-from .fitness import BUNDLES, DEPLOY, ROTATE, ROTATE_CA, bundle, first_leaf, held_bundle
+from .fitness import BUNDLES, DEPLOY, ROTATE, ROTATE_CA, bundle, held_bundle
 from .intermediates import intermediates
 from .on_node import File, NodeCertificates
 from .verdicts import (
@@ -40,7 +40,7 @@ def judge(survey: Survey) -> tuple[Row, ...]:
     rows = [*_laptop_authorities(survey)]
     for node in survey.cluster.nodes:
         rows += _node_authorities(survey, node.name)
-    rows += [_authority(survey, row) for row in intermediates(survey)]
+    rows += [_authority(survey, row, *row.faults) for row in intermediates(survey)]
     for node in survey.cluster.nodes:
         for kind in Kind:
             rows += _leaves(survey, node.name, kind)
@@ -170,10 +170,11 @@ def _on_disk(survey: Survey, node: str, kind: Kind) -> Row:
     if seen is None or file is None:
         return _judged(survey, Row(node, kind.value, DISK), (_absent(survey, node, name),))
     key = seen.files.get(f"{kind.stem}.key")
-    row, leaf = Row(node, kind.value, DISK, file=key), first_leaf(file.pem)
-    if leaf is None:
+    row, read = Row(node, kind.value, DISK, file=key), bundle(file.pem)
+    if not read:
         cure = fitness.remedy(survey, node, kind, None)
         return _judged(survey, row, (Fault(Verdict.UNREADABLE, f"{name} holds no certificate", cure),))
+    leaf = read[0]
     return _judged(
         survey,
         replace(row, leaf=leaf),
@@ -212,9 +213,10 @@ def _on_wire(survey: Survey, node: str, kind: Kind) -> Row:
     if seen is None:
         return _judged(survey, row, (_unreached(survey, node),))
     served = seen.served(kind)
-    leaf = first_leaf(served.certificate + served.carried)
-    if leaf is None:
+    read = bundle(served.certificate)
+    if not read:
         return _judged(survey, row, (_unseen(seen, served, _on_disk(survey, node, kind)),))
+    leaf = read[0]
     return _judged(
         survey,
         replace(row, leaf=leaf),

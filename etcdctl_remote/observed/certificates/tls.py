@@ -159,13 +159,16 @@ class Stream:
         return self._tls.getpeercert(binary_form=True)
 
     @property
-    def chain(self) -> tuple[bytes, ...]:
-        """All that the other side showed (DER), its own first.
+    def chain(self) -> tuple[bytes, ...] | None:
+        """All that the other side showed (DER), its own first; None where this Python cannot tell.
 
         Before 3.13 only the object inside has it, and returns objects instead of bytes.
         """
-        source = self._tls if hasattr(self._tls, _CHAIN) else getattr(self._tls, "_sslobj", None)
-        shown = getattr(source, _CHAIN)() or ()
+        inner = getattr(self._tls, "_sslobj", None)
+        told = getattr(self._tls, _CHAIN, None) or getattr(inner, _CHAIN, None)
+        shown = told() if told else None
+        if shown is None:
+            return None
         return tuple(one if isinstance(one, bytes) else one.public_bytes(_DER) for one in shown)
 
     def send(self, data: bytes) -> None:

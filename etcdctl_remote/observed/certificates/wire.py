@@ -10,7 +10,7 @@ import http.client
 import io
 import re
 import ssl
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -70,7 +70,7 @@ def shown(
     A server that refuses `own`, or that it is given none, shows its certificate all the same in TLS
     1.3, where it comes first; in TLS 1.2 its refusal is all that is seen.
     """
-    pem, carried, text, error, closed = b"", b"", "", "", False
+    pem, carried, text, error, closed = b"", None, "", "", False
     seconds = seconds or DIAL_SECONDS
     try:
         tunnel = reached(host, address, port, seconds)
@@ -79,7 +79,7 @@ def shown(
     try:
         stream = Stream(tunnel, offering(own), address, seconds)
         stream.handshake()
-        pem, carried = _pem(stream.certificate or b""), b"".join(map(_pem, stream.chain[1:]))
+        pem, carried = _pem(stream.certificate or b""), _behind(stream.chain)
         stream.begin()
         _ask(stream, path)
         text = _answer(stream)
@@ -97,6 +97,10 @@ def shown(
         with suppress(OSError, EOFError):
             tunnel.close()
     return Served(pem, not error, error, carried, closed), text
+
+
+def _behind(chain: Sequence[bytes] | None) -> bytes | None:
+    return None if chain is None else b"".join(map(_pem, chain[1:]))
 
 
 def _pem(der: bytes) -> bytes:

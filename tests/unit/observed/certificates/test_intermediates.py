@@ -141,28 +141,23 @@ def test_a_file_without_it() -> None:
     assert wire
     sight = with_files(sight, "n2", {"server.crt": on_disk(bare)})
     sight = changed(sight, "n2", wire=replace(wire, client=Served(bare, True, carried=b"")))
-    found = {(row.node, row.role, row.place, row.verdict): row for row in judge(sight) if row.faults}
-    assert set(found) == {("n2", "server", place, Verdict.WRONG_ISSUER) for place in ("disk", "wire:2379")}
-    assert all(
-        "is not in the laptop's bundle nor in ca.crt of n2" in row.faults[0].seen for row in found.values()
-    )
-    assert {row.faults[0].do for row in found.values()} == {"`rotate-certs`"}
+    found = {(row.node, row.place, row.verdict): row for row in between(sight) if row.faults}
+    assert set(found) == {("n2", "disk", Verdict.MISSING), ("n2", "wire:2379", Verdict.MISSING)}
+    disk, shown = found.values()
+    assert "server.crt lacks it" in disk.faults[0].seen
+    assert "does not show it on 2379" in shown.faults[0].seen
+    assert {row.faults[0].do for row in found.values()} == {"`deploy` puts the laptop's there"}
 
 
 def test_what_cannot_be_told_is_not_missing() -> None:
-    """A port that shows nothing; a host out of reach."""
-    sight = seen(held())
+    """A Python that tells the leaf only; a port that shows nothing; a host out of reach."""
+    sight = healthy(held())
     wire = sight.nodes["n1"].wire
     assert wire
     sight = changed(sight, "n1", wire=replace(wire, client=Served(error="Connection refused")))
     sight = replace(sight, nodes={name: node for name, node in sight.nodes.items() if name != "n3"})
     found = between(sight)
-    assert {(row.node, row.place) for row in found} == {
-        ("-", "laptop"),
-        ("n1", "disk"),
-        ("n2", "disk"),
-        ("n2", "wire:2379"),
-    }
+    assert {(row.node, row.place) for row in found} == {("-", "laptop"), ("n1", "disk"), ("n2", "disk")}
     assert not any(row.faults for row in found)
 
 
