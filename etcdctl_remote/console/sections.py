@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 from pathlib import Path
 
@@ -13,6 +14,8 @@ from ..pki.applications import stem
 from ..pki.bundle import CA
 from ..pki.issued import Issued
 
+OURS = "ETCDCTL_REMOTE_"
+"""How our own variables begin, the inventory's for one."""
 KUBERNETES = "/etc/kubernetes/pki"
 """Where kubeadm looks for certificates on a control plane."""
 OWN_KEY = "OWNERS-KEY-FILE"
@@ -34,9 +37,13 @@ def sections(cluster: ClusterSpec, handed: Issuance) -> dict[str, str]:
 
 
 def etcdctl(cluster: ClusterSpec, handed: Issuance) -> str:
-    """A line for a shell, which works wherever the files and the network are."""
+    """A line for a shell, which works wherever the files and the network are.
+
+    etcdctl warns of each variable with its prefix that it does not know: ours is taken from it.
+    """
     ca, certificate, key = _places(handed)
     words = (
+        *_without(sorted(name for name in os.environ if name.startswith(OURS))),
         "etcdctl",
         f"--endpoints={','.join(_dialled(cluster, cluster.ports.client))}",
         f"--cacert={ca}",
@@ -46,6 +53,10 @@ def etcdctl(cluster: ClusterSpec, handed: Issuance) -> str:
         "list",
     )
     return shlex.join(words)
+
+
+def _without(variables: list[str]) -> list[str]:
+    return ["env", *(word for name in variables for word in ("-u", name))] if variables else []
 
 
 def _dialled(cluster: ClusterSpec, port: int) -> list[str]:
