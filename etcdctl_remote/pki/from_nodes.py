@@ -1,22 +1,21 @@
 """Certificates as nodes hold them, made into a store again: all but the keys of the CAs, which never were there.
 
-Every file stays as it is, byte for byte: so a deploy finds nothing to do. All nodes have to agree on whom to trust and
-what is revoked: a CA that one of them alone trusts would else be trusted by all.
+Every file stays as it is, byte for byte: so a deploy finds nothing to do. Only whom to trust is decided by most of the
+nodes: a CA that one of them alone trusts would else be trusted by all.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sized
 from datetime import datetime
-from hashlib import sha256
 
 from cryptography import x509
 
 from ..desired.inventory.model import ClusterSpec
-from ..errors import Failed, Refused
+from ..errors import Failed
 from ..secret import Secret
 from . import chain, crl, external_roots
-from .authority import Authority, Credential
+from .authority import Authority, Credential, plain_name
 from .crl import Port, Revocations, Revoked
 from .generation import Authorities, Generation, Slot
 from .inspect import Leaf, read_leaf
@@ -33,7 +32,6 @@ NAMES = (
     *(f"{kind.stem}.{end}" for kind in Kind for end in ("crt", "key")),
 )
 """All that is asked for."""
-LEAVE_OUT = "take that node out of the inventory for this command, and put it back afterwards"
 
 
 def save(store: Store, cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) -> Generation:
@@ -53,31 +51,23 @@ def refuse_unreadable(node: str, files: Files) -> None:
     """Refuse what one node holds if nothing can be made of it."""
     try:
         for name in BUNDLES:
-            chain.load(files.get(name, b""))
+            chain.load(files[name])
         for each in _credentials(files).values():
             read_leaf(each.certificate_pem, each.key_pem)
+    except KeyError as error:
+        raise Failed(f"{node}: `pki/current` has no {error.args[0]}") from error
     except ValueError as error:
-        raise Failed(
-            f"{node}: the certificates in `pki/current` cannot be read: {error}", LEAVE_OUT
-        ) from error
+        raise Failed(f"{node}: the certificates in `pki/current` cannot be read: {error}") from error
 
 
-def _shared(nodes: Mapping[str, Files]) -> Files:
-    """Return the bundles and the lists of revoked certificates; Refused unless all nodes have the same."""
-    names = (*BUNDLES, *crl.FILES.values())
-    found = {node: {name: files[name] for name in names if name in files} for node, files in nodes.items()}
-    first, *others = found.values()
-    if any(other != first for other in others):
-        raise Refused(
-            "the nodes differ in whom they trust, or in what is revoked; nothing was changed",
-            f"for each that differs from most: {LEAVE_OUT}",
-            {node: _digests(files) for node, files in found.items()},
-        )
-    return first
-
-
-def _digests(files: Files) -> str:
-    return ", ".join(f"{name} {sha256(content).hexdigest()[:8]}" for name, content in files.items())
+def minority_cas(nodes: Mapping[str, Files]) -> Mapping[str, tuple[str, ...]]:
+    """Name the CAs that too few nodes trust to be taken, each with these nodes."""
+    found: dict[str, tuple[str, ...]] = {}
+    for name in BUNDLES:
+        for one, holders in _holders(nodes, name).items():
+            if not _majority(holders, nodes):
+                found[plain_name(one.subject)] = holders
+    return found
 
 
 def _credentials(files: Files) -> dict[Kind, Credential]:
@@ -93,8 +83,7 @@ def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) ->
         (node, kind): each for node, files in nodes.items() for kind, each in _credentials(files).items()
     }
     leaves = {slot: read_leaf(each.certificate_pem, each.key_pem) for slot, each in credentials.items()}
-    shared = _shared(nodes)
-    clients, peers = (shared[name] for name in BUNDLES)
+    clients, peers = (_bundle(nodes, name) for name in BUNDLES)
     return Generation(
         token,
         _authorities(cluster, leaves, clients, peers),
@@ -103,9 +92,31 @@ def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) ->
         credentials,
         leaves,
         issued=("what the nodes hold",),
-        revocations=_revocations(shared),
+        revocations=_revocations(nodes.values()),
         seen=("-",),
     )
+
+
+def _bundle(nodes: Mapping[str, Files], name: str) -> bytes:
+    """Take the CAs that most nodes trust: while one is replaced they differ, and none signs before all trust it."""
+    kept = [one for one, holders in _holders(nodes, name).items() if _majority(holders, nodes)]
+    if not kept:
+        raise ValueError(f"there is no CA in {name} that most of them trust")
+    same = (files[name] for files in nodes.values() if set(chain.load(files[name])) == set(kept))
+    return next(same, chain.pem(kept))
+
+
+def _holders(nodes: Mapping[str, Files], name: str) -> dict[x509.Certificate, tuple[str, ...]]:
+    """Say of each CA in a bundle which nodes have it there."""
+    found: dict[x509.Certificate, tuple[str, ...]] = {}
+    for node, files in nodes.items():
+        for one in dict.fromkeys(chain.load(files[name])):
+            found[one] = (*found.get(one, ()), node)
+    return found
+
+
+def _majority(some: Sized, nodes: Sized) -> bool:
+    return 2 * len(some) > len(nodes)
 
 
 def _authorities(
@@ -131,9 +142,13 @@ def _authority(leaves: Iterable[Leaf], bundle: bytes) -> Authority:
     return Authority(chain.pem(dict.fromkeys((*above, *roots))), None)
 
 
-def _revocations(shared: Files) -> Revocations:
-    """Read the list of each port; whose the certificates were it does not say."""
-    files = {name: shared[name] for name in crl.FILES.values() if name in shared}
+def _revocations(nodes: Iterable[Files]) -> Revocations:
+    """Take the longest list of each port; whose the certificates were it does not say."""
+    files: dict[str, bytes] = {}
+    for held in nodes:
+        for name in crl.FILES.values():
+            if name in held and len(held[name]) > len(files.get(name, b"")):
+                files[name] = held[name]
     listed: dict[str, tuple[datetime, tuple[Port, ...]]] = {}
     for port, name in crl.FILES.items():
         for entry in x509.load_der_x509_crl(files[name]) if name in files else ():

@@ -5,7 +5,7 @@ Dangers, and what is done about them:
 - Another cluster's certificates come in the place of ours: hosts have to say the cluster's name, and one token.
 - What is there has something that the hosts do not: it is moved aside, never deleted.
 - The keys of the CAs are lost: what comes back works, and signs nothing; the way to new CAs is told.
-- A CA that one host alone trusts comes to be trusted by all: refused unless all hosts trust the same.
+- A CA that one host alone trusts comes to be trusted by all: most of them decide, and what is left out is named.
 - Private keys are carried here: not where sudo keeps what commands print.
 """
 
@@ -19,7 +19,7 @@ from datetime import datetime
 
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
-from ...errors import CommandFailed, Failed, Refused, UsageError, none_reached
+from ...errors import Failed, Problem, Refused, UsageError, bare, gather, none_reached
 from ...observed.state import HostState
 from ...pki import from_nodes
 from ...pki.archive import Archive, write
@@ -52,7 +52,7 @@ def restore_from_hosts(session: Session, now: datetime) -> Result:
     token = _token(session, hosts)
     if _store_is_complete(session, token):
         return Result()
-    files = session.fleet.each(lambda host: _read(host, hosts[host.name]), hosts, "read certificates")
+    files, without = _read(session, hosts)
     with staged(store) as restored:
         write(Archive(cluster.name, signing_key_file(store.root)), restored.root)
         generation = from_nodes.save(restored, cluster, token, files)
@@ -60,7 +60,7 @@ def restore_from_hosts(session: Session, now: datetime) -> Result:
     session.remember(generation, seen)
     return Result(
         f"{done}, out of what {' '.join(files)} hold",
-        tuple(_notes(cluster, generation, files, seen.unreachable)),
+        tuple(_notes(cluster, generation, files, {**seen.unreachable, **without})),
     )
 
 
@@ -90,35 +90,60 @@ def _store_is_complete(session: Session, token: str) -> bool:
     return False
 
 
-def _read(host: Host, seen: HostState) -> Files:
-    """Read the certificates and keys of one host; Refused where its sudo would record them."""
-    kept = recording(host.run(LOOK).text.splitlines())
-    if kept and kept.printed:
-        raise Refused(
-            f"{host.name}: sudo records what commands print there: its log would keep the keys", kept.way_out
+def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str, Files], Mapping[str, str]]:
+    """Read what each host has; and say why of those that have nothing to give. An error if that is all of them."""
+
+    def ask(host: Host) -> Files:
+        kept = recording(host.run(LOOK).text.splitlines())
+        if kept and kept.printed:
+            raise Refused(
+                f"{host.name}: sudo records what commands print there: its log would keep the keys",
+                kept.way_out,
+            )
+        told = hosts[host.name].told
+        place = f"{told.config if told else ''}/pki/current"
+        about = f"read the certificates in {place}"
+        files = _parsed(
+            host.name,
+            host.run(
+                Command(scripts.load("observe/read_files"), (place, *NAMES), about=about, writes=False)
+            ).text,
         )
-    place = f"{seen.told.config if seen.told else ''}/pki/current"
-    about = f"read the certificates in {place}"
-    command = Command(scripts.load("observe/read_files"), (place, *NAMES), about=about, writes=False)
+        from_nodes.refuse_unreadable(host.name, files)
+        return files
+
+    found = session.fleet.spread({name: session.fleet.hosts[name] for name in hosts}, ask)
+    failures = {name: each for name, each in found.items() if isinstance(each, Exception)}
+    files = {name: each for name, each in found.items() if not isinstance(each, Exception)}
+    told = {name: _told(name, each) for name, each in failures.items() if isinstance(each, Problem)}
+    if not files or len(told) < len(failures):
+        raise gather(failures, "read certificates")
+    return files, told
+
+
+def _told(name: str, problem: Problem) -> str:
+    return bare(name, problem) + (f" ({problem.hint})" if problem.hint else "")
+
+
+def _parsed(node: str, text: str) -> Files:
     try:
-        lines = (line.partition("|") for line in host.run(command).text.splitlines())
-        files = {name: base64.b64decode(coded, validate=True) for name, _, coded in lines if name in NAMES}
-    except CommandFailed as error:
-        raise Failed(error.message, from_nodes.LEAVE_OUT) from error
+        lines = (line.partition("|") for line in text.splitlines())
+        return {name: base64.b64decode(coded, validate=True) for name, _, coded in lines if name in NAMES}
     except ValueError:  # its text would hold a key
-        raise Failed(
-            f"{host.name}: read certificates: the answer was not understood", "run it again"
-        ) from None
-    from_nodes.refuse_unreadable(host.name, files)
-    return files
+        raise Failed(f"{node}: read certificates: the answer was not understood", "run it again") from None
 
 
 def _notes(
-    cluster: ClusterSpec, held: Generation, files: Mapping[str, Files], unreachable: Mapping[str, str]
+    cluster: ClusterSpec, held: Generation, files: Mapping[str, Files], without: Mapping[str, str]
 ) -> list[str]:
     other = f"it does not say that it is of {cluster.name}"
     left = [node.name for node in cluster.nodes if node.name not in files]
-    notes = [f"{name} was left out: {unreachable.get(name, other)}" for name in left]
+    notes = [f"{name} was left out: {without.get(name, other)}" for name in left]
+    notes += [
+        f"the CA {name!r} was left out: of {', '.join(files)} only {', '.join(holders)} trusts it, and the next `deploy` "
+        "ends that"
+        for name, holders in from_nodes.minority_cas(files).items()
+    ]
     if not held.authorities.client.outside:
         notes += [
             "all works as before, but nothing new can be signed, for the keys of the CAs are lost: "

@@ -134,7 +134,7 @@ def holding(town: Town) -> dict[str, dict[str, bytes]]:
 
 
 def test_a_ca_that_one_host_alone_trusts(found: Found) -> None:
-    """It is not made everybody's: refused, and with the right bundle a leaf of it brings no trust."""
+    """It is not made everybody's, even if that host shows a certificate of it; who has it is told."""
     town = found()
     files, held = holding(town), town.held
     strange = Authority.create("strange", "ecdsa-p256", 30, datetime.now(UTC))
@@ -146,23 +146,10 @@ def test_a_ca_that_one_host_alone_trusts(found: Found) -> None:
         "server.key": leaf.key_pem.reveal,
     }
     shutil.rmtree(town.store.root)
-    with pytest.raises(Refused, match="differ in whom they trust") as caught:
-        from_nodes.save(town.store, town.cluster, held.token, files)
-    assert caught.value.hosts["n1"] != caught.value.hosts["n2"] == caught.value.hosts["n3"]
-    assert town.store.load() is None
-    files["n1"]["ca.crt"] = held.ca_bundle
     from_nodes.save(town.store, town.cluster, held.token, files)
     assert town.held.ca_bundle == held.ca_bundle
     assert town.held.authorities.client.certificate == held.authorities.client.certificate
-
-
-def test_a_list_that_one_host_lacks(found: Found) -> None:
-    """Taken from that host, what was revoked would be accepted again."""
-    town = found()
-    files, token = holding(town), town.held.token
-    files["n2"]["ca.crl"] = files["n3"]["ca.crl"] = b"a list"
-    with pytest.raises(Refused, match="in what is revoked"):
-        from_nodes.save(town.store, town.cluster, token, files)
+    assert from_nodes.minority_cas(files) == {strange.common_name: ("n1",)}
 
 
 class Telling:
@@ -182,7 +169,7 @@ class Telling:
 
 @pytest.mark.parametrize("fault", ["no folder", "no bundle", "damaged"])
 def test_a_host_without_certificates(found: Found, fault: str) -> None:
-    """It is to be left out; new CAs need its certificates, and say how it goes on without."""
+    """The others' come back, and it is named; new CAs need its own, and say how it goes on without."""
     town = found()
     files: dict[str, Files | None] = dict(holding(town))
     if fault == "no folder":
@@ -191,15 +178,19 @@ def test_a_host_without_certificates(found: Found, fault: str) -> None:
         del files["n2"]["ca.crt"]
     else:
         files["n2"]["server.crt"] = b"-----BEGIN"
-    hosts = town.world.observe().hosts
-    assert from_hosts._read(Telling("n1", files["n1"]), hosts["n1"]) == files["n1"]
-    with pytest.raises(Failed, match=r"^n2: ") as caught:
-        from_hosts._read(Telling("n2", files["n2"]), hosts["n2"])
-    assert from_nodes.LEAVE_OUT in caught.value.hint
-    lost(town, "n1", "n3")
+    session, state = town.session(), town.world.observe()
+    session.fleet.hosts = {name: Telling(name, has) for name, has in files.items()}
+    got, without = from_hosts._read(session, state.hosts)
+    assert (list(got), list(without)) == (["n1", "n3"], ["n2"])
+    lost(town, *got)
+    (note,) = [each for each in from_hosts._notes(town.cluster, town.held, got, without) if "n2" in each]
+    assert note.startswith("n2 was left out: ")
     with pytest.raises(Refused, match="certificates of n2 are not here") as caught:
         town.replace_ca()
     assert "`remove-node --name n2`" in caught.value.hint
+    session.fleet.hosts = {"n2": Telling("n2", files["n2"])}
+    with pytest.raises(Failed, match="n2"):
+        from_hosts._read(session, {"n2": state.hosts["n2"]})
 
 
 def test_names_that_the_lost_key_would_have_to_sign(found: Found) -> None:
