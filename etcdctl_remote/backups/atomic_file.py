@@ -87,8 +87,8 @@ def failed(path: Path, error: OSError) -> Failed:
 
 
 def taken(where: str, name: str) -> Refused:
-    """Say that a file has that name."""
-    return Refused(f"{where}: {name} is there already; it was left as it is")
+    """Say that a name stands for something else."""
+    return Refused(f"{where}: {name} is there already, and is another file; it was left as it is")
 
 
 def sha256_of(path: Path) -> str:

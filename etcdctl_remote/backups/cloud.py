@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
 
 from ..desired.inventory.encoding import whole
 from ..desired.inventory.places import Place
-from ..errors import Failed, UsageError
+from ..errors import Failed, Problem, UsageError
 from ..installed import adding
 from ..remote.fleet import Fleet
 from .atomic_file import taken, taking, writing
@@ -84,14 +84,13 @@ class Bucket:
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
         """Store a file; see `Store.put`."""
-        if self._head(name) is not None:
-            raise taken(self.url, name)
         with source.open("rb") as file:
-            fleet = Fleet({})
-            upload = Upload(file, sent, os.fstat(file.fileno()).st_size, fleet.stopping)
-            self._asked(f"{name} cannot be stored", lambda: self._upload(name, upload), fleet)
-            if self._holds(name, upload):
+            upload = Upload(file, sent, os.fstat(file.fileno()).st_size)
+            ours = self._head(name) is None and self._sent(name, upload)
+            if self._holds(name, upload, ours=ours):
                 return
+        if not ours:
+            raise taken(self.url, name)
         self.remove(name)
         raise Failed(f"{self.url}: what the store has of {name} is not what was sent", "run it again")
 
@@ -109,6 +108,18 @@ class Bucket:
 
         with suppress(Missing):
             self._asked(f"{name} cannot be deleted", lambda: obstore.delete(self._quick, name))
+
+    def _sent(self, name: str, upload: Upload) -> bool:
+        """Upload a file; False if something has its name now all the same: the answer may have been lost, not the object."""
+        fleet = Fleet({})
+        upload.over = fleet.stopping
+        try:
+            self._asked(f"{name} cannot be stored", lambda: self._upload(name, upload), fleet)
+        except Problem:
+            if self._head(name) is None:
+                raise
+            return False
+        return True
 
     def _upload(self, name: str, upload: Upload) -> None:
         """Upload a file; anew with sums where the store wants them."""
@@ -145,12 +156,12 @@ class Bucket:
                 raise
             obstore.put(self._slow, name, content, mode=None if "NotImplemented" in str(error) else "create")
 
-    def _holds(self, name: str, upload: Upload) -> bool:
+    def _holds(self, name: str, upload: Upload, *, ours: bool) -> bool:
         """Whether the store has what we have. S3 names its sum, if no key of the cloud's encrypts it; else it is read back.
 
         Google and Azure name none: of what was just sent over TLS the size has to do.
         """
-        enough = not self._plain and self.place.kind != "s3"
+        enough = ours and not self._plain and self.place.kind != "s3"
         found = self._head(name)
         if found is None or found["size"] != upload.size:
             return False
@@ -220,11 +231,11 @@ class Upload:
     file: BinaryIO
     sent: Sent
     size: int
-    over: threading.Event
-    """Set once the run is being interrupted: then it has no next part."""
     sums: list[bytes] = field(default_factory=list)
     furthest: int = 0
     """How many bytes were told of."""
+    over: threading.Event = field(default_factory=threading.Event)
+    """Set once the run is being interrupted: then it has no next part."""
 
     @property
     def part(self) -> int:
@@ -250,7 +261,9 @@ class Upload:
         self.sums.clear()
 
     def tag(self) -> str:
-        """Return what S3 calls the object, once all of it was read."""
+        """Return what S3 calls the object; reads what was not read yet."""
+        while self.read(self.part):
+            pass
         if self.size > PART:
             return f"{_md5(b''.join(self.sums)).hex()}-{len(self.sums)}"
         return (self.sums or [_md5(b"")])[0].hex()

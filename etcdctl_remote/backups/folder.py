@@ -10,7 +10,7 @@ from pathlib import Path
 
 from ..errors import Failed
 from ..pki import disk
-from .atomic_file import PIECE, failed, sweep, taking, told, writing
+from .atomic_file import PIECE, failed, sweep, taken, taking, told, writing
 from .store import Sent, listed
 
 _READING = os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK
@@ -43,6 +43,8 @@ class Folder:
         try:
             self._make()
             sweep(self.path)
+            if os.path.lexists(place):
+                return self._refuse_another(place, source)
             total = hashlib.sha256()
             with source.open("rb") as origin, writing(place) as file:
                 while piece := origin.read(PIECE):
@@ -79,6 +81,12 @@ class Folder:
         if any((parent / ".git").exists() for parent in self.path.resolve().parents):
             (self.path / ".gitignore").write_text("*\n", encoding="ascii")
         disk.sync(self.path.parent)
+
+    def _refuse_another(self, place: Path, source: Path) -> None:
+        """Refuse unless the file that is there is the one that comes."""
+        with place.open("rb") as there, source.open("rb") as here:
+            if hashlib.file_digest(there, "sha256").digest() != hashlib.file_digest(here, "sha256").digest():
+                raise taken(self.url, place.name)
 
 
 def _sum_on_disk(file: BufferedRandom) -> bytes:

@@ -88,7 +88,9 @@ class SftpFolder:
         """Write beside, have it hashed there, then rename: which never replaces a file."""
         path, half = (posixpath.join(self.folder, each) for each in (name, f".{name}{PART}"))
         if server.size(path) is not None:
-            raise taken(self.url, name)
+            if self._sum(server, path) != sha256_of(source):
+                raise taken(self.url, name)
+            return
         self._make(server)
         with source.open("rb") as file:
             server.write(half, file, sent)

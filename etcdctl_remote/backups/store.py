@@ -58,7 +58,10 @@ class Store(Protocol):
         ...
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
-        """Store a file whole and verified, or not at all; Refused if its name is taken."""
+        """Store a file under a name that is free: whole and verified, or not at all.
+
+        Refused where something else has that name; a file that is there already, byte for byte, is fine.
+        """
         ...
 
     def get(self, name: str, into: Path, sent: Sent) -> None:

@@ -124,13 +124,14 @@ def test_there_and_back(server: int, bucket: Open, source: Path, tmp_path: Path)
 
 @EACH
 def test_never_over_another_object(server: int, bucket: Open, source: Path, tmp_path: Path) -> None:
-    """A name that is taken is refused, and its object stays."""
+    """The same again is fine, also where it came in other parts."""
     store, other = bucket(server), tmp_path / "other"
     other.write_bytes(os.urandom(SIZE))
     for path, another in ((source, other), (other, source)):
         name = path.name
         store.put(name, path, nothing)
-        with pytest.raises(Refused, match=f"{name} is there already"):
+        store.put(name, path, nothing)
+        with pytest.raises(Refused, match=f"{name} is there already, and is another file"):
             store.put(name, another, nothing)
         store.get(name, tmp_path / f"{name}.back", nothing)
         assert (tmp_path / f"{name}.back").read_bytes() == path.read_bytes()

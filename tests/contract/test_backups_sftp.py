@@ -79,7 +79,7 @@ def test_there_and_back(
 
 
 def test_never_over_another_file(start: Start, ssh_config: Path, tmp_path: Path) -> None:
-    """A name that is taken is refused; an empty one is a file, too."""
+    """The same again is fine; an empty one is a file, too."""
     server = start("nas", SUBSYSTEM)
     known(ssh_config, server)
     store = folder_on(server)
@@ -87,7 +87,8 @@ def test_never_over_another_file(start: Start, ssh_config: Path, tmp_path: Path)
     one.write_bytes(b"one")
     other.write_bytes(b"")
     store.put(NAME, one, nothing)
-    with pytest.raises(Refused, match=f"{NAME} is there already"):
+    store.put(NAME, one, nothing)
+    with pytest.raises(Refused, match=f"{NAME} is there already, and is another file"):
         store.put(NAME, other, nothing)
     store.put("empty", other, nothing)
     assert store.sizes() == {NAME: 3, "empty": 0}

@@ -237,5 +237,6 @@ def test_a_store_without_conditions(grudging: Bucket, tmp_path: Path) -> None:
     Grudging.answers = {"PUT": (501, "NotImplemented")}
     grudging.put("name", tmp_path / "one", lambda count: None)
     assert list(Grudging.held.values()) == [b"one"]
+    grudging.put("name", tmp_path / "one", lambda count: None)
     with pytest.raises(Refused, match="name is there already"):
         grudging.put("name", tmp_path / "two", lambda count: None)

@@ -66,11 +66,12 @@ def test_every_folder_gets_a_copy(folder: Folder, source: Path, tmp_path: Path) 
 
 
 def test_never_over_another_file(folder: Folder, source: Path, tmp_path: Path) -> None:
-    """A name that is taken is refused, and its file stays."""
+    """The same again is fine; something else under that name stays, and is told."""
+    folder.put(NAME, source, nothing)
     folder.put(NAME, source, nothing)
     other = tmp_path / "other"
     other.write_bytes(b"other")
-    with pytest.raises(Refused, match=f"{NAME} is there already"):
+    with pytest.raises(Refused, match=f"{NAME} is there already, and is another file"):
         folder.put(NAME, other, nothing)
     assert (folder.path / NAME).read_bytes() == source.read_bytes()
     with pytest.raises(Refused, match="is there already"):
