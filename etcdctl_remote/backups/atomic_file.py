@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import errno
-import hashlib
 import os
 import re
 import tempfile
@@ -89,12 +88,6 @@ def failed(path: Path, error: OSError) -> Failed:
 def taken(where: str, name: str) -> Refused:
     """Say that a name stands for something else."""
     return Refused(f"{where}: {name} is there already, and is another file; it was left as it is")
-
-
-def sha256_of(path: Path) -> str:
-    """Return the SHA-256 of a file, in hex."""
-    with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 def sweep(folder: Path) -> None:

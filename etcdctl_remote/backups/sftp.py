@@ -14,14 +14,14 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, BinaryIO, TypeVar
 
 from ..desired.inventory.model import SshSpec
 from ..desired.inventory.places import Place
 from ..errors import Failed, HostKeyRefused, LoginFailed, Unreachable
 from ..remote.ssh_config import route
 from ..secret import Secret
-from .atomic_file import PART, is_abandoned, sha256_of, taken, taking, told, writing
+from .atomic_file import PART, PIECE, is_abandoned, taken, taking, told, writing
 from .store import Sent, listed
 
 if TYPE_CHECKING:
@@ -32,7 +32,9 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 PAUSES = (0.5, 2.0, 5.0, 15.0)
-"""Seconds before each new try after a cut."""
+"""Seconds before each new try after a cut; they begin anew once more bytes have come over."""
+AGAIN = 32 << 20
+"""Bytes that go over a second time after a cut: more than are under way at a time."""
 HASHING = 600.0
 """Seconds that a server may take to hash a file before it has to give it back instead."""
 ANSWER = 1 << 16
@@ -66,15 +68,16 @@ class SftpFolder:
             return listed({name: found.size for name, found in there.items()})
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
-        """Store a file; see `Store.put`. After a cut it is sent again from its beginning."""
-        with self._told(f"{name} cannot be stored"):
-            self._persisting(lambda server: self._put(server, name, source, sent))
+        """Store a file; see `Store.put`. After a cut it goes on about where it was."""
+        with self._told(f"{name} cannot be stored"), source.open("rb") as file:
+            upload = Upload(file, sent)
+            self._persisting(lambda server: self._put(server, name, upload), lambda: upload.furthest)
 
     def get(self, name: str, into: Path, sent: Sent) -> None:
         """Fetch a file; see `Store.get`. After a cut it goes on where it was."""
         with writing(into) as file, self._told(f"{name} cannot be fetched"):
             take, path = taking(file, into, sent), posixpath.join(self.folder, name)
-            self._persisting(lambda server: server.read(path, file.tell(), take))
+            self._persisting(lambda server: server.read(path, file.tell(), take), file.tell)
 
     def remove(self, name: str) -> None:
         """Delete a file; see `Store.remove`."""
@@ -84,17 +87,17 @@ class SftpFolder:
     def _files(self, server: Sftp) -> dict[str, Entry]:
         return {} if server.size(self.folder) is None else server.files(self.folder)
 
-    def _put(self, server: Sftp, name: str, source: Path, sent: Sent) -> None:
+    def _put(self, server: Sftp, name: str, upload: Upload) -> None:
         """Write beside, have it hashed there, then rename: which never replaces a file."""
         path, half = (posixpath.join(self.folder, each) for each in (name, f".{name}{PART}"))
         if server.size(path) is not None:
-            if self._sum(server, path) != sha256_of(source):
+            if self._sum(server, path) != upload.sum():
                 raise taken(self.url, name)
             return
-        self._make(server)
-        with source.open("rb") as file:
-            server.write(half, file, sent)
-        if self._sum(server, half) != sha256_of(source):
+        if not upload.begun:
+            self._make(server)
+        server.write(half, upload.begin(server.size(half) or 0), upload.read)
+        if self._sum(server, half) != upload.sum():
             server.remove(half)
             raise Failed(f"{self.url}: what the server has of {name} is not what was sent", "run it again")
         server.rename(half, path)
@@ -128,9 +131,9 @@ class SftpFolder:
         server.read(path, 0, total.update)
         return total.hexdigest()
 
-    def _persisting(self, do: Callable[[Sftp], T]) -> T:
+    def _persisting(self, do: Callable[[Sftp], T], moved: Callable[[], int] = lambda: 0) -> T:
         """Do something over SFTP; where the connection is cut, again over a new one."""
-        waits = iter(self.pauses)
+        waits, before = iter(self.pauses), moved()
         while True:
             try:
                 with self._connected().sftp() as server:
@@ -138,6 +141,8 @@ class SftpFolder:
             except (HostKeyRefused, LoginFailed):
                 raise
             except Unreachable:
+                if moved() > before:
+                    waits, before = iter(self.pauses), moved()
                 wait = next(waits, None)
                 if self._link is None or wait is None:
                     raise
@@ -162,3 +167,38 @@ class SftpFolder:
     def _told(self, what: str) -> AbstractContextManager[None]:
         """Say where the server refuses something, and what."""
         return told(f"{self.url}: {what}", "see that the folder there is yours, and that its disk has room")
+
+
+@dataclass
+class Upload:
+    """A file on its way, and how far it has come."""
+
+    file: BinaryIO
+    sent: Sent
+    begun: bool = False
+    """Whether the half file on the server is ours."""
+    furthest: int = 0
+    total: hashlib._Hash = field(default_factory=hashlib.sha256)
+
+    def begin(self, there: int) -> int:
+        """Begin, or go on a bit before what the server has: its last pieces may have come in any order."""
+        position = max(0, there - AGAIN) if self.begun else 0
+        self.begun = True
+        return self.file.seek(position)
+
+    def read(self, size: int) -> bytes:
+        """Read the next piece; hash and tell of it what was not read before."""
+        piece = self.file.read(size)
+        new = self.file.tell() - self.furthest
+        if new > 0:
+            self.total.update(piece[-new:])
+            self.sent(new)
+            self.furthest += new
+        return piece
+
+    def sum(self) -> str:
+        """Return the SHA-256 of all of it, in hex; reads what was not read yet."""
+        self.file.seek(self.furthest)
+        while self.read(PIECE):
+            pass
+        return self.total.hexdigest()

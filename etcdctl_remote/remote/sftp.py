@@ -11,7 +11,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from stat import S_ISREG
-from typing import Any, BinaryIO
+from typing import Any
 
 WRITE, READ = 255 << 10, 64 << 10
 """Bytes that every OpenSSH takes and gives in one request; each costs this computer as much, whatever its size."""
@@ -68,16 +68,16 @@ class Sftp:
         """Rename a file; an OSError if there is another one of that name."""
         self.client.rename(old, new)
 
-    def write(self, path: str, source: BinaryIO, sent: Callable[[int], None]) -> None:
-        """Copy `source` to a new file, for its owner only; `sent` is called with the size of each piece."""
-        with self.client.open(path, "wb") as file:
+    def write(self, path: str, start: int, piece: Callable[[int], bytes]) -> None:
+        """Write pieces until there is none: from the start to a new file, for its owner only, else into it."""
+        with self.client.open(path, "r+b" if start else "wb") as file:
             file.MAX_REQUEST_SIZE = WRITE if self.openssh else ANYBODY
             self.client.chmod(path, 0o600)
+            file.seek(start)
             file.set_pipelined(True)
             last = b""
-            while data := source.read(file.MAX_REQUEST_SIZE):
+            while data := piece(file.MAX_REQUEST_SIZE):
                 file.write(data)
-                sent(len(data))
                 last = data[-1:]
             # A pipelined write is not answered for; the first that is not hears of all before it.
             file.set_pipelined(False)

@@ -47,7 +47,7 @@ def known(config: Path, server: Sshd, more: str = "") -> None:
 
 def folder_on(server: Sshd, where: str = "backups") -> SftpFolder:
     address = f"sftp://{USER}@127.0.0.1:{server.port}{server.folder}/{where}"
-    return SftpFolder(address, parse(address), pauses=(0.1, 0.1, 0.1))
+    return SftpFolder(address, parse(address), pauses=(0.1, 0.1))
 
 
 def there(server: Sshd, where: str = "backups") -> list[str]:
@@ -112,15 +112,14 @@ class Cutting:
 
 
 def test_cuts_are_got_over(start: Start, ssh_config: Path, source: Path, tmp_path: Path) -> None:
-    """Three each way: an upload begins again, a download goes on where it was, and every byte is right."""
+    """Three on the way there, three on the way back: it goes on where it was, and every byte is right."""
     server = start("nas", SUBSYSTEM)
     known(ssh_config, server)
     store = folder_on(server)
-    up, down = (Cutting(server, 5_000_000, 20_000_000, 35_000_000) for _ in range(2))
-    store.put(NAME, source, up)
-    store.get(NAME, tmp_path / "back", down)
-    assert (up.at, down.at, down.count) == ([], [], SIZE)
-    assert up.count >= 35_000_000 + SIZE
+    for do, path in ((store.put, source), (store.get, tmp_path / "back")):
+        cutting = Cutting(server, 5_000_000, 20_000_000, 35_000_000)
+        do(NAME, path, cutting)
+        assert (cutting.at, cutting.count) == ([], SIZE)
     assert there(server) == [NAME]
     assert (server.folder / "backups" / NAME).read_bytes() == source.read_bytes()
     assert (tmp_path / "back").read_bytes() == source.read_bytes()

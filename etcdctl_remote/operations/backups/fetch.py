@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -10,7 +11,6 @@ from datetime import UTC, datetime
 from itertools import islice
 from pathlib import Path
 
-from ...backups.atomic_file import sha256_of
 from ...backups.certificates import Certificates, certificates
 from ...backups.folder import Folder
 from ...backups.manifest import Content, Manifest, pki_of
@@ -205,10 +205,11 @@ def _why(url: str, problem: Problem) -> str:
 
 def _refuse_changed(path: Path, sha256: str) -> None:
     """Refuse an encrypted file that is not the one that was stored: that it does not open may have other reasons."""
-    if sha256_of(path) != sha256:
-        raise unchanged(
-            snapshot.Damaged(f"{path.name} is not what was stored", "take another backup: `backup.list`")
-        )
+    with path.open("rb") as file:
+        if hashlib.file_digest(file, "sha256").hexdigest() != sha256:
+            raise unchanged(
+                snapshot.Damaged(f"{path.name} is not what was stored", "take another backup: `backup.list`")
+            )
 
 
 def _refuse_damaged(path: Path, found: Manifest | None) -> None:
