@@ -31,24 +31,34 @@ _MEND = "mend the disk and run again; nothing else was changed"
 def by_command(
     spec: ExternalSpec, requests: Sequence[Request], home: Path, now: datetime
 ) -> Mapping[str, Credential]:
-    """Run the command for one request after the other; Failed at the first that is not signed as asked."""
+    """Run the command for one request after the other; Failed names each that is not signed as asked."""
     signed: dict[str, Credential] = {}
+    wrong: dict[str, str] = {}
     for request in requests:
         asked = KeyedCsr.make(request.profile)
         try:
             answer = formats.certificates(_run(spec, request, asked, home))
             signed[request.label] = accepted(asked, request, answer, now)
         except ValueError as error:
-            raise Failed(
-                "a certificate was not signed as asked; no new one is in use",
-                "mend what `pki.external.command` runs, then run the task again",
-                {request.label: str(error)},
-            ) from error
+            wrong[request.label] = str(error)
+        except subprocess.TimeoutExpired as error:
+            wrong[request.label] = f"{error.cmd[0]} did not end within {TIMEOUT:.0f} s"
+            break  # each further request would wait as long
+    if wrong:
+        unsigned = len(requests) - len(signed)
+        raise Failed(
+            f"{unsigned} of {len(requests)} certificates were not signed as asked; none is in use",
+            "mend what `pki.external.command` runs, then run the task again",
+            wrong,
+        )
     return signed
 
 
 def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> bytes:
-    """Run the command with the request on its standard input; return what it wrote. ValueError if it fails."""
+    """Run the command with the request on its standard input; return what it wrote.
+
+    ValueError if it fails, TimeoutExpired if it does not end.
+    """
     argv = spec.peer_command if request.kind == "peer" and spec.peer_command else spec.command
     told = {
         "NODE": request.owner,
@@ -69,8 +79,6 @@ def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> b
         )
     except OSError as error:
         raise ValueError(f"{argv[0]} cannot be run: {error.strerror}") from error
-    except subprocess.TimeoutExpired as error:
-        raise ValueError(f"{argv[0]} did not end within {TIMEOUT:.0f} s") from error
     if done.returncode:
         said = done.stderr.decode("utf-8", "replace").strip() or "it said nothing"
         raise ValueError(f"{argv[0]} ended with exit code {done.returncode}: {said}")

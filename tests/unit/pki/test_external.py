@@ -93,15 +93,25 @@ def test_a_command_around_openssl_ca(cluster: ClusterSpec, tmp_path: Path) -> No
 def test_what_a_command_says_is_shown(
     cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
-    """Of the first one that fails; nothing is saved."""
+    """Of every one that failed; nothing is saved."""
     peer = ["sh", "-c", "echo 'the vault is sealed' >&2; exit 3"]
     broken = by(cluster, ca, peer_ca, ["./none"], peer)
     problem = refusal(broken, Failed)
-    assert "was not signed as asked" in problem.message
-    assert problem.hosts == {"n1-server": "./none cannot be run: No such file or directory"}
-    broken = by(cluster, ca, peer_ca, openssl.command(ca, tmp_path), peer)
-    assert refusal(broken, Failed).hosts == {"n1-peer": "sh ended with exit code 3: the vault is sealed"}
+    assert "9 of 9 certificates were not signed" in problem.message
+    assert len(problem.hosts) == 9
+    assert problem.hosts["n1-peer"] == "sh ended with exit code 3: the vault is sealed"
+    assert problem.hosts["n1-server"] == "./none cannot be run: No such file or directory"
     assert not Store.beside(broken).root.exists()
+
+
+def test_a_command_that_hangs_is_waited_for_once(
+    cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The further requests are not sent."""
+    monkeypatch.setattr("etcdctl_remote.pki.external.TIMEOUT", 0.1)
+    problem = refusal(by(cluster, ca, peer_ca, ["sleep", "9"], ["sleep", "9"]), Failed)
+    assert "9 of 9 certificates were not signed" in problem.message
+    assert problem.hosts == {"n1-server": "sleep did not end within 0 s"}
 
 
 def test_what_comes_back_is_checked(
@@ -114,8 +124,7 @@ def test_what_comes_back_is_checked(
     (tmp_path / "wrong.pem").write_bytes(openssl.sign(stranger, csr, tmp_path))
     wrong = by(cluster, ca, peer_ca, ["cat", "wrong.pem"], ["cat"])
     said = refusal(wrong, Failed).hosts
-    echo = by(cluster, ca, peer_ca, ["cat"], ["cat"])
-    assert refusal(echo, Failed).hosts["n1-server"].startswith("holds no certificate")
+    assert said["n1-peer"].startswith("holds no certificate")
     for part in (
         "has another key than the request",
         "has the common name 'root', not 'etcd-server-n1'",
