@@ -79,7 +79,8 @@ def _accepted(asked: Asked, source: str, folder: Path, *, foreign: bool) -> Fetc
             out.warn(todo.title)
 
     consent = consent_on(out, yes=asked.yes, dry_run=asked.dry_run)
-    out.note(accept(cluster, backup, replace(consent, show=show, confirm=asked.confirm)))
+    if done := accept(cluster, backup, replace(consent, show=show, confirm=asked.confirm)):
+        out.note(done)
     return backup
 
 
