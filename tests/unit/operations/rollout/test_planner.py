@@ -21,7 +21,8 @@ from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.leadership import MoveLeader
-from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd
+from etcdctl_remote.plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
+from etcdctl_remote.plan.steps.trial_start import RehearseStart
 from tests.unit.operations.world import MARKER, Crash, Machine, World, run
 
 INVENTORY = """
@@ -72,6 +73,22 @@ def test_converges_and_then_plans_nothing(tmp_path: Path, size: int) -> None:
     assert all(machine.marker for machine in world.machines.values())
     assert all(machine.flag("initial-cluster-state") == "existing" for machine in world.machines.values())
     assert not plan(want, world.observe())
+
+
+@pytest.mark.parametrize(
+    ("settings", "dropins", "tried"),
+    [("", "", []), ("heartbeat-interval: 150", "", ["n1", "n2", "n3"]), ("", "0" * 64, ["n2"])],
+)
+def test_only_a_customised_unit_is_linted_and_tried(
+    tmp_path: Path, settings: str, dropins: str, tried: list[str]
+) -> None:
+    """By the inventory, or by a drop-in on its host."""
+    want = wish(tmp_path, settings=settings)
+    now = bare(want).observe()
+    now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], dropins_hash=dropins)})
+    steps = plan(want, now).stages[0].steps
+    assert [step.host for step in steps if isinstance(step, InstallUnit) and step.lint] == tried
+    assert [step.host for step in steps if isinstance(step, RehearseStart)] == tried
 
 
 def test_after_a_first_deploy_no_unit_can_start_a_cluster(tmp_path: Path) -> None:
