@@ -79,8 +79,7 @@ def _accepted(asked: Asked, source: str, folder: Path, *, foreign: bool) -> Fetc
             out.warn(todo.title)
 
     consent = consent_on(out, yes=asked.yes, dry_run=asked.dry_run)
-    if done := accept(cluster, backup, replace(consent, show=show, confirm=asked.confirm)):
-        out.note(done)
+    out.note(accept(cluster, backup, replace(consent, show=show, confirm=asked.confirm)))
     return backup
 
 

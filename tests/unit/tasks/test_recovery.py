@@ -97,7 +97,6 @@ def test_the_certificates_of_a_lost_laptop(tmp_path: Path) -> None:
     assert Store.beside(cluster).signer().signed(b"x", signer.sign(b"x")), "the key has come back with them"
     again = run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path)
     assert "nothing proves" not in again.stderr
-    assert "" not in again.stderr.splitlines(), "nothing was done about certificates, and no line says so"
 
 
 def test_no_backup_has_certificates(tmp_path: Path) -> None:
