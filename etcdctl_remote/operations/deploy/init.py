@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 
+from ...desired.inventory import reader
 from ...desired.inventory.init import new_inventory
 from ...errors import UsageError
 
@@ -13,6 +14,12 @@ def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, user: s
     """Write the inventory and return its path."""
     target = Path(path or "inventory.yaml").expanduser()
     text = new_inventory(cluster, nodes, version or None, user or None)
+    try:
+        reader.parse(text, target)
+    except UsageError as error:
+        raise UsageError(
+            error.message, "nothing was written: correct the flags, and run `init` again"
+        ) from error
     try:
         with target.open("x", encoding="utf-8") as file:
             file.write(text)

@@ -26,6 +26,16 @@ def test_a_file_that_is_there_stays(tmp_path: Path) -> None:
     assert path.read_text() == "mine"
 
 
+def test_an_inventory_that_would_be_refused_is_not_written(tmp_path: Path) -> None:
+    """Each address is right by itself. The corrected command must not find a file in its way."""
+    done = run(
+        "init", "--cluster", "demo", "--node", "n1=127.0.0.1", "--node", "n2=127.0.0.2", folder=tmp_path
+    )
+    assert (done.returncode, list(tmp_path.iterdir())) == (2, [])
+    assert "127.0.0.2 is this host itself" in done.stderr
+    assert run("init", *WORDS, folder=tmp_path).returncode == 0
+
+
 def test_a_folder_that_is_missing(tmp_path: Path) -> None:
     """One line, exit 2, and what helps."""
     done = run("init", "-i", "sub dir/b.yaml", *WORDS, folder=tmp_path)
