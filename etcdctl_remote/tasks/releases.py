@@ -60,7 +60,7 @@ def downgrade(context: Context, asked: Asked, to: str = "") -> None:
         from ..operations.releases.upgrade import Request, upgrade
 
         if patch:
-            return upgrade(opened, consent, Request(target, back=True))
+            return upgrade(opened, consent, Request(target, older_patch=True))
         return operation(opened, consent, target)
 
     change("downgrade", run, asked, "done", noted={"to": to})

@@ -39,7 +39,7 @@ def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> 
     cluster, clock = session.cluster, datetime.now(UTC)
     if rotation.expired(held.authorities, clock):
         held = renewed(rotation.at_once(held, cluster, clock), cluster, clock)
-    want = DesiredState(cluster, held, {})
+    want = DesiredState(cluster, held)
     now = apply.observe(session, want)
     refuse_wrong_clock(now)
     todo = with_unsigned(plan(want, now), want)

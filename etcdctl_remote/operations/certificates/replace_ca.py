@@ -58,7 +58,7 @@ def replace_ca(session: Session, consent: Consent, task: Task) -> Plan:
         return expired_ca.replace_expired_ca(session, consent, held)
     refuse_lacking(cluster, held)
 
-    want = DesiredState(cluster, session.prepare(replacing=True), {})
+    want = DesiredState(cluster, session.prepare(replacing=True))
     now = apply.observe(session, want)
     refuse_wrong_clock(now)
     if expired_ca.interrupted(want, now):
@@ -89,7 +89,7 @@ def replace_ca(session: Session, consent: Consent, task: Task) -> Plan:
 
 def _enter(session: Session, state: Generation, agreed: Plan) -> Generation:
     """Bring the cluster to one state, by a fresh plan that risks no more than was agreed; return it as saved."""
-    want = apply.signed(session, DesiredState(session.cluster, state, {}))
+    want = apply.signed(session, DesiredState(session.cluster, state))
     now = apply.observe(session, want)
     _refuse(session, want, now)
     todo = planner.plan(want, now)
@@ -161,7 +161,7 @@ def _plan(cluster: ClusterSpec, route: Route, now: ClusterState) -> Plan:
     stages: list[Stage] = []
     notes = [*cluster.warnings]
     for state in route.states:
-        want, named = DesiredState(cluster, state, {}), rotation.reached(state).capitalize()
+        want, named = DesiredState(cluster, state), rotation.reached(state).capitalize()
         stages += (replace(each, title=f"{named}: {each.title}") for each in planner.plan(want, now).stages)
         notes += state.news
         now = planner.as_deployed(want, now)
@@ -169,7 +169,7 @@ def _plan(cluster: ClusterSpec, route: Route, now: ClusterState) -> Plan:
     last = route.states[-1]
     end = "" if rotation.of(last).state is State.TRUST_NEW else f", up to {rotation.reached(last)}"
     todo = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), tuple(notes))
-    todo = with_unsigned(todo, DesiredState(cluster, route.states[0], {}), *route.states[1:])
+    todo = with_unsigned(todo, DesiredState(cluster, route.states[0]), *route.states[1:])
     return replace(todo, notes=(*todo.notes, *route.notes)) if todo else todo
 
 

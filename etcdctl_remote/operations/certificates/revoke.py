@@ -55,8 +55,8 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     revocations = listed(held, targets, wanted, clock, planned=True)
     targets = where_listed(held, targets, revocations, wanted)
     later = replace(held, revocations=revocations, issued=(*held.issued, *_lines(held, revocations)))
-    want = DesiredState(cluster, later, {})
-    now = apply.observe(session, want, DesiredState(cluster, held, {}))
+    want = DesiredState(cluster, later)
+    now = apply.observe(session, want, DesiredState(cluster, held))
     apply.refuse(session, want, now)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)

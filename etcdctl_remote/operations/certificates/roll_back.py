@@ -37,7 +37,7 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
     held = require_certificates(session)
-    want = DesiredState(cluster, session.store().former(), {})
+    want = DesiredState(cluster, session.store().former())
     now = apply.observe(session, want)
     refuse_wrong_clock(now)
     if expired_ca.interrupted(want, now):

@@ -52,7 +52,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
     held = require_certificates(session)
     if rotation.expired(held.authorities, clock):
         return expired_ca.replace_expired_ca(session, consent, held)
-    want = DesiredState(cluster, session.prepare(due), {})
+    want = DesiredState(cluster, session.prepare(due))
     now = apply.observe(session, want)
     refuse_wrong_clock(now)
     if expired_ca.interrupted(want, now):
@@ -63,7 +63,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
         refuse_misfit(session, want, now, tuple(todo.hosts))
     if not todo or not consent.given(todo):
         return todo
-    if want.generation.pending:
+    if want.generation.pending:  # the CA's key is opened only now, so the real leaves are tried only now
         want = apply.signed(session, want)
         todo = replace(todo, stages=plan(want, now, clock).stages)
         refuse_misfit(session, want, now, tuple(todo.hosts))
@@ -90,25 +90,22 @@ def plan(want: DesiredState, now: ClusterState, clock: datetime) -> Plan:
     switch_certificates.refuse_lost_revocations(want, now)
     if behind := switch_certificates.running_with_other_cas(want, now):
         raise _other_cas(want, behind)
-    nodes = [node for node in want.cluster.nodes if node.name in now.hosts]
-    specs = {node.name: want.spec(node, now.hosts[node.name], formed=True) for node in nodes}
-    found = {
-        name: switch_certificates.write_steps(want, spec, now.hosts[name]) for name, spec in specs.items()
-    }
-    todo = {name: steps for name, steps in found.items() if steps}
-    crashed = _crashed(now, todo)
-    broken = [name for name in todo if not now.hosts[name].well]
-    serve = [name for name in specs if now.hosts[name].well]
-    awaited = [*serve, *(name for name in broken if not _stopped(now.hosts[name]))]
-    _refuse_sick(want, now, [name for name in specs if name not in awaited], todo)
+    writes = _writes(want, now)
+    seen = [node.name for node in want.cluster.nodes if node.name in now.hosts]
+    serving = [name for name in seen if now.hosts[name].well]
+    broken = [name for name in writes if name not in serving]
+    awaited = [*serving, *(name for name in broken if not _stopped(now.hosts[name]))]
+    _refuse_sick(want, now, [name for name in seen if name not in awaited], writes)
+
+    crashed = _crashed(now, writes)
+    repaired = broken if now.has_quorum else [*broken, *crashed]
+    leader_last = sorted(serving, key=lambda name: (name == now.leader, name))
     stages = [
-        *_repair(
-            want, now, {name: todo.get(name, ()) for name in (*broken, *(() if now.has_quorum else crashed))}
-        ),
+        *_repair(want, now, {name: writes.get(name, ()) for name in repaired}),
         *(
-            switch_certificates.switch(want, want.cluster.node(name), todo[name], awaited)
-            for name in sorted(serve, key=lambda name: (name == now.leader, name))
-            if name in todo
+            switch_certificates.switch(want, want.cluster.node(name), writes[name], awaited)
+            for name in leader_last
+            if name in writes
         ),
     ]
     return Plan(
@@ -118,6 +115,16 @@ def plan(want: DesiredState, now: ClusterState, clock: datetime) -> Plan:
         left_out=tuple(now.unreachable),
         incomplete=bool(now.unreachable),
     )
+
+
+def _writes(want: DesiredState, now: ClusterState) -> dict[str, tuple[WriteFiles, ...]]:
+    """Return the steps that install the wanted certificates, for each host that lacks some."""
+    found = {
+        node.name: switch_certificates.write_steps(want, want.spec(node, host, formed=True), host)
+        for node in want.cluster.nodes
+        if (host := now.hosts.get(node.name))
+    }
+    return {name: steps for name, steps in found.items() if steps}
 
 
 def _other_cas(want: DesiredState, behind: Collection[str]) -> Refused:

@@ -28,9 +28,11 @@ from .former_backups import backed_up
 
 def deploy(session: Session, consent: Consent) -> Plan:
     """Deploy, and return the plan that was carried out (or would be, in a dry run)."""
-    want = DesiredState(resolved(session.cluster), session.prepare(), {}, patient=True)
+    want = DesiredState(resolved(session.cluster), session.prepare(), defer_replacements=True)
     now = apply.observe(session, want)
+
     apply.refuse(session, want, now)
+
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     todo = _plan(session, want, now)
     if consent.dry_run:
@@ -38,13 +40,14 @@ def deploy(session: Session, consent: Consent) -> Plan:
     if not todo:
         session.remember(want.generation, now)  # the run that started the cluster may have been killed
         return todo
+
     apply.check(session, want, now, todo)
-    if not todo or not consent.given(todo):
-        return todo
-    if want.generation.pending:
+    consent.given(todo)  # raises if the answer is no
+    if want.generation.pending:  # the plan had stand-ins: the CA's key is opened only after a yes
         want = apply.signed(session, want)
         todo = _plan(session, want, now)
         apply.check_leaves(session, want, now, todo)
+
     with with_canary(session, todo, on=now.has_quorum):
         apply.execute(session, want, now, todo)
         apply.verify(session, want, todo)

@@ -46,7 +46,7 @@ def desired(session: Session, names: Sequence[str]) -> DesiredState:
     """
     nodes = tuple(node for node in session.cluster.nodes if node.address or node.advertise)
     generation = session.prepare(Due(timedelta(0), only=names or None))
-    return DesiredState(replace(session.cluster, nodes=nodes), generation, {})
+    return DesiredState(replace(session.cluster, nodes=nodes), generation)
 
 
 def refuse_unfit(want: DesiredState, now: ClusterState, names: Sequence[str]) -> None:

@@ -33,7 +33,6 @@ from ...plan.step import Fact, Plan
 from ...preflight.packages import warned
 from ...remote.host import Command, Host
 from ..consent import Consent
-from ..recovery.recover import MOVE, readdress_all
 from ..rollout import apply, membership, planner
 from ..rollout.canary import with_canary
 from ..rollout.desired_state import DesiredState
@@ -41,13 +40,14 @@ from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import unfinished
 from ..rollout.safety_checks import refuse_unreachable, refuse_wiped
 from ..session import Session, resolved
+from .readdress_all import MOVE, readdress_all
 from .target import refuse_ambiguous
 
 
 def relocate(session: Session, consent: Consent, folder: Path, name: str) -> Plan:
     """Move the named member, or all, to where the inventory has them."""
     cluster = resolved(session.cluster)
-    want = DesiredState(cluster, session.prepare(), {})
+    want = DesiredState(cluster, session.prepare())
     now = apply.observe(session, want)
     begun = unfinished(cluster, now)
     cut_off = begun is not None and begun.task == MOVE
@@ -165,7 +165,7 @@ def _execute(session: Session, signed: DesiredState, now: ClusterState, todo: Pl
 
 def _drop_former_addresses(session: Session) -> None:
     """Switch to certificates that name only the new addresses; that takes no restart."""
-    want = DesiredState(session.cluster, session.prepare(), {})
+    want = DesiredState(session.cluster, session.prepare())
     now = apply.observe(session, want)
     apply.check(session, want, now, planner.plan(want, now))
     signed, todo = _signed_plan(session, want, now, UNNAMED)

@@ -9,8 +9,6 @@ Dangers, and what is done about them:
   is marked as committed first.
 - The lost members may only be out of reach, and serve on. The task is refused if one answers; the plan names the others.
 - The run may be cut off. The next one starts from the same data, or only ends it if the new cluster serves.
-
-`readdress_all` does the same when all data is there and the members cannot find each other at new addresses.
 """
 
 from __future__ import annotations
@@ -42,23 +40,18 @@ from .rebuild import Rebuild
 from .surviving_logs import Survivor, choose, furthest, read_logs, same_cluster, take_out
 from .verify_members import verify_members
 
-MOVE = "readdress"
-"""The task in the note of `readdress_all`."""
 SNAPSHOT = "recovered.db"
-NOTHING_LOST = (
-    "a majority of the members' data is there, so all that was ever acknowledged is in it, and revisions go on; the members "
-    "get new ids"
-)
 
 
 def recover(session: Session, consent: Consent, folder: Path, node: str = "") -> Plan:
     """Make every member serve what `node` holds, or the member whose log goes furthest."""
     cluster = resolved(session.cluster)
-    want = DesiredState(cluster, session.prepare(), {})
+    want = DesiredState(cluster, session.prepare())
     in_place = apply.observe(session, want)
     if in_place.has_quorum and (note := unfinished(cluster, in_place)):
         session.ways.tell(f"{note} was cut off, and {cluster.name} serves: this run ends it")
         return resume.finish(session, consent)
+    # After an interrupted run, `now` shows the data that this `earlier` run has moved aside.
     earlier, now = resume.data_to_recover(session, in_place)
 
     refuse_quorum(cluster, now)
@@ -79,35 +72,7 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
 
     if consent.confirmed(todo, consent.confirm, cluster.name, cost):
         with hint_next_best(cluster, logs, best):
-            _execute_and_verify(session, todo, job, best)
-    return todo
-
-
-def readdress_all(session: Session, consent: Consent, folder: Path) -> Plan:
-    """Rebuild the cluster at the inventory's addresses. A majority of the logs has every write, so revisions stay."""
-    cluster = resolved(session.cluster)
-    want = DesiredState(cluster, session.prepare(), {})
-    in_place = apply.observe(session, want)
-    if in_place.has_quorum and unfinished(cluster, in_place):
-        return resume.finish(session, consent)
-    earlier, now = resume.data_to_recover(session, in_place)
-
-    refuse_quorum(cluster, now)
-    refuse_unrestorable(want, in_place)
-    other_members.refuse_running(session, cluster, now)
-    logs = read_logs(session, now)
-    best = choose(cluster, now, logs, "")
-    _refuse_minority(cluster, now, best)
-    refuse_beyond_quota(cluster, best.node, best.size)
-
-    want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
-    command = revisions.restore_command(cluster.version)
-    job = Rebuild(MOVE, want, now, folder / SNAPSHOT, command, datetime.now(UTC), earlier)
-    todo = plan(job, logs, best, NOTHING_LOST)
-
-    if consent.confirmed(todo, consent.confirm, cluster.name, "its members are made anew at other addresses"):
-        with hint_next_best(cluster, logs, best):
-            _execute_and_verify(session, todo, job, best)
+            execute_and_verify(session, todo, job, best)
     return todo
 
 
@@ -139,7 +104,8 @@ def _stages(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
     )
 
 
-def _execute_and_verify(session: Session, todo: Plan, job: Rebuild, best: Survivor) -> None:
+def execute_and_verify(session: Session, todo: Plan, job: Rebuild, best: Survivor) -> None:
+    """Note the run on the hosts, rebuild the cluster from `best`, and check that every member serves it."""
     refuse_full(job.snapshot.parent, best.size)
     note, *change = _stages(rebuild.with_certificates(session, job), best)
     session.execute(replace(todo, stages=(note,)))
@@ -210,20 +176,6 @@ def refuse_startable(cluster: ClusterSpec, now: ClusterState, node: str) -> None
         )
     if not (alive or now.unreachable):
         raise Refused(f"no host has data of {name} any more; nothing was changed", "`restore --from latest`")
-
-
-def _refuse_minority(cluster: ClusterSpec, now: ClusterState, best: Survivor) -> None:
-    """Refuse a move with less than a majority of the data: writes may be lost, which `recover` asks about.
-
-    A unit that was out of reach while members joined names too few: the longest list counts.
-    """
-    having = [host for host in now.hosts.values() if host.data is Data.MEMBER]
-    size = max((len(host.told.listed) for host in having if host.told), default=0) or len(cluster.nodes)
-    if len(having) < quorum(size):
-        raise Refused(
-            f"only {len(having)} of {size} members of {cluster.name} have their data; nothing was changed",
-            f"`recover --node {best.node} --confirm {cluster.name}`: it takes what {best.node} has, which goes furthest",
-        )
 
 
 def lost(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor], best: Survivor) -> str:

@@ -1,6 +1,7 @@
 """Restore a whole cluster from one snapshot, onto the same hosts or blank ones.
 
-The task fetches the backup (`backups/fetch`), has `accept` judge it before any host is dialled, and then runs `restore`.
+The task fetches the backup (`backups/fetch`), calls `accept` before any host is dialled, and then `restore`.
+`accept` writes nothing on the hosts; on a laptop without certificates it installs those of the backup.
 
 Dangers, and what is done about them:
 
@@ -47,15 +48,15 @@ def accept(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str
     """Refuse a backup that this cluster cannot run. A laptop without certificates takes the backup's: say so."""
     backup_checks.refuse_newer(cluster, backup)
     refuse_beyond_quota(cluster, backup.name, backup.path.stat().st_size)
-    timeless = replace(consent, clock=lambda: 0.0)  # no host was observed yet, so no answer is stale
-    return restore_certificates(cluster, backup, timeless)
+    no_time_limit = replace(consent, clock=lambda: 0.0)  # no host was observed yet, so no answer is stale
+    return restore_certificates(cluster, backup, no_time_limit)
 
 
 def restore(session: Session, consent: Consent, backup: FetchedBackup) -> Plan:
     """Make every member serve what a backup holds."""
     cluster = resolved(session.cluster)
     backup_checks.refuse_other_cluster(cluster, backup)
-    want = DesiredState(cluster, session.prepare(moving=True), {})
+    want = DesiredState(cluster, session.prepare(moving=True))
     now = apply.observe(session, want)
 
     refuse_unrestorable(want, now)

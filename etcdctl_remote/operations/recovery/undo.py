@@ -54,7 +54,7 @@ from .verify_members import verify_members
 def undo(session: Session, consent: Consent, folder: Path) -> Plan:
     """Make every member serve what the last restore moved aside."""
     cluster = resolved(session.cluster)
-    want = DesiredState(cluster, session.prepare(), {})
+    want = DesiredState(cluster, session.prepare())
     now = apply.observe(session, want)
     refuse_unrestorable(want, now)
     note = read_note(cluster, now)

@@ -56,8 +56,8 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
 
     refuse_unfit(want, now)
     refuse_lost_revocations(want, now)
-    if back := stranded(session, change, now, newest):
-        return put_back_stranded(session, consent, change, back)
+    if fallback := stranded(session, change, now, newest):
+        return put_back_stranded(session, consent, change, fallback)
     running = running_releases(cluster, now)
     target = upgrade_path.back_to(running, newest)
     if not upgrade_path.downward(running, newest):
@@ -68,7 +68,9 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
     refuse_unfit_inventory(cluster.source, (target,))
     refuse_hidden(session, now, (target,))
 
-    change = replace(change, stops=(target,), archives=all_archives(session, (target,), now, consent.dry_run))
+    change = replace(
+        change, releases=(target,), archives=all_archives(session, (target,), now, consent.dry_run)
+    )
     first = _preparation(change, target, now)
     todo = plan(change, first, now)
 
@@ -85,8 +87,8 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
 
 def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
     """Plan all of it: what comes `first`, then the restarts."""
-    (target,) = change.stops
-    restarts = rolling(change.desired(target), staged(now, change.stops))
+    (target,) = change.releases
+    restarts = rolling(change.desired(target), staged(now, change.releases))
     highest = max(running_releases(change.cluster, now).values())
     way_back = (
         "until the last member runs the older release this can be taken back: "

@@ -44,7 +44,7 @@ class ReleaseChange:
 
     cluster: ClusterSpec
     generation: Generation
-    stops: tuple[Version, ...] = ()
+    releases: tuple[Version, ...] = ()
     """The releases that all members run one after the other, the target last."""
     archives: Mapping[tuple[str, Version], Archive] = field(default_factory=dict)
     """By architecture and release, where some host lacks it."""
@@ -167,7 +167,9 @@ def refuse_unready(session: Session, change: ReleaseChange, now: ClusterState, t
 def preparation(change: ReleaseChange, now: ClusterState, clock: datetime) -> Plan:
     """Plan all that comes before the first restart: install and try the releases, save a snapshot."""
     running = running_releases(change.cluster, now)
-    trials = [step for stop in change.stops for step in rehearsing(change.desired(stop), now, change.nodes)]
+    trials = [
+        step for release in change.releases for step in rehearsing(change.desired(release), now, change.nodes)
+    ]
     stages = [
         Stage("Bring the releases to all hosts", tuple(_installs(change, now))),
         Stage("Ask the new releases, while the old ones serve", (*trials, *_v2_checks(change, running))),
@@ -183,7 +185,7 @@ def preparation(change: ReleaseChange, now: ClusterState, clock: datetime) -> Pl
 
 def _installs(change: ReleaseChange, now: ClusterState) -> Iterator[Step]:
     """Bring all releases to every host first: nothing is fetched while a member is down."""
-    for version in change.stops:
+    for version in change.releases:
         for name, host in now.hosts.items():
             if str(version) not in host.releases:
                 archive = change.archives[host.arch, version]
@@ -192,10 +194,10 @@ def _installs(change: ReleaseChange, now: ClusterState) -> Iterator[Step]:
 
 def _v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterator[Step]:
     """Look for v2 data in members that come to 3.6 from below."""
-    if not any(stop.line == "3.6" for stop in change.stops):
+    if not any(release.line == "3.6" for release in change.releases):
         return
     cluster = change.cluster
-    tool = next((stop for stop in change.stops if stop.line == "3.5"), None)
+    tool = next((release for release in change.releases if release.line == "3.5"), None)
     for name, version in running.items():
         if version.line in ("3.4", "3.5"):
             etcdutl = f"{release_dir(tool or version)}/etcdutl"
@@ -231,9 +233,9 @@ def _snapshots(cluster: ClusterSpec) -> Path:
     return cluster.source.absolute().parent / SNAPSHOTS / cluster.name
 
 
-def staged(now: ClusterState, stops: Iterable[Version]) -> ClusterState:
+def staged(now: ClusterState, releases: Iterable[Version]) -> ClusterState:
     """Imagine that every host has the releases."""
-    there = frozenset(map(str, stops))
+    there = frozenset(map(str, releases))
     return replace(
         now,
         hosts={name: replace(host, releases=host.releases | there) for name, host in now.hosts.items()},

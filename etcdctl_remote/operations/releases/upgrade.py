@@ -61,12 +61,15 @@ class Request:
     target: Version
     pause: bool = False
     """Whether to stop after each member."""
-    back: bool = False
+    older_patch: bool = False
     """Whether the target is an older patch of the line: to etcd that is a change like any other."""
 
 
 def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
-    """Upgrade, or go on where a former run stopped; return all that was planned."""
+    """Upgrade, or go on where a former run stopped; return all that was planned.
+
+    The plan that is shown is a forecast. Each restart is planned anew, within the risks that were agreed to.
+    """
     cluster, target = resolved(session.cluster), request.target
     change = ReleaseChange(cluster, certificates(session), pause=request.pause)
     want = change.desired(target)
@@ -74,69 +77,60 @@ def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
 
     refuse_unfit(want, now)
     refuse_lost_revocations(want, now)
-    if back := stranded(session, change, now, target):
-        return put_back_stranded(session, consent, change, back)
+    if fallback := stranded(session, change, now, target):
+        return put_back_stranded(session, consent, change, fallback)
     running = running_releases(cluster, now)
-    stops = upgrade_path.upward(running, target, back=request.back)
-    refuse_unfit_inventory(cluster.source, stops)
-    refuse_hidden(session, now, stops)
+    releases = upgrade_path.upward(running, target, back=request.older_patch)
+    refuse_unfit_inventory(cluster.source, releases)
+    refuse_hidden(session, now, releases)
 
-    archives = all_archives(session, stops, now, consent.dry_run, upgrade_path.stop_overs(running, stops))
-    change = replace(change, stops=stops, archives=archives)
+    stop_overs = upgrade_path.stop_overs(running, releases)
+    archives = all_archives(session, releases, now, consent.dry_run, stop_overs)
+    change = replace(change, releases=releases, archives=archives)
     first = _preparation(change, now)
     todo = plan(change, first, now)
 
     if todo and consent.insisting(advisories.cost(target)).given(todo):
         change = replace(change, agreed=risks(todo))
         with with_canary(session, todo, on=now.has_quorum), progress_reported(session, cluster, now):
-            refuse_unready(session, change, now, todo)
+            refuse_unready(session, change, now, todo)  # as late as can be: it compares live data
             session.execute(first)
-            if not _restart_by_release(session, change):
-                return _paused(todo)
+            for release in releases:
+                _enter_line(session, change, release)
+                if not restart_members(session, change, release):
+                    return _paused(todo)
+                verify(session, change, release)
+                if release != releases[-1] and not _pass_stop_over(session, change, release):
+                    return _paused(todo)
     if not consent.dry_run:
         record_version(session, target)
     return todo
 
 
-def _restart_by_release(session: Session, change: ReleaseChange) -> bool:
-    """Restart all members on each release in turn, and verify each; False if it paused before the end."""
-    for stop in change.stops:
-        _enter_line(session, change, stop)
-        if not restart_members(session, change, stop):
-            return False
-        verify(session, change, stop)
-        if stop != change.stops[-1]:
-            _record_stop_over(session, stop)
-            if change.pause:
-                session.ways.tell(f"paused: all members run {stop}")
-                return False
-    return True
-
-
 def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
     """Plan all of it: what comes `first`, then each release as if those before it were reached."""
-    name, stops = change.cluster.name, change.stops
-    if not stops:
+    name, releases = change.cluster.name, change.releases
+    if not releases:
         return replace(first, title=f"upgrade {name}")
     running = sorted(set(running_releases(change.cluster, now).values()))
-    stages, then, before = [*first.stages], staged(now, stops), running
-    for stop in stops:
-        want = change.desired(stop)
-        if _enters_3_6(stop, before):
+    stages, then, before = [*first.stages], staged(now, releases), running
+    for release in releases:
+        want = change.desired(release)
+        if _enters_3_6(release, before):
             stages += _listing_anew(then).stages
-        if _enters_3_7(stop, before):
+        if _enters_3_7(release, before):
             stages += checkpoint.plan(change, then).stages
         restarts = rolling(want, then).stages
-        stages += [replace(stage, title=f"etcd {stop}: {stage.title}") for stage in restarts]
-        then, before = as_deployed(want, then), [stop]
-    verb = "downgrade" if stops[-1] < running[-1] else "upgrade"
-    way = " → ".join(dict.fromkeys(map(str, (*running, *stops))))
+        stages += [replace(stage, title=f"etcd {release}: {stage.title}") for stage in restarts]
+        then, before = as_deployed(want, then), [release]
+    verb = "downgrade" if releases[-1] < running[-1] else "upgrade"
+    way = " → ".join(dict.fromkeys(map(str, (*running, *releases))))
     return Plan(f"{verb} {name}: {way}", tuple(stages), (*_notes(change, now), *first.notes))
 
 
 def _preparation(change: ReleaseChange, now: ClusterState) -> Plan:
     """Plan what comes before the first restart; a downgrade under way is cancelled, also if none follows."""
-    first = preparation(change, now, datetime.now(UTC)) if change.stops else Plan("nobody stops")
+    first = preparation(change, now, datetime.now(UTC)) if change.releases else Plan("nobody stops")
     if agreed.no_downgrade(now) is None:
         return first
     lowest = min(running_releases(change.cluster, now).values())
@@ -151,9 +145,9 @@ def _preparation(change: ReleaseChange, now: ClusterState) -> Plan:
 
 def _notes(change: ReleaseChange, now: ClusterState) -> Iterator[str]:
     """Tell why each stop-over is needed, what is known of the target, and what else the restarts bring."""
-    running, target = running_releases(change.cluster, now), change.stops[-1]
-    for stop, why in upgrade_path.stop_overs(running, change.stops).items():
-        yield f"stop-over {stop}, because {why}"
+    running, target = running_releases(change.cluster, now), change.releases[-1]
+    for release, why in upgrade_path.stop_overs(running, change.releases).items():
+        yield f"stop-over {release}, because {why}"
     if target > (known := versions.newest(target.line)):
         yield f"etcd {target} is newer than what is known here ({known}): its faults are not known either"
     yield from filter(None, (advisories.cost(target), *advisories.known(target)))
@@ -165,25 +159,25 @@ def _notes(change: ReleaseChange, now: ClusterState) -> Iterator[str]:
         yield f"what the inventory has changed since the last `deploy` comes with these restarts ({', '.join(edited)})"
 
 
-def _enter_line(session: Session, change: ReleaseChange, stop: Version) -> None:
-    """Do what the line of `stop` needs before a member starts with it."""
-    now = observe_serving(session, change, stop)
+def _enter_line(session: Session, change: ReleaseChange, release: Version) -> None:
+    """Do what the line of `release` needs before a member starts with it."""
+    now = observe_serving(session, change, release)
     running = running_releases(change.cluster, now).values()
     if len({version.line for version in running}) == 1:
         # A killed run may not have waited for it. Until then etcd refuses the next line, and begins no downgrade.
         await_cluster_version(session, change, max(running))
-    if _enters_3_6(stop, running):
+    if _enters_3_6(release, running):
         session.execute(_listing_anew(now))
-    if _enters_3_7(stop, running):
-        checkpoint.execute(session, checkpoint.plan(change, observe_serving(session, change, stop)))
+    if _enters_3_7(release, running):
+        checkpoint.execute(session, checkpoint.plan(change, observe_serving(session, change, release)))
 
 
-def _enters_3_6(stop: Version, running: Collection[Version]) -> bool:
-    return stop.line == "3.6" and any(version.line == "3.5" for version in running)
+def _enters_3_6(release: Version, running: Collection[Version]) -> bool:
+    return release.line == "3.6" and any(version.line == "3.5" for version in running)
 
 
-def _enters_3_7(stop: Version, running: Collection[Version]) -> bool:
-    return stop.line == "3.7" and all(version.line == "3.6" for version in running)
+def _enters_3_7(release: Version, running: Collection[Version]) -> bool:
+    return release.line == "3.7" and all(version.line == "3.6" for version in running)
 
 
 def _listing_anew(now: ClusterState) -> Plan:
@@ -192,12 +186,15 @@ def _listing_anew(now: ClusterState) -> Plan:
     return Plan("list the members anew", (Stage("Write down the members for etcd 3.6", (step,)),))
 
 
-def _record_stop_over(session: Session, stop: Version) -> None:
-    """Write a stop-over into the inventory; if that fails the upgrade goes on, and tries again at its end."""
+def _pass_stop_over(session: Session, change: ReleaseChange, release: Version) -> bool:
+    """Write a stop-over into the inventory, and say whether the run goes on. A failed write is repeated at the end."""
     try:
-        record_version(session, stop)
+        record_version(session, release)
     except Failed as problem:
         session.ways.tell(str(problem))
+    if change.pause:
+        session.ways.tell(f"paused: all members run {release}")
+    return not change.pause
 
 
 def _paused(todo: Plan) -> Plan:

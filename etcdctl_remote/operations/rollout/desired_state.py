@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from ...acquire import Archive
@@ -21,11 +21,11 @@ class DesiredState:
 
     cluster: ClusterSpec
     generation: Generation
-    archives: Mapping[str, Archive]
+    archives: Mapping[str, Archive] = field(default_factory=dict)
     """The release archive by architecture; only where a host lacks it."""
     moving: frozenset[str] = frozenset()
     """Nodes whose members go to other addresses; to another port anybody's does."""
-    patient: bool = False
+    defer_replacements: bool = False
     """Whether members that have to be replaced stay as they are until this has brought back the others."""
 
     def spec(self, node: NodeSpec, now: HostState, *, formed: bool) -> HostSpec:

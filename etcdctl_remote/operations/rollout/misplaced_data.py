@@ -27,7 +27,7 @@ def misplaced(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 def staying(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Say of members that have gone on elsewhere what is to follow, while others are down: etcd adds nobody meanwhile."""
-    if not want.patient:
+    if not want.defer_replacements:
         return {}
     found = {name: what for name, host in now.hosts.items() if (what := _elsewhere(want.cluster, now, host))}
     down = any(not host.serving for name, host in now.hosts.items() if name not in found)

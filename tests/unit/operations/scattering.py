@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.acquire import Archive as Release
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.observed.wal import State, Tail
-from etcdctl_remote.operations.members import relocate
+from etcdctl_remote.operations.members import readdress_all, relocate
 from etcdctl_remote.operations.recovery import other_members, recover, resume
 from etcdctl_remote.operations.recovery.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.rollout import apply
@@ -64,7 +64,7 @@ def scattered(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> T
     monkeypatch.setattr(recover, "refuse_full", lambda *given: None)
     given = {"amd64": Release(Path("etcd.tar.gz"), "0" * 64, 1)}
     monkeypatch.setattr(apply, "archives", lambda *asked: given)
-    for module in (recover, resume):
+    for module in (recover, readdress_all, resume):
         monkeypatch.setattr(module, "read_logs", lambda session, now: world.logs(now))
     monkeypatch.setattr(other_members, "refuse_running", lambda *given: None)
     go(found)

@@ -13,7 +13,8 @@ from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.add import plan as growth
-from etcdctl_remote.operations.members.replace import plan, refuse, replacement
+from etcdctl_remote.operations.members.replace import plan, refuse
+from etcdctl_remote.operations.members.replacement import identify
 from etcdctl_remote.operations.rollout import pending_change, planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.permit import risks
@@ -27,7 +28,7 @@ from tests.unit.operations.world import Crash, World, run
 
 
 def planned(want: DesiredState, now: ClusterState, name: str, by: str) -> Plan:
-    change = replacement(want, now, leaver(want, now, name), want.cluster.node(by or name))
+    change = identify(want, now, leaver(want, now, name), want.cluster.node(by or name))
     refuse(want, now, change)
     return plan(want, now, change)
 

@@ -297,11 +297,11 @@ def test_a_bad_patch_is_taken_back(at: Found) -> None:
     for said in (str(refused.value), str(older.value), looked_up(town.session()).way[0]):
         assert "`downgrade --to 3.6.13`" in said
     agreed = consent(town.shown, confirm="demo")
-    todo = up.upgrade(town.session(), agreed, up.Request(good, back=True))
+    todo = up.upgrade(town.session(), agreed, up.Request(good, older_patch=True))
     assert todo.title == "downgrade demo: 3.6.14 → 3.6.13"
     whole(town, good)
     with pytest.raises(Refused, match="is `upgrade`"):
-        up.upgrade(town.session(), agreed, up.Request(NEW, back=True))
+        up.upgrade(town.session(), agreed, up.Request(NEW, older_patch=True))
 
 
 def fails_at(town: Town, node: str, kind: type, problem: Problem) -> None:

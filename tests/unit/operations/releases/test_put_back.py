@@ -131,7 +131,9 @@ def test_a_member_alone_keeps_a_line_it_has_agreed_on(at: Found) -> None:
 
 def patch(town: Town, version: Version) -> None:
     """`downgrade --to` an older patch."""
-    up.upgrade(reloaded(town).session(), consent(town.shown, confirm="demo"), up.Request(version, back=True))
+    up.upgrade(
+        reloaded(town).session(), consent(town.shown, confirm="demo"), up.Request(version, older_patch=True)
+    )
 
 
 @pytest.mark.parametrize("size", [1, 2])

@@ -287,7 +287,7 @@ def test_a_member_that_runs_as_wanted_and_does_not_serve_is_no_success(tmp_path:
 
 def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -> None:
     """It serves from where somebody sent it, and can be replaced only once the member that is down serves again."""
-    want = replace(wish(tmp_path), patient=True)
+    want = replace(wish(tmp_path), defer_replacements=True)
     world = deployed(want)
     world.machines["n2"].running = False
     now = world.observe()

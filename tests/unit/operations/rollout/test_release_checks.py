@@ -10,7 +10,8 @@ import pytest
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import HostState, PathState
-from etcdctl_remote.operations.members.replace import refuse, replacement
+from etcdctl_remote.operations.members.replace import refuse
+from etcdctl_remote.operations.members.replacement import identify
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts, refuse_unsafe
 from tests.unit.operations.members.test_remove import leaver
@@ -146,7 +147,7 @@ def test_a_lost_member_is_replaced_while_the_others_are_on_their_way(
     assert "`replace-node --name n3`" in caught.value.hosts["n3"], "what an upgrade says"
     for version in ("3.5.33", named):
         wanted = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
-        change = replacement(wanted, now, leaver(wanted, now, "n3"), want.cluster.node("n3"))
+        change = identify(wanted, now, leaver(wanted, now, "n3"), want.cluster.node("n3"))
         if version == named:
             refuse(wanted, now, change)
             continue

@@ -1,0 +1,154 @@
+"""Which member a replacement is about, also after an interrupted run, and what its host is like without it. Pure."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from ...desired.host.hostspec import UNIT_PATH
+from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...errors import UsageError
+from ...observed.data_loss import data_paths
+from ...observed.matching import member_of
+from ...observed.state import ClusterState, Data, HostState, Member, UnitState
+from ...pki.reading import was_node
+from ...plan.board import board
+from ..ownership import ours
+from ..rollout import membership, pending_change
+from ..rollout.desired_state import DesiredState
+from ..rollout.pending_change import PendingChange, Task
+from ..rollout.uninstall import OURS
+from ..session import Session
+from .leave import Leaver
+from .target import Target, find, is_unknown
+
+
+@dataclass(frozen=True)
+class Replacement:
+    """The member that goes, and the node that gets the new one."""
+
+    old: Leaver
+    """Its target has no member once that is removed."""
+    new: NodeSpec
+    resumed: bool
+    """Whether an interrupted run has begun it: then the new node's member is this replacement's own."""
+
+    @property
+    def going(self) -> Member | None:
+        """The member that is still to be removed."""
+        return self.old.target.member
+
+    @property
+    def name(self) -> str:
+        """The old node, or the old member if it has no node."""
+        return (self.old.target.node or self.old.target).name
+
+    @property
+    def same_host(self) -> bool:
+        """Whether the new member runs where the old one did."""
+        return self.old.target.node == self.new
+
+
+def find_old(session: Session, now: ClusterState, old: str, new: str) -> Target:
+    """Find the old member; an earlier run may have taken it out of the list and the inventory."""
+    gone = is_unknown(session.cluster, now, old)
+    if gone and _note(now, old, new):
+        return Target(old, None, None)
+    if gone and was_node(session.store().root, old):
+        _refuse_unless_done(session.cluster, now, old, new)
+        return Target(old, None, None)
+    return find(session.cluster, now, old)
+
+
+def _refuse_unless_done(cluster: ClusterSpec, now: ClusterState, old: str, new: str) -> None:
+    """Refuse a former node's name unless nothing is left to do: the member that was meant would stay."""
+    seen = f"{old} is no node and no member any more; nothing was changed"
+    if any(new in note.names for note in pending_change.read(now)):
+        raise UsageError(seen, f"another change of {new} has not finished: run that again; `audit` lists it")
+    if not votes(cluster, now, cluster.node(new)):
+        raise UsageError(
+            seen, f"`members` lists those that can be replaced; `add-node --name {new}` only adds {new}"
+        )
+
+
+def _note(now: ClusterState, old: str, new: str) -> PendingChange | None:
+    """Find the note that an interrupted run of this replacement has left on the new node."""
+    notes = (note for note in pending_change.read(now) if note.task is Task.REPLACE and note.host == new)
+    return next((note for note in notes if old in (note.name, f"{note.member_id:x}")), None)
+
+
+def identify(want: DesiredState, now: ClusterState, old: Leaver, new: NodeSpec) -> Replacement:
+    """Tell the old member from its successor: on the same host, the listed member can be either."""
+    change, member = Replacement(old, new, resumed=False), old.target.member
+    note = _note(now, change.name, new.name)
+    if member is None or not change.same_host:
+        return replace(change, resumed=note is not None and (member is None or member.id == note.member_id))
+    if _joining(want, now, new, member) or (note and member.id != note.member_id and _healthy(now, new)):
+        return Replacement(replace(old, target=replace(old.target, member=None)), new, note is not None)
+    return change
+
+
+def _joining(want: DesiredState, now: ClusterState, node: NodeSpec, member: Member) -> bool:
+    """Whether the member is still on its way in, and can go on: a learner, or added and never started."""
+    host = now.hosts.get(node.name)
+    if host and membership.lost_data(member, host):
+        return False
+    return member.learner or not (member.name or member.id == want.bootstrap_ids(node)[1])
+
+
+def _healthy(now: ClusterState, node: NodeSpec) -> bool:
+    """Whether the node serves, has its data, and no alarm calls that corrupt."""
+    host, standing = now.hosts.get(node.name), board(now).find(node.name)
+    return bool(host and host.serving and host.data is Data.MEMBER and standing and not standing.corrupt)
+
+
+def votes(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> bool:
+    """Whether the node is a voter that has started."""
+    member = member_of(cluster, now, node)
+    return member is not None and member.started and not member.learner
+
+
+def data_to_move(cluster: ClusterSpec, host: HostState) -> tuple[str, ...]:
+    """Name the directories on a host that hold something of its member."""
+    return (*(path for path, data in data_paths(cluster, host) if data in OURS), *host.former)
+
+
+def has_remains(change: Replacement, now: ClusterState) -> bool:
+    """Whether the host stays, is ours, and has something of a member that goes or is gone."""
+    host, cluster = now.hosts.get(change.new.name), change.old.cluster
+    if not change.same_host or host is None or not ours(cluster, host, change.old.held.token):
+        return False
+    if change.going:
+        return True
+    marked = host.marker.member_id if host.marker else host.member_id
+    if successor := member_of(cluster, now, change.new):
+        return marked not in (None, successor.id)
+    return host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG) or marked is not None
+
+
+def once_removed(change: Replacement, now: ClusterState) -> ClusterState:
+    """Predict the observation once the old member is off the list."""
+    left = change.old.others(now.members)
+    hosts = {name: replace(host, members=left) if host.members else host for name, host in now.hosts.items()}
+    return replace(now, hosts=hosts)
+
+
+def once_cleared(change: Replacement, now: ClusterState) -> ClusterState:
+    """Predict the observation from which a host that stays will join: no old member, and no remains of it."""
+    after = once_removed(change, now) if change.same_host else now
+    if not has_remains(change, now):
+        return after
+    host, cluster = now.hosts[change.new.name], change.old.cluster
+    gone = {UNIT_PATH, *membership.marker_paths(cluster), *data_to_move(cluster, host)}
+    blank = replace(
+        host,
+        unit=UnitState(),
+        told=None,
+        paths={path: state for path, state in host.paths.items() if path not in gone},
+        data=Data.ABSENT if host.data in OURS else host.data,
+        wal=Data.ABSENT if host.wal in OURS else host.wal,
+        marker=None,
+        endpoint=None,
+        members=None,
+        listed_by=None,
+    )
+    return replace(after, hosts={**after.hosts, host.node: blank})
