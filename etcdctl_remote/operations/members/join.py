@@ -23,7 +23,7 @@ from ..ownership import identity_path
 from ..rollout import membership
 from ..rollout.check_settings import installed
 from ..rollout.desired_state import DesiredState, as_paths
-from ..rollout.first_start import clearing, failing
+from ..rollout.first_start import clearing, failing, halting
 from ..rollout.planner import installing
 from . import initial_cluster
 from .promote import promoting
@@ -58,8 +58,8 @@ class Joiner:
 
     @property
     def started(self) -> bool:
-        """Whether its etcd runs, or has run: then its files stay as they are."""
-        return self.host.unit.running or self.host.data is Data.MEMBER
+        """Whether its etcd runs as a listed member, or has a log: then its files stay as they are."""
+        return (self.host.unit.running and self.member is not None) or self.host.data is Data.MEMBER
 
     @property
     def members_after(self) -> tuple[Member, ...]:
@@ -102,11 +102,14 @@ def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
 
 
 def _set_aside(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
-    """Set aside what an interrupted first start of this node has left."""
+    """Set aside what an interrupted first start of this node has left.
+
+    A host that was rebooted after the install starts etcd before it is listed. That fails again and again.
+    """
     cluster, name = joiner.want.cluster, joiner.node.name
     alone = replace(now, hosts={name: joiner.host})
-    stopping = failing(alone, [name])
-    yield from (stage for stage in clearing(cluster, alone, stopping, _listed(joiner)) if stage.steps)
+    stopping = failing(alone, [name]) if joiner.member else halting(alone)
+    yield from (stage for stage in clearing(cluster, alone, stopping, _without_log(name)) if stage.steps)
 
 
 def _install_and_add(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
@@ -139,6 +142,18 @@ def _add(joiner: Joiner, now: ClusterState) -> JoinAsLearner:
         f"--key={pki}/etcdctl.key",
     )
     return JoinAsLearner(joiner.node.name, joiner.url, cluster.name, identity_path(cluster), etcdctl)
+
+
+def _without_log(name: str) -> Gate:
+    """The host's etcd has not got as far as a log."""
+
+    def gate(now: ClusterState) -> str | None:
+        host = now.hosts.get(name)
+        if host is None:
+            return f"{name}: {now.unreachable.get(name, 'not observed')}"
+        return f"{name} has started since the plan was made" if host.data is Data.MEMBER else None
+
+    return gate
 
 
 def _blank(name: str) -> Gate:

@@ -74,6 +74,18 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int
         settled(want, world)
 
 
+@pytest.mark.parametrize("running", [False, True], ids=["between two tries", "in a try"])
+def test_a_host_that_was_rebooted_before_it_was_listed(tmp_path: Path, running: bool) -> None:
+    """Its unit is enabled, so systemd starts etcd again and again, and etcd ends as it is no member."""
+    want, world = grown(tmp_path, 3, 4)
+    todo = plan(want, world.observe(), ["n4"])
+    run(replace(todo, stages=todo.stages[:1]), world)
+    machine = world.machines["n4"]
+    machine.stuck, machine.looping, machine.running = True, True, running
+    add(want, world)
+    settled(want, world)
+
+
 def test_a_voter_that_was_added_by_hand_is_started(tmp_path: Path) -> None:
     """Without `--learner` it votes from the first moment: there is nobody to promote."""
     want, world = grown(tmp_path, 3, 4)
