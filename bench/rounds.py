@@ -21,7 +21,7 @@ from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.rollout import switch_certificates
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.plan.board import JUST_BOOTED
+from etcdctl_remote.plan.quorum_view import JUST_BOOTED
 from tests.lab import faults, writer
 
 from .floor import Floor, pack

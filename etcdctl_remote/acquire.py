@@ -88,7 +88,7 @@ def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say:
     return _download(_Source(url, path, expected, release.login), say)
 
 
-def at_hand(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Archive | None:
+def cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Archive | None:
     """Return the verified archive if it is on this computer already; nobody else is asked."""
     if release.archive:
         try:
@@ -264,7 +264,7 @@ def _unreachable(url: str, error: Exception) -> Problem:
             return UsageError(f"{url}: the address in $https_proxy or $http_proxy cannot be read", PROXY)
         if "failed: 407" in seen:
             return UsageError(f"{url}: {seen}; nothing was changed", WHO)
-    return Failed(f"{url}{mirror.by_way(url)}: {seen}", f"run again, {BY_HAND}")
+    return Failed(f"{url}{mirror.proxy_note(url)}: {seen}", f"run again, {BY_HAND}")
 
 
 def _hashed(path: Path) -> Archive:

@@ -7,8 +7,8 @@ import sys
 
 from invoke.exceptions import ParseError
 
-from .mistyped import explained
-from .outlet import flushed, hook
+from .std_streams import flushed, hook
+from .typos import explained
 
 
 def adopt() -> None:

@@ -22,7 +22,7 @@ def ask(url: str, login: Login | None, timeout: float) -> http.client.HTTPRespon
     return answer
 
 
-def by_way(url: str) -> str:
+def proxy_note(url: str) -> str:
     """Name the proxy that is asked for an address, without the login for it; nothing if there is none."""
     parts = urlsplit(url)
     proxy = urllib.request.getproxies().get(parts.scheme)
@@ -53,7 +53,7 @@ class _Introduced(urllib.request.BaseHandler):
     def http_error_401(self, request: urllib.request.Request, answer: IO[bytes], *_: Any) -> Any:
         """Ask once more with the login of `~/.netrc`, if that has one for the host."""
         host = urlsplit(request.full_url).hostname
-        login = None if request.has_header("Authorization") else kept(host or "")
+        login = None if request.has_header("Authorization") else netrc_login(host or "")
         if login is None:
             return None
         answer.close()
@@ -68,7 +68,7 @@ class _Introduced(urllib.request.BaseHandler):
     http_error_403 = http_error_404
 
 
-def kept(host: str) -> Login | None:
+def netrc_login(host: str) -> Login | None:
     """Return what `~/.netrc` has for this very host; its messages are not repeated: a password may be in them."""
     try:
         found = netrc.netrc().hosts.get(host)

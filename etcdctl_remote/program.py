@@ -12,7 +12,7 @@ from invoke.parser.argument import Argument
 from invoke.program import Program
 
 from . import __version__
-from .outlet import minded, note
+from .std_streams import handle_write_errors, note
 from .tasks import namespace
 
 FOR_SHELLS = frozenset(
@@ -69,7 +69,7 @@ def _usage() -> Iterator[None]:
     try:
         yield
     except ParseError as error:
-        from .mistyped import explained
+        from .typos import explained
 
         note(explained(error))
         raise SystemExit(2) from error
@@ -88,5 +88,5 @@ def main() -> None:
     # load and again at the exit, takes a tenth of a second.
     gc.set_threshold(50_000)
     atexit.register(gc.freeze)
-    with minded():
+    with handle_write_errors():
         program.run()

@@ -45,7 +45,7 @@ _OPEN = ("sftp", "ssh", "scp")
 """Addresses whose user alone is no secret; elsewhere a token may stand in its place."""
 
 
-def veiled(text: str) -> str:
+def redacted(text: str) -> str:
     """Return a text without the logins and signatures of the addresses in it."""
     if ":/" not in text:
         return text
@@ -57,21 +57,21 @@ def veiled(text: str) -> str:
     return _SIGNED.sub(rf"\1{HIDDEN}", _LOGIN.sub(hide, text))
 
 
-def veiled_quotes(text: str) -> str:
+def redacted_quotes(text: str) -> str:
     """Do the same to what a message quotes, also where it is no whole address: `'user:password@host'`."""
-    return _QUOTED.sub(rf"\1:{HIDDEN}@", veiled(text))
+    return _QUOTED.sub(rf"\1:{HIDDEN}@", redacted(text))
 
 
-def veiled_all(value: object) -> object:
+def redacted_all(value: object) -> object:
     """Return a document of texts, lists and maps without the logins in it."""
     if isinstance(value, str):
-        return veiled(value)
+        return redacted(value)
     if isinstance(value, dict):
-        return {key: veiled_all(each) for key, each in value.items()}
-    return [veiled_all(each) for each in value] if isinstance(value, list | tuple) else value
+        return {key: redacted_all(each) for key, each in value.items()}
+    return [redacted_all(each) for each in value] if isinstance(value, list | tuple) else value
 
 
-def parted(address: str) -> tuple[str, Login | None]:
+def split_login(address: str) -> tuple[str, Login | None]:
     """Part an address of the web into what may be shown, and the login in it."""
     scheme, slashes, rest = address.partition("://")
     host = re.split("[/?#]", rest, maxsplit=1)[0]

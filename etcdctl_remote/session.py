@@ -11,7 +11,7 @@ from typing import Literal
 from .desired.inventory import reader
 from .desired.inventory.model import ClusterSpec
 from .errors import Failed, Interrupted, Problem, Refused, UsageError, gather
-from .operations.session import Session, Ways
+from .operations.session import Session, UserInterface
 from .pki.keyring import Keyring
 from .plan.journal import Journal, beside, operator
 
@@ -26,7 +26,7 @@ def session(
     *,
     partial: bool = False,
     regaining: bool = False,
-    ways: Ways | None = None,
+    ui: UserInterface | None = None,
     arguments: Mapping[str, object] | None = None,
 ) -> Iterator[Session]:
     """Connect to all hosts of an inventory, in one of three modes.
@@ -46,10 +46,10 @@ def session(
     from .operations.connect import unreachable_hosts
     from .operations.connect.ownership_checks import refuse_others
 
-    ways, cluster = ways or Ways(), reader.load(path)
+    ui, cluster = ui or UserInterface(), reader.load(path)
     with ExitStack() as stack:
-        journal = None if mode == "read" else stack.enter_context(_run(cluster, task, arguments or {}, ways))
-        session = stack.enter_context(_connected(cluster, journal, ways, mode))
+        journal = None if mode == "read" else stack.enter_context(_run(cluster, task, arguments or {}, ui))
+        session = stack.enter_context(_connected(cluster, journal, ui, mode))
         if session.unreachable and not partial:
             raise unreachable_hosts.problem(session)
         session = refuse_others(session, partial=partial, by_name=regaining)
@@ -63,17 +63,19 @@ def session(
 
 
 @contextmanager
-def _connected(cluster: ClusterSpec, journal: Journal | None, ways: Ways, mode: Mode) -> Iterator[Session]:
+def _connected(
+    cluster: ClusterSpec, journal: Journal | None, ui: UserInterface, mode: Mode
+) -> Iterator[Session]:
     """Connect to the hosts that can be reached; the session names the others."""
     from .remote.fleet import Fleet
 
     # Before any connection is opened: one could get the number of a passphrase's file descriptor.
-    keys = Keyring(cluster.pki.ca_key, ways.password)
+    keys = Keyring(cluster.pki.ca_key, ui.password)
     fleet, unreachable = Fleet.connect(
-        cluster, read_only=mode == "read", require_all=False, password=ways.password, tell=ways.tell
+        cluster, read_only=mode == "read", require_all=False, password=ui.password, tell=ui.tell
     )
     with closing(fleet):
-        yield Session(cluster, fleet, journal, ways, unreachable, keys=keys)
+        yield Session(cluster, fleet, journal, ui, unreachable, keys=keys)
 
 
 def _refuse_edited(path: Path, cluster: ClusterSpec) -> None:
@@ -90,7 +92,7 @@ def _locked(session: Session, task: str, *, partial: bool) -> Iterator[Session]:
     """Take the lock on every host; with `partial`, leave out whom it cannot be taken on."""
     from .remote.lock import hold, hold_most
 
-    fleet, tell = session.fleet, session.ways.tell
+    fleet, tell = session.fleet, session.ui.tell
     if partial:
         holding = hold_most(fleet, session.unreachable, operator(), task, tell=tell)
     else:
@@ -101,9 +103,11 @@ def _locked(session: Session, task: str, *, partial: bool) -> Iterator[Session]:
 
 
 @contextmanager
-def _run(cluster: ClusterSpec, task: str, arguments: Mapping[str, object], ways: Ways) -> Iterator[Journal]:
+def _run(
+    cluster: ClusterSpec, task: str, arguments: Mapping[str, object], ui: UserInterface
+) -> Iterator[Journal]:
     """Write the start of a run into the journal, and how it ended, whatever ended it."""
-    journal = Journal(beside(cluster.source), warn=ways.tell)
+    journal = Journal(beside(cluster.source), warn=ui.tell)
     try:
         journal.start(task, cluster.name, dict(arguments))
         yield journal
@@ -136,26 +140,26 @@ def _addressed(session: Session, *, partial: bool) -> Session:
 
 @contextmanager
 def offline(
-    path: Path, task: str, arguments: Mapping[str, object], ways: Ways
+    path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
 ) -> Iterator[tuple[ClusterSpec, Keyring]]:
     """Work with the certificates beside an inventory: the journal is kept, no host is asked."""
-    with recorded(path, task, arguments, ways) as (cluster, _):
-        yield cluster, Keyring(cluster.pki.ca_key, ways.password)
+    with recorded(path, task, arguments, ui) as (cluster, _):
+        yield cluster, Keyring(cluster.pki.ca_key, ui.password)
 
 
 @contextmanager
 def recorded(
-    path: Path, task: str, arguments: Mapping[str, object], ways: Ways
+    path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
 ) -> Iterator[tuple[ClusterSpec, Journal]]:
     """Work with what an inventory says, and write into its journal; no host is asked."""
     cluster = reader.load(path)
-    with _run(cluster, task, arguments, ways) as journal:
+    with _run(cluster, task, arguments, ui) as journal:
         yield cluster, journal
 
 
-def addressed(cluster: ClusterSpec, path: Path, ways: Ways) -> ClusterSpec:
+def addressed(cluster: ClusterSpec, path: Path, ui: UserInterface) -> ClusterSpec:
     """Fill in the addresses that only the hosts know; where all are known, none is asked."""
     if all(node.address for node in cluster.nodes):
         return cluster
-    with session(path, "read addresses", ways=ways) as opened:
+    with session(path, "read addresses", ui=ui) as opened:
         return opened.cluster

@@ -55,7 +55,7 @@ def writing(path: Path) -> Iterator[BufferedRandom]:
 
 
 @contextmanager
-def told(what: str, way: str = "") -> Iterator[None]:
+def explain_errors(what: str, way: str = "") -> Iterator[None]:
     """Say of a place that gives an error what was tried there; Refused where it does not allow it."""
     try:
         yield
@@ -64,7 +64,7 @@ def told(what: str, way: str = "") -> Iterator[None]:
         raise kind(f"{what}: {error.strerror or error}", way) from error
 
 
-def taking(file: BufferedRandom, path: Path, sent: Callable[[int], None]) -> Callable[[bytes], None]:
+def piece_writer(file: BufferedRandom, path: Path, sent: Callable[[int], None]) -> Callable[[bytes], None]:
     """Return what writes a piece; an error of this disk is told as one, wherever the piece comes from."""
 
     def take(piece: bytes) -> None:

@@ -18,12 +18,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
 
 from ..desired.inventory.encoding import whole
-from ..desired.inventory.places import Place
+from ..desired.inventory.places import StoreAddress
 from ..errors import Failed, Problem, UsageError
 from ..installed import adding
 from ..remote.fleet import Fleet
-from .atomic_file import taken, taking, writing
-from .cloud_errors import CREDENTIALS, Missing, told, wants_sums
+from .atomic_file import piece_writer, taken, writing
+from .cloud_errors import CREDENTIALS, Missing, describe, wants_sums
 from .credentials import options
 from .store import Sent, listed
 
@@ -52,7 +52,7 @@ class Bucket:
     """Objects below a prefix; see `Store`. Safe to use from several threads."""
 
     url: str
-    place: Place
+    place: StoreAddress
     patience: timedelta = PATIENCE
     made: bool = field(default=False, init=False)
     summing: bool = field(default=False, init=False)
@@ -100,7 +100,7 @@ class Bucket:
         if found is None:
             raise Failed(f"{self.url}: {name} is not there")
         with writing(into) as file:
-            self._read(name, found["size"], taking(file, into, sent))
+            self._read(name, found["size"], piece_writer(file, into, sent))
 
     def remove(self, name: str) -> None:
         """Delete an object; see `Store.remove`."""
@@ -195,7 +195,7 @@ class Bucket:
 
         found = (fleet or Fleet({})).spread({"": ask}, lambda each: each())[""]
         if isinstance(found, BaseError | OSError):
-            raise told(f"{self.url}: {what}", found) from found
+            raise describe(f"{self.url}: {what}", found) from found
         if isinstance(found, Exception):
             raise found
         return found

@@ -27,7 +27,7 @@ def wants_sums(error: Exception) -> bool:
     return _SUMS.search(str(error)) is not None
 
 
-def told(what: str, error: Exception) -> Problem:
+def describe(what: str, error: Exception) -> Problem:
     """Put into a sentence what the library says in a page."""
     from obstore.exceptions import PermissionDeniedError, UnauthenticatedError
 

@@ -11,7 +11,7 @@ import os
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from ..desired.inventory.places import Place
+from ..desired.inventory.places import StoreAddress
 from ..errors import UsageError
 
 _AMAZON = (
@@ -42,7 +42,7 @@ _ELSEWHERE = {"gs": ("base_url", "GOOGLE_BASE_URL"), "az": ("endpoint", "AZURE_S
 _GOOGLE_FILE = ".config/gcloud/application_default_credentials.json"
 
 
-def options(place: Place, environ: Mapping[str, str] = os.environ) -> dict[str, str]:
+def options(place: StoreAddress, environ: Mapping[str, str] = os.environ) -> dict[str, str]:
     """Return what the library does not find by itself; UsageError at once if there are no credentials."""
     home = Path(environ.get("HOME") or "~").expanduser()
     if place.kind == "s3":
@@ -62,7 +62,7 @@ def options(place: Place, environ: Mapping[str, str] = os.environ) -> dict[str, 
     return {name: environ[variable]} if environ.get(variable) else {}
 
 
-def _amazon(place: Place, environ: Mapping[str, str], home: Path) -> dict[str, str]:
+def _amazon(place: StoreAddress, environ: Mapping[str, str], home: Path) -> dict[str, str]:
     """Read the profile of `aws configure`; what the environment says, and then the address, wins over it."""
     profile = environ.get("AWS_PROFILE") or "default"
     section = profile if profile == "default" else f"profile {profile}"
@@ -108,5 +108,5 @@ def _any(names: Iterable[str], environ: Mapping[str, str]) -> bool:
     return any(environ.get(name) for name in names)
 
 
-def _nobody(place: Place, way: str) -> UsageError:
+def _nobody(place: StoreAddress, way: str) -> UsageError:
     return UsageError(f"{place.kind}://{place.host}: there are no credentials for it", way)

@@ -22,7 +22,7 @@ from .. import scripts, untrusted
 from ..desired.host.hostspec import OWN
 from ..errors import CommandFailed, Failed
 from ..observed import etcdctl
-from ..plan.steps.restore import MARGIN, patience
+from ..plan.steps.restore import MARGIN, restore_timeout
 from ..plan.steps.snapshot import said
 from ..remote.host import Command, Host
 from ..secret import Secret
@@ -67,7 +67,7 @@ class Restored:
     seconds: float
 
 
-def here(
+def drill_locally(
     programs: Path, files: Mapping[str, bytes | Secret], snapshot: Path, place: Path, compact: int = 0
 ) -> Restored:
     """Restore on this computer, in a `place` that all runs share, with the certificates in `files`."""
@@ -93,7 +93,7 @@ def _run(words: Sequence[str]) -> tuple[int, str, str]:
     return run.returncode, out.decode("utf-8", "replace"), err.decode("utf-8", "replace")
 
 
-def there(
+def drill_on_node(
     host: Host,
     programs: str,
     pki: str,
@@ -110,7 +110,7 @@ def there(
             scripts.load("backups/drill"),
             values,
             about="restore the snapshot in a place of its own",
-            timeout=patience(need),
+            timeout=restore_timeout(need),
         )
         try:
             answer = host.run(command, file, sent=sent)
@@ -148,7 +148,7 @@ def _explained(where: str, snapshot: Path, code: int, stderr: str) -> Failed:
     )
 
 
-def held(host: Host, etcdctl: tuple[str, ...], revision: int, *, hashed: bool) -> Content:
+def content_at(host: Host, etcdctl: tuple[str, ...], revision: int, *, hashed: bool) -> Content:
     """Ask a member what it holds at a revision; its hash is 0 where none is wanted: it takes no write meanwhile.
 
     Compacted where it has compacted that revision; CommandFailed where it has not reached it.

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from ..errors import Failed
 from ..pki import disk
-from .atomic_file import PIECE, failed, sweep, taken, taking, told, writing
+from .atomic_file import PIECE, explain_errors, failed, piece_writer, sweep, taken, writing
 from .store import Sent, listed
 
 _READING = os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK
@@ -32,7 +32,7 @@ class Folder:
         """List the files; where there is no folder yet, there are none. What it lies in has to be there."""
         if not self.path.parent.is_dir():
             raise Failed(f"{self.url}: {self.path.parent} is not there", "is it a disk that is not mounted?")
-        with told(f"{self.url}: cannot be listed", "see that it is a folder, and yours"):
+        with explain_errors(f"{self.url}: cannot be listed", "see that it is a folder, and yours"):
             entries = list(os.scandir(self.path)) if self.path.exists() else []
             regular = [each for each in entries if each.is_file(follow_symlinks=False)]
             return listed({each.name: each.stat(follow_symlinks=False).st_size for each in regular})
@@ -60,15 +60,15 @@ class Folder:
 
     def get(self, name: str, into: Path, sent: Sent) -> None:
         """Copy a file out; see `Store.get`."""
-        with writing(into) as file, told(f"{self.url}: {name} cannot be read"):
-            take = taking(file, into, sent)
+        with writing(into) as file, explain_errors(f"{self.url}: {name} cannot be read"):
+            take = piece_writer(file, into, sent)
             with os.fdopen(os.open(self.path / name, _READING), "rb") as origin:
                 while piece := origin.read(PIECE):
                     take(piece)
 
     def remove(self, name: str) -> None:
         """Delete a file; see `Store.remove`."""
-        with told(f"{self.url}: {name} cannot be deleted", "see whose the folder is"):
+        with explain_errors(f"{self.url}: {name} cannot be deleted", "see whose the folder is"):
             (self.path / name).unlink(missing_ok=True)
             disk.sync(self.path)
 

@@ -9,7 +9,7 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-from ..acquire import at_hand
+from ..acquire import cached
 from ..desired.host.hostspec import programs
 from ..desired.inventory.model import ReleaseSpec, Version
 from ..errors import Failed
@@ -26,7 +26,7 @@ def local(release: ReleaseSpec, version: Version, cache: Path) -> Path | None:
     arch = ARCHITECTURES.get(platform.machine())
     if sys.platform != "linux" or arch is None:
         return None
-    archive = at_hand(release, version, arch, cache)
+    archive = cached(release, version, arch, cache)
     if archive is None:
         return None
     folder = cache / "programs" / archive.sha256[:16]

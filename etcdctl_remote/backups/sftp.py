@@ -17,11 +17,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, TypeVar
 
 from ..desired.inventory.model import SshSpec
-from ..desired.inventory.places import Place
+from ..desired.inventory.places import StoreAddress
 from ..errors import Failed, HostKeyRefused, LoginFailed, Unreachable
 from ..remote.ssh_config import route
 from ..secret import Secret
-from .atomic_file import PART, PIECE, is_abandoned, taken, taking, told, writing
+from .atomic_file import PART, PIECE, explain_errors, is_abandoned, piece_writer, taken, writing
 from .store import Sent, listed
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ class SftpFolder:
     """A folder on a server; see `Store`. One that is missing is made, but not what it lies in."""
 
     url: str
-    place: Place
+    place: StoreAddress
     ask: Callable[[str], Secret] | None = None
     """Asks for the passphrase of a key."""
     pauses: tuple[float, ...] = PAUSES
@@ -76,7 +76,7 @@ class SftpFolder:
     def get(self, name: str, into: Path, sent: Sent) -> None:
         """Fetch a file; see `Store.get`. After a cut it goes on where it was."""
         with writing(into) as file, self._told(f"{name} cannot be fetched"):
-            take, path = taking(file, into, sent), posixpath.join(self.folder, name)
+            take, path = piece_writer(file, into, sent), posixpath.join(self.folder, name)
             self._persisting(lambda server: server.read(path, file.tell(), take), file.tell)
 
     def remove(self, name: str) -> None:
@@ -152,7 +152,7 @@ class SftpFolder:
         """Return the connection, or make one; it ends with the program."""
         from ..remote.jump_hosts import Gateways, open_route
         from ..remote.login import Keyring
-        from ..remote.wire import Patience
+        from ..remote.wire import Timeouts
 
         with self._lock:
             if self._link is None or not self._link.alive:
@@ -160,13 +160,15 @@ class SftpFolder:
                 if self._keyring is None:
                     self._keyring = Keyring(lambda path: ask(f"passphrase of {path}")) if ask else Keyring()
                 way = route(SshSpec(self.place.user, self.place.port), self.place.host)
-                gateways = Gateways(self._keyring, Patience())
+                gateways = Gateways(self._keyring, Timeouts())
                 self._link = open_route(way, self.place.host, gateways, gateways.patience)
             return self._link
 
     def _told(self, what: str) -> AbstractContextManager[None]:
         """Say where the server refuses something, and what."""
-        return told(f"{self.url}: {what}", "see that the folder there is yours, and that its disk has room")
+        return explain_errors(
+            f"{self.url}: {what}", "see that the folder there is yours, and that its disk has room"
+        )
 
 
 @dataclass

@@ -8,7 +8,7 @@ from datetime import datetime
 
 from ..backups.manifest import Manifest
 from ..backups.retention import ALWAYS, Verdict
-from ..operations.backups.list import Place, Report
+from ..operations.backups.list import Report, StoreListing
 from ..operations.backups.prune import Pruned
 from ..quantities import age, size
 from .style import Paint
@@ -31,7 +31,7 @@ class BackupsView:
         places = [place for place in self.report.places if place.going or not self.going]
         return "\n\n".join(self._place(place).text(paint, width) for place in places)
 
-    def _place(self, place: Place) -> Table:
+    def _place(self, place: StoreListing) -> Table:
         now = self.report.taken
         shown = [each for each in place.verdicts if not (self.going and each.why)]
         rows = tuple((*_facts(each, now), "" if self.going else _kept(each)) for each in shown)
@@ -67,7 +67,7 @@ def _drilled(found: Manifest) -> Cell:
     return Cell("no", "yellow")
 
 
-def _said(report: Report, place: Place) -> Iterator[Cell]:
+def _said(report: Report, place: StoreListing) -> Iterator[Cell]:
     """Say what does not count as a backup, and how a place stands to the policy."""
     if place.problem:
         yield Cell(place.problem.message, "red")
@@ -82,7 +82,7 @@ def _said(report: Report, place: Place) -> Iterator[Cell]:
     yield Cell(verdict(report, place), "red" if report.late(place) else "green")
 
 
-def _doubted(place: Place) -> str:
+def _doubted(place: StoreListing) -> str:
     """Name the newest of those of which nothing proves who made them."""
     names = sorted(place.listing.doubts, reverse=True)
     more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
@@ -93,7 +93,7 @@ def _doubted(place: Place) -> str:
     return f"does not count: {told}{'; while it is the newest, `latest` refuses to choose' * bool(newer)}"
 
 
-def verdict(report: Report, place: Place) -> str:
+def verdict(report: Report, place: StoreListing) -> str:
     """Hold a place against the policy, in a sentence."""
     if place.problem:
         return "cannot be read"
@@ -125,7 +125,7 @@ def document(report: Report) -> dict[str, object]:
     }
 
 
-def _document(verdict: Verdict, place: Place) -> dict[str, object]:
+def _document(verdict: Verdict, place: StoreListing) -> dict[str, object]:
     found = verdict.manifest
     return {
         "name": found.name,

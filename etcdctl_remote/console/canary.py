@@ -12,7 +12,7 @@ CRASHED = 5.0
 after five. What is shorter may be a busy computer's own."""
 
 
-def told(report: Report, stopped: Collection[str]) -> str:
+def summary(report: Report, stopped: Collection[str]) -> str:
     """Say what applications saw, as one line; `stopped` are the nodes whose etcd a step stopped."""
     if not report.acknowledged:
         return f"canary: none: {report.why}"

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 
-from ..secret import veiled
+from ..secret import redacted
 
 _ESCAPES = re.compile(
     r"\x1b\[[0-?]*[ -/]*[@-~]"  # CSI: colours, cursor
@@ -34,4 +34,4 @@ def escaped(document: str) -> str:
 
 def one_line(text: str) -> str:
     """Clean, and fold into a single line, without the logins in it."""
-    return veiled(" ".join(clean(text).split()))
+    return redacted(" ".join(clean(text).split()))

@@ -16,13 +16,13 @@ from dataclasses import dataclass, field
 from typing import Literal, Protocol, TextIO
 
 from ..errors import Failed
-from ..outlet import READER_GONE, abandon, told
-from ..secret import veiled, veiled_all
+from ..secret import redacted, redacted_all
+from ..std_streams import READER_GONE, abandon, describe
 from .clean import clean, escaped
 from .style import Paint, columns, is_terminal, painter
 
 
-class Shown(Protocol):
+class Renderable(Protocol):
     """Something that renders itself for a terminal or for a file."""
 
     def text(self, paint: Paint, width: int | None) -> str: ...
@@ -70,15 +70,15 @@ class Output:
         """Write a warning."""
         self.note(f"warning: {line}", "yellow")
 
-    def show(self, what: str | Shown) -> None:
+    def show(self, what: str | Renderable) -> None:
         """Render something as part of the result, without a document of its own."""
         self._write(self._results, self._render(what, self._results))
 
-    def inform(self, what: str | Shown) -> None:
+    def inform(self, what: str | Renderable) -> None:
         """Render something for the person who watches: a plan before the question."""
         self._write(self.stderr, self._render(what, self.stderr))
 
-    def result(self, what: str | Shown, document: object) -> None:
+    def result(self, what: str | Renderable, document: object) -> None:
         """Write the task's result: the text, or with JSON the document.
 
         There is only ever one document: what comes after it is shown as text beside it.
@@ -87,16 +87,16 @@ class Output:
             self.show(what)
             return
         self.documented = True
-        self._put(self.stdout, escaped(json.dumps(veiled_all(document), indent=2, ensure_ascii=False)))
+        self._put(self.stdout, escaped(json.dumps(redacted_all(document), indent=2, ensure_ascii=False)))
 
-    def _render(self, what: str | Shown, stream: TextIO) -> str:
+    def _render(self, what: str | Renderable, stream: TextIO) -> str:
         if isinstance(what, str):
             return clean(what)
         return what.text(painter(stream, self.environ), columns(stream, self.environ))
 
     def _write(self, stream: TextIO, text: str) -> None:
         if text:
-            self._put(stream, veiled(text))
+            self._put(stream, redacted(text))
 
     def _put(self, stream: TextIO, text: str) -> None:
         """Write what has no logins in it."""
@@ -126,7 +126,7 @@ def _write_result(stream: TextIO, text: str) -> None:
         raise SystemExit(READER_GONE) from None
     except OSError as error:
         abandon(stream)
-        raise Failed(told(error)) from error
+        raise Failed(describe(error)) from error
 
 
 def _write_line(stream: TextIO, text: str) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from ..backups.on_nodes import OnNode
-from ..operations.backups.schedule import LATE, Shown, told
+from ..operations.backups.schedule import LATE, ScheduleReport, told
 from ..quantities import age, size
 from .tables import Cell, Table
 
@@ -14,7 +14,7 @@ SHOWN = 3
 """Of how many manifests that cannot be right each is named: whoever owns the folder there may lay any number."""
 
 
-def schedule_table(found: Shown) -> Table:
+def schedule_table(found: ScheduleReport) -> Table:
     """Show a row a node, and whether the newest backup is young enough."""
     rows = tuple(_row(node) for node in found.kept.values())
     before = (
@@ -31,14 +31,14 @@ def schedule_table(found: Shown) -> Table:
     )
 
 
-def _passed(found: Shown) -> Iterator[Cell]:
+def _passed(found: ScheduleReport) -> Iterator[Cell]:
     """Name the newest manifests on each node that were passed over."""
     for node in found.kept.values():
         for each in sorted(node.passed)[-SHOWN:]:
             yield Cell(f"{node.node}: passed over: {each}", "yellow")
 
 
-def _old(found: Shown) -> Iterator[Cell]:
+def _old(found: ScheduleReport) -> Iterator[Cell]:
     if old := [node.node for node in found.kept.values() if not node.current]:
         yield Cell(
             f"{', '.join(old)}: the script there is not the one of this release, and some backups may be left out until it "
@@ -62,7 +62,7 @@ def _row(node: OnNode) -> tuple[Cell | str, ...]:
     )
 
 
-def _verdict(found: Shown) -> Cell:
+def _verdict(found: ScheduleReport) -> Cell:
     if found.schedule is None:
         return Cell("no node takes backups on its own: `backup.schedule`", "red")
     if found.newest is None:
@@ -79,7 +79,7 @@ def _stamp(at: datetime | None) -> str:
     return f"{at:%Y-%m-%dT%H:%M:%SZ}" if at else "-"
 
 
-def schedule_document(found: Shown) -> dict[str, object]:
+def schedule_document(found: ScheduleReport) -> dict[str, object]:
     """Put all of it into one document; sizes in bytes."""
     wish = found.schedule
     return {

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
-from ..operations.status.gate import Asked
-from ..plan.board import Standing
+from ..operations.status.gate import GateAnswer
+from ..plan.quorum_view import MemberView
 from .tables import Cell, Table
 
 HEADINGS = ("MEMBER", "KIND", "COUNTS", "WHY NOT")
 
 
-def verdict_table(asked: Asked) -> Table:
+def verdict_table(asked: GateAnswer) -> Table:
     """Show who counts for what would be left, then the answer and its reasons."""
     rows = tuple(
         (
@@ -25,16 +25,16 @@ def verdict_table(asked: Asked) -> Table:
     return Table(HEADINGS, rows, after=tuple(_answer(asked)))
 
 
-def _kind(member: Standing) -> str:
+def _kind(member: MemberView) -> str:
     return "voter" if member.voter else "learner"
 
 
-def _why(member: Standing) -> str:
+def _why(member: MemberView) -> str:
     cut = f"no link to {', '.join(sorted(member.cut))}" if member.cut else ""
     return "; ".join(filter(None, (member.why, cut)))
 
 
-def _answer(asked: Asked) -> list[Cell]:
+def _answer(asked: GateAnswer) -> list[Cell]:
     what = f"{asked.act} {', '.join(asked.nodes)}"
     if asked.verdict.refusals:
         return [Cell(f"no: {what}", "red"), *(Cell(f"→ {line}", "red") for line in asked.verdict.refusals)]
@@ -44,7 +44,7 @@ def _answer(asked: Asked) -> list[Cell]:
     return [Cell(f"yes: {what}", "green"), *said]
 
 
-def verdict_document(asked: Asked) -> dict[str, Any]:
+def verdict_document(asked: GateAnswer) -> dict[str, Any]:
     """Return the same for a script."""
     members = [
         {

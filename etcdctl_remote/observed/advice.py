@@ -10,13 +10,13 @@ from .alarms import standing
 from .clusters import others
 from .data_loss import (
     BLANK,
-    bare,
-    enough,
+    advise_start_or_replace,
     majority_readdressed,
     moved,
+    never_deployed,
+    quorum_has_data,
     silent,
     unowned_data,
-    way_out,
 )
 from .diagnosis import Diagnosis, Fault, diagnose
 from .quota import NEARLY, quota_of
@@ -100,16 +100,16 @@ def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[st
             f"{cluster.paths.data} on {' '.join(strays)} holds the data of an etcd, and nothing there says whose: it "
             "may be all that is left of it, so leave it as it is, and name other hosts in `nodes` for a new cluster"
         )
-    elif now.hosts and len(bare(now)) == len(now.hosts):
-        yield f"etcd is not installed on {' '.join(bare(now))}: `deploy`"
+    elif now.hosts and len(never_deployed(now)) == len(now.hosts):
+        yield f"etcd is not installed on {' '.join(never_deployed(now))}: `deploy`"
     elif not now.hosts:
         yield "no host can be looked at, so nothing is known of the cluster"
     elif not endpoints(now):
-        yield f"no member answers: {way_out(cluster, now)}; `logs` shows what etcd said last"
+        yield f"no member answers: {advise_start_or_replace(cluster, now)}; `logs` shows what etcd said last"
     elif not any(endpoint.leader for endpoint in endpoints(now).values()):
         way = "a majority of the voters must run and reach each other on the peer port"
-        wait = enough(cluster, now) and not majority_readdressed(cluster, now)
-        yield f"there is no leader: {way if wait else way_out(cluster, now)}"
+        wait = quorum_has_data(cluster, now) and not majority_readdressed(cluster, now)
+        yield f"there is no leader: {way if wait else advise_start_or_replace(cluster, now)}"
     else:
         yield "no member answers a linearizable read: writes have stopped until a majority is back"
 
@@ -118,7 +118,7 @@ def _denied(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
     if now.denied:
         yield (
             f"etcd's auth denies us {', '.join(now.denied)}: versions, sizes and lag cannot be seen, and `deploy` "
-            f"restarts nobody until it can; {auth.way_out(now.denied, cluster.paths.etcdctl)}"
+            f"restarts nobody until it can; {auth.advise_users(now.denied, cluster.paths.etcdctl)}"
         )
 
 

@@ -24,7 +24,7 @@ def denial(node: str, host: HostState) -> str:
     return f"{told}; a read through it failed: {failed}" if failed else told
 
 
-def way_out(nodes: Iterable[str], etcdctl: str) -> str:
+def advise_users(nodes: Iterable[str], etcdctl: str) -> str:
     """Say which commands make the users that are missing; root's password is asked for, not written.
 
     `etcdctl` is where it is on the nodes: our wrapper lies beside it.

@@ -14,7 +14,7 @@ from . import wal
 from .state import Data
 
 
-def holding(lines: Sequence[str]) -> tuple[Data, Data]:
+def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
     """Say what the data directory and the log's own directory hold; the latter is absent if there is none."""
     data, *apart = [_word(line) for line in lines if " " not in line] or [Data.UNKNOWN]
     said = dict(line.split(" ", 1) for line in lines if " " in line)
@@ -30,10 +30,10 @@ def holding(lines: Sequence[str]) -> tuple[Data, Data]:
     return Data.NO_LOG, Data.NO_LOG if apart and "log" in said else log_dir
 
 
-def whose(lines: Sequence[str]) -> tuple[int, int] | None:
+def log_ids(lines: Sequence[str]) -> tuple[int, int] | None:
     """Read which cluster and which member a log is of; None where the host's own files say it, or nothing does."""
     said = dict(line.split(" ", 1) for line in lines if " " in line)
-    return wal.whose(_bytes(said.get("begins", "")))
+    return wal.read_ids(_bytes(said.get("begins", "")))
 
 
 def _word(word: str) -> Data:

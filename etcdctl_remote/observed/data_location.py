@@ -11,12 +11,12 @@ from dataclasses import dataclass
 
 from .. import untrusted
 from ..desired.inventory import words
-from .data_directory import holding, whose
+from .data_directory import log_ids, read_contents
 from .state import Data, HostState, WrongDataDir
 
 
 @dataclass(frozen=True)
-class Place:
+class DataLocation:
     """One place, and what it holds."""
 
     data: str
@@ -31,19 +31,21 @@ class Place:
         return whole and (marked is None or self.ids is None or self.ids == marked)
 
 
-def places(said: Mapping[str, Sequence[str]]) -> tuple[Place, ...]:
+def places(said: Mapping[str, Sequence[str]]) -> tuple[DataLocation, ...]:
     """Read what the shell saw."""
     return tuple(_place(lines) for name, lines in said.items() if name.startswith("place "))
 
 
-def _place(lines: Sequence[str]) -> Place:
+def _place(lines: Sequence[str]) -> DataLocation:
     named = dict(line.split("=", 1) for line in lines[:2] if "=" in line)
-    return Place(named.get("data", ""), named.get("wal", ""), holding(lines[2:]), whose(lines[2:]))
+    return DataLocation(
+        named.get("data", ""), named.get("wal", ""), read_contents(lines[2:]), log_ids(lines[2:])
+    )
 
 
 def found(
-    seen: Sequence[Place], marked: tuple[int, int] | None, by: str
-) -> tuple[Place | None, WrongDataDir | None]:
+    seen: Sequence[DataLocation], marked: tuple[int, int] | None, by: str
+) -> tuple[DataLocation | None, WrongDataDir | None]:
     """Return where the member's data is, and where etcd is sent instead; nothing if it is sent there, or has none."""
     if not seen or seen[0].member(marked):
         return None, None
@@ -54,7 +56,7 @@ def found(
     return place, WrongDataDir(sent or "no directory", untrusted.clean(by))
 
 
-def former(seen: Sequence[Place], marked: tuple[int, int] | None) -> tuple[str, ...]:
+def former(seen: Sequence[DataLocation], marked: tuple[int, int] | None) -> tuple[str, ...]:
     """Name the directories with an older state of the member that has gone on where etcd was sent."""
     if not seen or not seen[0].member(marked):
         return ()
@@ -71,14 +73,14 @@ def former(seen: Sequence[Place], marked: tuple[int, int] | None) -> tuple[str, 
     )
 
 
-def strayed(host: HostState) -> str:
+def other_data_dir(host: HostState) -> str:
     """Return the directory that a process says it has its data in, if its unit would have it elsewhere."""
     flags = dict(flag.split("=", 1) for flag in host.unit.flags or () if "=" in flag)
     runs = flags.get("--data-dir", "").rstrip("/")
     return runs if host.told and runs and runs != host.told.data else ""
 
 
-def _usable(place: Place) -> bool:
+def _usable(place: DataLocation) -> bool:
     try:
         return all(words.remote_path(path) == path for path in (place.data, place.wal) if path)
     except ValueError:

@@ -92,7 +92,7 @@ def joining(host: HostState | None) -> str:
     return "replace-node" if host and (host.data is Data.MEMBER or host.marker) else "add-node"
 
 
-def bare(now: ClusterState) -> tuple[str, ...]:
+def never_deployed(now: ClusterState) -> tuple[str, ...]:
     """Name the hosts where no etcd is installed, and none ever was a member."""
     return tuple(
         name
@@ -133,7 +133,8 @@ def silence(now: ClusterState, node: str) -> str:
     """
     host = now.hosts[node]
     if host.missing:
-        return f"runs and cannot be asked: {short(host)}; do not restart it, it would not come back: {put_back(host)}"
+        missing = missing_parts(host)
+        return f"runs and cannot be asked: {missing}; do not restart it, it would not come back: {put_back(host)}"
     if room := full(host):
         return f"runs and does not serve: {room}"
     why = host.endpoint_error or host.members_error or f"etcd gives no answer ({host.unit.active})"
@@ -165,10 +166,10 @@ def put_back(host: HostState) -> str:
 
 def lacking(host: HostState) -> str:
     """Say both."""
-    return f"{short(host)}; {put_back(host)}"
+    return f"{missing_parts(host)}; {put_back(host)}"
 
 
-def short(host: HostState) -> str:
+def missing_parts(host: HostState) -> str:
     """Say what an installed etcd lacks to start, or for us to ask it."""
     if host.astray and host.told:
         place = " and ".join(filter(None, (host.told.data, host.told.wal)))
@@ -179,7 +180,7 @@ def short(host: HostState) -> str:
     return f"{', '.join(host.missing[:2])}{more} {'is' if len(host.missing) == 1 else 'are'} gone"
 
 
-def enough(cluster: ClusterSpec, now: ClusterState) -> bool:
+def quorum_has_data(cluster: ClusterSpec, now: ClusterState) -> bool:
     """Whether as many members as a quorum takes are seen to have their data."""
     return _alive(cluster, now) >= quorum(now.size(len(cluster.nodes)))
 
@@ -218,7 +219,7 @@ def majority_readdressed(cluster: ClusterSpec, now: ClusterState) -> bool:
     return not now.has_quorum and len(alive) - len(away) < quorum(size) <= len(alive)
 
 
-def way_back(cluster: ClusterSpec, now: ClusterState) -> str:
+def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
     """Say which task brings back members that are down."""
     if waiting := [way for host in now.hosts.values() if (way := unmounted(host))]:
         return waiting[0]
@@ -245,21 +246,21 @@ def way_back(cluster: ClusterSpec, now: ClusterState) -> str:
         if alive + len(now.unreachable) < quorum(size):
             task = f"`recover --confirm {cluster.name}`"
         return f"make {' '.join(sorted(now.unreachable))} reachable, then {task}"
-    return rescue(cluster, now)
+    return advise_recovery(cluster, now)
 
 
-def way_out(cluster: ClusterSpec, now: ClusterState) -> str:
+def advise_start_or_replace(cluster: ClusterSpec, now: ClusterState) -> str:
     """Say the same, and what to do where a host that it takes never comes back."""
-    way = way_back(cluster, now)
-    if enough(cluster, now) or not now.unreachable:
+    way = advise_start(cluster, now)
+    if quorum_has_data(cluster, now) or not now.unreachable:
         return way
-    return f"{way}; if a host is lost for good, {INSTEAD}, then {rescue(cluster, now)}"
+    return f"{way}; if a host is lost for good, {INSTEAD}, then {advise_recovery(cluster, now)}"
 
 
 INSTEAD = "put a blank machine at its address, or take it out of the inventory"
 
 
-def rescue(cluster: ClusterSpec, now: ClusterState) -> str:
+def advise_recovery(cluster: ClusterSpec, now: ClusterState) -> str:
     """Say which task brings a cluster back whose quorum is lost for good."""
     if any(host.data is Data.MEMBER for host in now.hosts.values()):
         return f"`recover --confirm {cluster.name}`: it takes what the members that are left still have"

@@ -14,7 +14,7 @@ from ..remote.host import Command, Host
 
 
 @dataclass(frozen=True)
-class Beside:
+class DatabaseCopies:
     """What a host tells, in bytes."""
 
     free: int
@@ -23,7 +23,7 @@ class Beside:
     """In copies that are left over."""
 
 
-def look(host: Host, data: str) -> Beside:
+def look(host: Host, data: str) -> DatabaseCopies:
     """Ask a host; Failed if it does not tell."""
     text = host.run(
         Command(scripts.load("data/defrag_room"), (data,), about=f"look for room in {data}", writes=False)
@@ -35,4 +35,4 @@ def look(host: Host, data: str) -> Beside:
             f"{host.name}: it does not tell how much room {data}/member/snap has: {text[:200]!r}",
             f"is it still there? `sudo ls -l {data}/member` on {host.name}, and `status`",
         ) from error
-    return Beside(free, sum(left))
+    return DatabaseCopies(free, sum(left))

@@ -11,7 +11,7 @@ from ..desired.inventory.model import ClusterSpec
 from . import data_loss, matching
 from .clusters import another
 from .disk import full, unmounted
-from .replacement import places
+from .replacement import vacancies
 from .rows import StatusRow, rows
 from .state import ClusterState, Data, HostState, Member
 
@@ -89,17 +89,15 @@ def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
         elif not host.unit.running:
             way = f"it must be replaced, never started: `replace-node --name {host.node}`"
             if not (now.has_quorum or now.denied):
-                way = (
-                    f"it must never be started; get the quorum back first: {data_loss.way_back(cluster, now)}"
-                )
+                way = f"it must never be started; get the quorum back first: {data_loss.advise_start(cluster, now)}"
             mount = "if its disk is only not mounted, mount it, then `start`"
             yield row, f"{host.node} was a member, but {what}: its data is gone, so {way}; {mount}"
 
 
 def _membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     """A new node that can take a lost member's place comes first: one replacement settles both."""
-    paired = {name: str(place) for place in places(cluster, now, seen) for name in (place.lost, place.new)}
-    names = {row: row.node or matching.called(cluster, now, row.id or 0) for row in seen}
+    paired = {name: str(place) for place in vacancies(cluster, now, seen) for name in (place.lost, place.new)}
+    names = {row: row.node or matching.name_argument(cluster, now, row.id or 0) for row in seen}
     yield from ((row, paired[name]) for row, name in names.items() if name in paired)
     for row, name in names.items():
         if name in paired:
@@ -139,13 +137,16 @@ def _identity(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]
             node, host = cluster.node(row.node), now.hosts.get(row.node)
             name = host.marker.name if host and host.marker else member.name
             if name not in ("", node.name):
-                yield row, f"it is the member {name}: {matching.name_back(cluster, node.name, name)}"
+                yield row, f"it is the member {name}: {matching.advise_name(cluster, node.name, name)}"
             elif (wanted := matching.peer_url(cluster, node)) not in ("", *member.peer_urls):
-                yield row, f"the inventory gives it {wanted}: {matching.way_back(cluster, node, member)}"
+                yield (
+                    row,
+                    f"the inventory gives it {wanted}: {matching.advise_peer_url(cluster, node, member)}",
+                )
 
 
 def _down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
-    replaced = {place.lost for place in places(cluster, now, seen)}
+    replaced = {place.lost for place in vacancies(cluster, now, seen)}
     for row in seen:
         if row.role == "unreachable":
             way = now.ways_out.get(row.node or "")
@@ -160,7 +161,7 @@ def _down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) ->
 
 def _ailing(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostState) -> str:
     """Say why a member on a host that was seen does not serve, or would not start again; empty if neither."""
-    name, way = host.node, data_loss.way_back(cluster, now)
+    name, way = host.node, data_loss.advise_start(cluster, now)
     silent = name in data_loss.silent(now)
     if silent and (now.has_quorum or host.missing or (row.down and way == data_loss.CHECK)):
         return f"{name} {data_loss.silence(now, name)}"
@@ -168,7 +169,7 @@ def _ailing(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostS
         return f"{name} serves, and would not start again: {data_loss.lacking(host)}" if host.astray else ""
     if lacking := _lacking(now, host):
         return f"{name} {lacking}"
-    if name in (blank := data_loss.bare(now)):
+    if name in (blank := data_loss.never_deployed(now)):
         first = f"get the quorum back first: {way}" if now.formed else "`deploy`"
         return f"etcd is not installed on {name}: {first}" if len(blank) < len(now.hosts) else ""
     state = "runs and does not serve" if silent else "is down"

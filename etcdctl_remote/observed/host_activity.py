@@ -21,7 +21,7 @@ _ENDINGS = re.compile(r"\b((?:soft-)?reboot|halt|poweroff|kexec|shutdown)\.targe
 
 
 @dataclass(frozen=True)
-class Around:
+class HostActivity:
     """What `HostState` has of it; see there."""
 
     booted: float | None = None
@@ -31,7 +31,7 @@ class Around:
     systemd: int = 0
 
 
-def around(lines: Iterable[str]) -> Around:
+def read_activity(lines: Iterable[str]) -> HostActivity:
     """Read what the shell saw; what cannot be read is unknown."""
     said: dict[str, list[str]] = {}
     for line in lines:
@@ -40,7 +40,7 @@ def around(lines: Iterable[str]) -> Around:
     halting, packaging = untrusted.line(_halting(said)), untrusted.line("; ".join(_holders(said)))
     release = re.match(r"[0-9]{1,4}", _first(said, "Version"))
     up = _seconds(_first(said, "uptime"))
-    return Around(_booted(said), halting, packaging, up, int(release[0]) if release else 0)
+    return HostActivity(_booted(said), halting, packaging, up, int(release[0]) if release else 0)
 
 
 def since(lines: Iterable[str], start: str) -> float | None:

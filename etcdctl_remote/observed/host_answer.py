@@ -17,11 +17,11 @@ from .. import untrusted
 from ..desired.host import identity
 from ..desired.inventory import words
 from . import etcdctl
-from .data_directory import holding, whose
-from .data_location import Place, former, found, places
+from .data_directory import log_ids, read_contents
+from .data_location import DataLocation, former, found, places
 from .disk import disk, mounts
 from .foreign import foreign
-from .host_activity import around, since
+from .host_activity import read_activity, since
 from .state import HostState, Marker, PathState, UnitConfig, UnitState
 
 T = TypeVar("T")
@@ -34,14 +34,14 @@ def parse(node: str, output: str) -> HostState:
     """
     said = sections(output)
     host = said.get("host", [])
-    data, wal = holding(said.get("data", []))
-    written_by, marker = whose(said.get("data", [])), _marker("\n".join(said.get("marker", [])))
+    data, wal = read_contents(said.get("data", []))
+    written_by, marker = log_ids(said.get("data", [])), _marker("\n".join(said.get("marker", [])))
     by = next((line[3:] for line in said.get("told", []) if line.startswith("by=")), "")
     marked = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
     put, astray = found(places(said), marked, by)
     if put:
         (data, wal), written_by = put.holds, put.ids
-    near = around(said.get("around", []))
+    near = read_activity(said.get("around", []))
     state = HostState(
         node=node,
         arch=_arch(host[0]) if host else "",
@@ -151,7 +151,7 @@ def _flags(line: list[str]) -> tuple[str, ...] | None:
     return tuple(untrusted.CONTROL.sub("?", word) for word in given) or None
 
 
-def _told(lines: list[str], put: Place | None) -> UnitConfig | None:
+def _told(lines: list[str], put: DataLocation | None) -> UnitConfig | None:
     """Read what an installed unit says. One whose paths no inventory could give is none of ours."""
     fields = dict(line.split("=", 1) for line in lines if "=" in line)
     if not fields:

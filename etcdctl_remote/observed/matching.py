@@ -47,7 +47,7 @@ def _namesake(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member
     return same[0] if len(same) == 1 else None
 
 
-def called(cluster: ClusterSpec, now: ClusterState, id: int) -> str:
+def name_argument(cluster: ClusterSpec, now: ClusterState, id: int) -> str:
     """Name a member of no node for `--name`: by its own name, or by its id where that name is not its alone."""
     name = next((member.name for member in now.members if member.id == id), "")
     taken = {
@@ -65,7 +65,7 @@ def other_port(cluster: ClusterSpec, node: NodeSpec, member: Member) -> bool:
     return bool(listed) and all(url.hostname == wanted.hostname and url.port != wanted.port for url in listed)
 
 
-def way_back(cluster: ClusterSpec, node: NodeSpec, member: Member) -> str:
+def advise_peer_url(cluster: ClusterSpec, node: NodeSpec, member: Member) -> str:
     """Say what to do about a member that is listed at another URL than the inventory gives its node."""
     if other_port(cluster, node, member):
         return "`deploy` moves the members to another peer port, one at a time" + (
@@ -75,7 +75,7 @@ def way_back(cluster: ClusterSpec, node: NodeSpec, member: Member) -> str:
     return f"{first}`readdress` takes the members to where the inventory has them"
 
 
-def name_back(cluster: ClusterSpec, node: str, name: str) -> str:
+def advise_name(cluster: ClusterSpec, node: str, name: str) -> str:
     """Say what to do about a node whose host is the member of another name: no member changes its own."""
     where = f"{editing.line_of(cluster.source, node)}, `{name}` instead of `{node}`"
     if name in [other.name for other in cluster.nodes]:

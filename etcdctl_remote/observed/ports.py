@@ -29,7 +29,7 @@ def ports_of(host: HostState, wanted: PortsSpec) -> PortsSpec:
     return PortsSpec(now.get("client", wanted.client), now.get("peer", wanted.peer), wanted.metrics)
 
 
-def placed(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
+def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
     """Return the cluster with this host's member where it runs now; where that is not known, where it is wanted."""
     bound, dialled = (_address(host, flag) for flag in (_PEERS, _DIALLED))
     found = replace(cluster, ports=ports_of(host, cluster.ports))

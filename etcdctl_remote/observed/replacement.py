@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ..desired.inventory.model import ClusterSpec
-from .matching import called
+from .matching import name_argument
 from .rows import StatusRow, rows
 from .state import ClusterState, Data
 
 
 @dataclass(frozen=True)
-class Place:
+class Vacancy:
     """Whose place is free, and for whom."""
 
     lost: str
@@ -39,19 +39,19 @@ class Place:
         )
 
 
-def places(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow] = ()) -> tuple[Place, ...]:
+def vacancies(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow] = ()) -> tuple[Vacancy, ...]:
     """Find them, in the inventory's order; nothing where nobody tells who is a member."""
     if not now.members:
         return ()
     found = seen or rows(cluster, now, {})
     listed = {member.id for member in now.members if member.started and not member.learner}
     lost = [
-        (row.node or called(cluster, now, row.id), row.node is not None)
+        (row.node or name_argument(cluster, now, row.id), row.node is not None)
         for row in found
         if row.id is not None and row.id in listed and (row.node is None or row.node in now.unreachable)
     ]
     new = [row.node for row in found if row.role == "not a member" and row.node and _blank(now, row.node)]
-    return tuple(Place(name, named, other) for (name, named), other in zip(lost, new, strict=False))
+    return tuple(Vacancy(name, named, other) for (name, named), other in zip(lost, new, strict=False))
 
 
 def _blank(now: ClusterState, node: str) -> bool:

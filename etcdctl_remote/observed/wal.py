@@ -126,7 +126,7 @@ class Reading:
         return Tail(term, index, known, end, _sum(last), _int(metadata, 1), ENTRY in of, _int(metadata, 2))
 
 
-def whose(head: bytes) -> tuple[int, int] | None:
+def read_ids(head: bytes) -> tuple[int, int] | None:
     """Read the ids of cluster and member that stand at the beginning of each file of a log."""
     at = 0
     while at + _FRAME <= len(head):

@@ -56,7 +56,7 @@ class Consent:
         costs = [risk.value for risk in risks(plan) if risk.named]
         costs += [note for note in plan.notes if note in self.over]
         if costs:
-            return self.confirmed(plan, self.confirm, self.cluster, "; ".join(costs))
+            return self.given_by_name(plan, self.confirm, self.cluster, "; ".join(costs))
         if self.dry_run:
             return False
         self.show(plan)
@@ -66,7 +66,7 @@ class Consent:
             self._ask(plan, lambda: self.asker.confirm(question))
         return True
 
-    def confirmed(self, plan: Plan, given: str, cluster: str, cost: str) -> bool:
+    def given_by_name(self, plan: Plan, given: str, cluster: str, cost: str) -> bool:
         """Insist on the cluster's name where data could be lost; --yes is never enough."""
         if self.dry_run:
             return False

@@ -16,7 +16,7 @@ LAPTOP = "laptop"
 
 
 @dataclass
-class Doing:
+class StageReporter:
     """So many stages, one after the other; the display, the journal and tests hear of them as of a plan's."""
 
     session: Session

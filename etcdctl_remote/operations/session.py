@@ -18,7 +18,7 @@ from ..desired.inventory.model import ClusterSpec, url
 from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, UsageError, answered, bare
 from ..observed.clusters import inventory_cluster_id
 from ..observed.observe import Question, observe
-from ..observed.ports import placed
+from ..observed.ports import as_running
 from ..observed.state import ClusterState, HostState, clock
 from ..plan.entries import Entry, entries
 from ..plan.events import Event, Listener
@@ -40,8 +40,8 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
-class Ways:
-    """How a session meets its surroundings; a test or a script replaces what it needs."""
+class UserInterface:
+    """How a session talks to the operator; a test or a script replaces what it needs."""
 
     tell: Callable[[str], None] = lambda line: None
     """Shows one line of progress outside a plan: "connecting to 3 hosts"."""
@@ -60,7 +60,7 @@ class Session:
     cluster: ClusterSpec
     fleet: Fleet
     journal: Journal | None
-    ways: Ways
+    ui: UserInterface
     unreachable: Mapping[str, Problem] = field(default_factory=dict)
     still_ours: Callable[[], None] = lambda: None
     """Raises when the lock on some host was lost."""
@@ -80,9 +80,9 @@ class Session:
     def past(self) -> Iterator[Entry]:
         """Read what former runs have noted beside the inventory; what is damaged there is named."""
         try:
-            yield from entries(lines(beside(self.cluster.source)), self.ways.tell)
+            yield from entries(lines(beside(self.cluster.source)), self.ui.tell)
         except UsageError as problem:
-            self.ways.tell(problem.message)
+            self.ui.tell(problem.message)
 
     def without(self, left_out: Mapping[str, Problem]) -> Session:
         """Return the session without these hosts; they count as unreachable, for these reasons."""
@@ -93,7 +93,7 @@ class Session:
     def running(self, node: str) -> ClusterSpec:
         """Return the cluster with a member where it listens now: where it is wanted it comes with its restart."""
         seen = self.listening.get(node)
-        return placed(self.cluster, seen) if seen else self.cluster
+        return as_running(self.cluster, seen) if seen else self.cluster
 
     def store(self) -> Store:
         """The certificates of this cluster, and what opens their CA keys: asked for once in a run."""
@@ -237,7 +237,7 @@ class Session:
         ours = seen.told is not None and seen.told.endpoint == url(address, port) and not seen.missing
         if ours and (found := answers()):
             return found.of(seen)
-        if placed(self.cluster, seen).node(host.name).bind == address:  # else it has just moved
+        if as_running(self.cluster, seen).node(host.name).bind == address:  # else it has just moved
             self.lines.given_up.add(host.name)
         return observe(self.cluster, question, host)
 
@@ -254,7 +254,7 @@ class Session:
         """Tell the journal and the display."""
         if self.journal:
             self.journal(event)
-        self.ways.listen(event)
+        self.ui.listen(event)
 
     def explain(self, now: ClusterState, reason: str) -> Problem:
         """Read the journals of members that do not serve, and say what stands there."""

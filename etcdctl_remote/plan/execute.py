@@ -20,7 +20,7 @@ from ..remote.host import Host
 from .events import Listener, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
 from .keys import refuse_recorded
 from .permit import Permit, disturbance, refuse_unpermitted, stops
-from .step import Gate, Passing, Plan, Stage, Step
+from .step import Gate, Plan, Stage, Step, Transient
 from .steps.leadership import MoveLeader
 
 FRESH = 2.0
@@ -117,7 +117,7 @@ class Executor:
             now, reason = self._asked(stage.gate)
             if reason is None:
                 return now
-            if isinstance(reason, Passing):
+            if isinstance(reason, Transient):
                 end = max(end, min(self.clock() + reason.seconds, latest))
             if next(asked) >= ATTEMPTS and self.clock() > end:
                 raise Refused(
@@ -146,7 +146,7 @@ class Executor:
         reason = gate(now)
         if reason is None and self.clock() - now.taken_at > FRESH:
             said = f"the hosts took more than {FRESH:g} s to answer, and a stale answer decides nothing"
-            reason = Passing(said, PASSING)
+            reason = Transient(said, PASSING)
         return now, reason
 
     def _run(self, stage: Stage, opened: ClusterState | None) -> None:

@@ -9,8 +9,8 @@ from collections.abc import Callable, Collection
 
 from ..observed.auth import denial
 from ..observed.state import ClusterState, UnitState
-from .board import LAG
-from .step import Gate, Passing
+from .quorum_view import LAG
+from .step import Gate, Transient
 
 
 def all_serve(nodes: Collection[str]) -> Gate:
@@ -115,14 +115,14 @@ SEASONED = 7.0
 (`HealthInterval` in server/etcdserver/server.go), and counts from the moment a link stands."""
 
 
-def seasoned(now: ClusterState) -> str | None:
+def up_long_enough(now: ClusterState) -> str | None:
     """No member serves for so short a time that etcd refuses to remove one ("unhealthy cluster")."""
     ages = {name: host.unit.age for name, host in now.hosts.items() if host.serving}
     young = {name: age for name, age in ages.items() if age is not None and age < SEASONED}
     if not young:
         return None
     since = ", ".join(f"{name} started {age:.0f} s ago" for name, age in sorted(young.items()))
-    return Passing(f"{since}: etcd removes nobody right after that", SEASONED - min(young.values()))
+    return Transient(f"{since}: etcd removes nobody right after that", SEASONED - min(young.values()))
 
 
 def shows(node: str, client: str, peer: str) -> Gate:

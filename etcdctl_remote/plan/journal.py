@@ -25,7 +25,7 @@ from typing import Any
 
 from ..errors import Failed, UsageError
 from ..observed.state import clock
-from ..secret import veiled_all
+from ..secret import redacted_all
 from .entries import entries
 from .events import (
     AtRevision,
@@ -177,7 +177,7 @@ class Journal:
 
     def _append(self, event: str, **fields: Any) -> None:
         at = self._clock().isoformat(timespec="milliseconds")
-        shown = {name: veiled_all(value) for name, value in fields.items()}
+        shown = {name: redacted_all(value) for name, value in fields.items()}
         line = json.dumps({"run": self.run, "at": at, "event": event, **shown}) + "\n"
         with self._lock:
             descriptor = os.open(self._path, os.O_RDWR | os.O_APPEND | os.O_CREAT, 0o600)

@@ -4,7 +4,7 @@ It counts every *listed* member: voters, learners, those that never started, tho
 those of which no inventory knows. A voter counts for what is left only if it is *steady*: it answers
 a linearizable read itself, has applied what the others have, its host is not about to go down, is
 not at the hands of a package manager, and did not just come up. Of the steady ones those count that
-still reach each other: see `Wire.links`. How a member stands is in `board`.
+still reach each other: see `Wire.links`. How a member stands is in `quorum_view`.
 
 Three answers: yes; yes, if somebody takes a risk that is named; no. Nothing overrides a no.
 """
@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from enum import Enum, StrEnum
 
 from ..observed.state import CORRUPT, ClusterState, quorum
-from .board import JUST_BOOTED, LAG, Board, Standing, board
+from .quorum_view import JUST_BOOTED, LAG, MemberView, QuorumView, quorum_view
 
 
 class Act(StrEnum):
@@ -76,7 +76,7 @@ class Verdict:
 
 def may(intents: Collection[Intent], now: ClusterState) -> Verdict:
     """Judge acts by a fresh observation; those of one kind are done at one time."""
-    on = board(now)
+    on = quorum_view(now)
     acts: dict[Act, list[str]] = {}
     for intent in intents:
         acts.setdefault(intent.act, []).append(intent.target)
@@ -89,7 +89,7 @@ def may(intents: Collection[Intent], now: ClusterState) -> Verdict:
     )
 
 
-def judge(act: Act, targets: Collection[str], on: Board) -> Verdict:
+def judge(act: Act, targets: Collection[str], on: QuorumView) -> Verdict:
     """Judge one act on one member, or on several at one time."""
     if _whole(act, targets, on):
         answers = on.untold or on.uncertain or any(voter.live for voter in on.voters)
@@ -106,7 +106,7 @@ def judge(act: Act, targets: Collection[str], on: Board) -> Verdict:
     return _weighed(act, taken, on)
 
 
-def _whole(act: Act, targets: Collection[str], on: Board) -> bool:
+def _whole(act: Act, targets: Collection[str], on: QuorumView) -> bool:
     """Whether the whole cluster is stopped, or restarted at one time: nobody is left who could tell."""
     everybody = bool(on.nodes) and set(targets).issuperset(on.nodes)
     if act is Act.RESTART:
@@ -115,7 +115,7 @@ def _whole(act: Act, targets: Collection[str], on: Board) -> bool:
     return everybody and act is Act.STOP
 
 
-def _weighed(act: Act, taken: tuple[Standing, ...], on: Board) -> Verdict:
+def _weighed(act: Act, taken: tuple[MemberView, ...], on: QuorumView) -> Verdict:
     """Weigh what is left of the voters: of those that are steady, as many as reach each other."""
     others = tuple(voter for voter in on.voters if voter not in taken)
     left, voters = _afterwards(act, taken, others, on)
@@ -132,12 +132,12 @@ def _weighed(act: Act, taken: tuple[Standing, ...], on: Board) -> Verdict:
     )
 
 
-def _costs(act: Act, taken: Collection[Standing]) -> bool:
+def _costs(act: Act, taken: Collection[MemberView]) -> bool:
     """Whether an act takes a voter away that answers, or may vote without answering us."""
     return act in (*ABSENT, Act.REMOVE) and any(m.voter and (m.live or m.votes) for m in taken)
 
 
-def _short(taken: Collection[Standing], others: Collection[Standing], said: str) -> str:
+def _short(taken: Collection[MemberView], others: Collection[MemberView], said: str) -> str:
     """Say how many would be left of how many, who of the others does not count, and why."""
     names = ", ".join(sorted(member.name for member in taken))
     why = [voter.why for voter in others if not voter.steady]
@@ -145,7 +145,7 @@ def _short(taken: Collection[Standing], others: Collection[Standing], said: str)
     return f"without {names} {said} ({'; '.join(why)}: mend that first)" if why else f"without {names} {said}"
 
 
-def _without_quorum(act: Act, on: Board) -> Verdict:
+def _without_quorum(act: Act, on: QuorumView) -> Verdict:
     """Where nobody answers, nothing that answers is interrupted; nothing else can be done."""
     if act not in (Act.RESTART, Act.STOP):
         return Verdict(
@@ -157,7 +157,7 @@ def _without_quorum(act: Act, on: Board) -> Verdict:
     return Verdict((f"{who} runs, and does not tell whether there is a quorum: see `health` and `logs`",))
 
 
-def _unfit(act: Act, name: str, on: Board) -> Iterator[str]:
+def _unfit(act: Act, name: str, on: QuorumView) -> Iterator[str]:
     """Say what stands in the way of one act, whatever the counts."""
     target = on.find(name)
     if target is None:
@@ -181,7 +181,7 @@ def _unfit(act: Act, name: str, on: Board) -> Iterator[str]:
         yield "no other voter is well enough to lead"
 
 
-def _ghosts(others: Collection[Standing]) -> Iterator[str]:
+def _ghosts(others: Collection[MemberView]) -> Iterator[str]:
     """Voters that count and can never answer: a roll-out that went past them would end without a quorum."""
     for member in others:
         if member.voter and not member.started:
@@ -190,7 +190,7 @@ def _ghosts(others: Collection[Standing]) -> Iterator[str]:
             yield f"{member.name} is a voter that is in no inventory: put it there, or `remove-node --name {member.name}`"
 
 
-def _unpromotable(target: Standing) -> Iterator[str]:
+def _unpromotable(target: MemberView) -> Iterator[str]:
     if target.voter:
         yield f"{target.name} is a voter already"
     elif not target.started or not target.live:
@@ -200,8 +200,8 @@ def _unpromotable(target: Standing) -> Iterator[str]:
 
 
 def _afterwards(
-    act: Act, taken: Collection[Standing], others: Collection[Standing], on: Board
-) -> tuple[tuple[Standing, ...], int]:
+    act: Act, taken: Collection[MemberView], others: Collection[MemberView], on: QuorumView
+) -> tuple[tuple[MemberView, ...], int]:
     """Return the steady voters that are left, and how many voters will be listed."""
     if act is Act.REMOVE:
         return _steady(others), len(others)
@@ -210,11 +210,11 @@ def _afterwards(
     return _steady(others if act in ABSENT else on.voters), len(on.voters)
 
 
-def _steady(members: Collection[Standing]) -> tuple[Standing, ...]:
+def _steady(members: Collection[MemberView]) -> tuple[MemberView, ...]:
     return tuple(member for member in members if member.steady)
 
 
-def together(members: Collection[Standing]) -> tuple[Standing, ...]:
+def together(members: Collection[MemberView]) -> tuple[MemberView, ...]:
     """Return the largest group that one of them could lead: whom it has links with, and itself."""
     groups = [
         tuple(each for each in members if each.name not in lead.cut and lead.name not in each.cut)

@@ -11,9 +11,9 @@ from dataclasses import dataclass, replace
 
 from ..errors import Refused
 from ..observed.state import ClusterState
-from .board import Board, Standing, board
 from .may import ABSENT, Act, Intent, Risk, judge, may
-from .step import Gate, Passing, Plan, Step
+from .quorum_view import MemberView, QuorumView, quorum_view
+from .step import Gate, Plan, Step, Transient
 from .steps.leadership import MoveLeader
 from .steps.membership import MoveMember, PromoteMember, RemoveMember
 from .steps.node import RestartEtcd, StopEtcd
@@ -67,7 +67,7 @@ class Permit:
         if not (verdict.refusals or new):
             return None
         said = "; ".join(verdict.refusals) or f"{'; '.join(new)}: that was not so when the plan was agreed to"
-        return Passing(said, verdict.waits) if verdict.waits else said
+        return Transient(said, verdict.waits) if verdict.waits else said
 
     def covers(self, intent: Intent) -> bool:
         """Whether this gate was asked about such a step."""
@@ -97,7 +97,7 @@ def planned(
     `mended` are the nodes that serve by then, as far as the plan brings that about; and a host that
     came up a moment ago is one like any other by then.
     """
-    seen = board(rested(now))
+    seen = quorum_view(without_recent_boots(now))
     imagined = replace(seen, members=_mended(seen, mended))
     verdicts = [judge(intent.act, (intent.target,), imagined) for intent in intents]
     lasting = replace(imagined, members=tuple(map(_calm, imagined.members)))
@@ -110,7 +110,7 @@ def planned(
     return Permit(intents, frozenset(risk for each in verdicts for risk in each.risks), also, tuple(hopeless))
 
 
-def _calm(member: Standing) -> Standing:
+def _calm(member: MemberView) -> MemberView:
     """Imagine a member that answers without what may pass: entries to catch up with, a link to be made."""
     return replace(member, lag=0, cut=frozenset(), unsteady="", leaving="") if member.live else member
 
@@ -125,12 +125,12 @@ def refuse_hopeless(plan: Plan) -> None:
             )
 
 
-def rested(now: ClusterState) -> ClusterState:
+def without_recent_boots(now: ClusterState) -> ClusterState:
     """Imagine that no host came up a moment ago: the gate waits that long."""
     return replace(now, hosts={name: replace(host, booted=None) for name, host in now.hosts.items()})
 
 
-def _mended(on: Board, nodes: Collection[str]) -> tuple[Standing, ...]:
+def _mended(on: QuorumView, nodes: Collection[str]) -> tuple[MemberView, ...]:
     return tuple(
         replace(member, live=True, started=True, lag=0, unsteady="") if member.name in nodes else member
         for member in on.members

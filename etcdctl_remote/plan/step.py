@@ -17,12 +17,12 @@ Gate = Callable[[ClusterState], str | None]
 """A statement about a fresh observation: None while it is true, else the reason it is not."""
 
 
-class Passing(str):
+class Transient(str):
     """A reason that goes away by itself."""
 
     seconds: float
 
-    def __new__(cls, text: str, seconds: float) -> Passing:
+    def __new__(cls, text: str, seconds: float) -> Transient:
         """Make it of its text, and the seconds it may take at most."""
         made = super().__new__(cls, text)
         made.seconds = seconds

@@ -9,7 +9,7 @@ from dataclasses import replace
 from .. import scripts, untrusted
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Command, Host
-from .connections import DIAL_SECONDS, Trial, Way
+from .connections import DIAL_SECONDS, Connection, Trial
 
 LIFE = 30
 """Seconds after which the connections end, whatever became of us."""
@@ -24,16 +24,18 @@ def look_again(
     return [judge(trial, seen.get(trial.way)) for trial in trials]
 
 
-def dial(fleet: Fleet, hosts: Mapping[str, Host], ways: Sequence[Way], stack: ExitStack) -> dict[Way, str]:
+def dial(
+    fleet: Fleet, hosts: Mapping[str, Host], ways: Sequence[Connection], stack: ExitStack
+) -> dict[Connection, str]:
     """Try these ways, all at once; what bash said of each, empty where it was still trying when its time was up.
 
     The connections stay open as long as `stack`. Of hosts without bash nothing is told.
     """
-    by_source: dict[str, list[Way]] = {}
+    by_source: dict[str, list[Connection]] = {}
     for way in ways:
         by_source.setdefault(way.source, []).append(way)
 
-    def look(host: Host) -> dict[Way, str]:
+    def look(host: Host) -> dict[Connection, str]:
         own = by_source[host.name]
         args = [f"{number} {way.host} {way.port}" for number, way in enumerate(own)]
         limit = f"{DIAL_SECONDS + 1:.0f}"
@@ -65,7 +67,7 @@ def judge(trial: Trial, said: str | None) -> Trial:
     return Trial(trial.way, "refused", said)
 
 
-def connected(way: Way, said: str | None) -> Trial:
+def connected(way: Connection, said: str | None) -> Trial:
     """Take bash's word for it: no TLS was meant to be tried."""
     trial = judge(Trial(way, "unknown", "it has no bash that dials"), said)
     return replace(trial, outcome="connected", seen="") if trial.outcome == "tcp" else trial

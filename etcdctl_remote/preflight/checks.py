@@ -16,7 +16,7 @@ from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
 from . import facts as look
 from . import firewall
-from .connections import Trial, Way, ways
+from .connections import Connection, Trial, ways
 from .disk import measure
 from .facts import Facts
 from .host_checks import RECORDED, judge
@@ -32,7 +32,7 @@ Sent = Callable[[int], None]
 
 
 @contextmanager
-def untold(what: str, size: int) -> Iterator[Sent]:
+def ignore_progress(what: str, size: int) -> Iterator[Sent]:
     """Tell nobody how far a part has come."""
     yield lambda count: None
 
@@ -50,7 +50,7 @@ class Scope:
     """Nodes on which the unit that they would get is linted: takes 0.1 s of CPU each."""
     cache: Path | None = None
     """Where releases are kept on the laptop, to ask whether the wanted one can be had."""
-    part: Callable[[str, int], AbstractContextManager[Sent]] = untold
+    part: Callable[[str, int], AbstractContextManager[Sent]] = ignore_progress
     """Shows a part that takes long: what is done, and how often; it yields what is told of each that is done."""
 
 
@@ -89,7 +89,7 @@ def _untrusted(cluster: ClusterSpec, generation: Generation, facts: Iterable[Fac
     return generation.new_authorities and any(one.marker == cluster.name for one in facts)
 
 
-def forbidding(findings: Iterable[Finding]) -> tuple[Finding, ...]:
+def blocking(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     """Keep what makes a deploy pointless or unsafe: every failure."""
     return tuple(finding for finding in findings if finding.result is Result.FAIL)
 
@@ -110,7 +110,7 @@ def refuse_failing(
     found = run(cluster, generation, fleet, scope)
     bad = [
         one
-        for one in forbidding(found)
+        for one in blocking(found)
         if one.check != RECORDED
         and not (one.check == "data" and one.node in cleared)
         and (one.check == NETWORK or one.node not in leaving)
@@ -156,7 +156,7 @@ def _ruled(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) ->
     return {name: replace(one, rules=rules.get(name, one.rules)) for name, one in facts.items()}
 
 
-def _joins(way: Way, nodes: Set[str], others: Set[str]) -> bool:
+def _joins(way: Connection, nodes: Set[str], others: Set[str]) -> bool:
     """Whether a way leads from or to one of `nodes`, and its other end counts."""
     ends = {way.source, way.target}
     return bool(ends & nodes) and ends <= others

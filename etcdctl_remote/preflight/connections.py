@@ -17,7 +17,7 @@ WITNESSES = 2
 
 
 @dataclass(frozen=True)
-class Way:
+class Connection:
     """One connection that etcd, or etcdctl on a node, will make."""
 
     source: str
@@ -36,7 +36,7 @@ class Way:
 class Trial:
     """How one way went."""
 
-    way: Way
+    way: Connection
     outcome: str
     """`tls`, `connected` (TLS was not tried), `tcp` (connected, TLS could not be
     tried), `waiting` (etcd holds the port and does not answer yet), `refused`, `lost`, `certificate`, `broken` or
@@ -45,19 +45,19 @@ class Trial:
     tunnel: Tunnel | None = field(default=None, repr=False, compare=False)
 
 
-def ways(cluster: ClusterSpec, nodes: Collection[str]) -> Iterator[Way]:
+def ways(cluster: ClusterSpec, nodes: Collection[str]) -> Iterator[Connection]:
     """List every connection among `nodes`: peers and clients both ways, and etcdctl on each node."""
     ports = {"client": cluster.ports.client, "peer": cluster.ports.peer}
     chosen = [node for node in cluster.nodes if node.name in nodes]
     for source in chosen:
-        yield Way(source.name, source.name, "client", source.bind, ports["client"])
+        yield Connection(source.name, source.name, "client", source.bind, ports["client"])
         for target in chosen:
             if target is not source:
                 for kind, port in ports.items():
-                    yield Way(source.name, target.name, kind, target.advertised, port)
+                    yield Connection(source.name, target.name, kind, target.advertised, port)
 
 
-def split(todo: Sequence[Way], nodes: Sequence[str]) -> tuple[list[Way], list[Way]]:
+def split(todo: Sequence[Connection], nodes: Sequence[str]) -> tuple[list[Connection], list[Connection]]:
     """Choose the ways that are tried over TLS: all, or with many nodes each node's own, and those from two others."""
     if len(nodes) <= MANY:
         return list(todo), []

@@ -10,14 +10,14 @@ from dataclasses import dataclass, field, replace
 from .. import untrusted
 from ..desired.host.hostspec import INSTALL_ROOT
 from ..desired.inventory.model import ClusterSpec, NodeSpec
-from ..observed.data_directory import holding, whose
+from ..observed.data_directory import log_ids, read_contents
 from ..observed.host_answer import sections
 from ..observed.state import Data, PathState
 from ..remote.host import Host
 from ..remote.sudo_log import Recording, recording
 from .facts_command import FIREWALLS, command
 from .firewall import Rules
-from .packages import Package, beneath
+from .packages import Package, read_packages
 from .sockets import Socket, as_address, parse
 
 
@@ -30,7 +30,7 @@ class Process:
 
 
 @dataclass(frozen=True)
-class Place:
+class FileSystem:
     """The file system a path of ours is on, or will be. Sizes in bytes."""
 
     path: str
@@ -42,7 +42,7 @@ class Place:
 
 
 @dataclass(frozen=True)
-class Sent:
+class DataDirOverride:
     """Where a unit, or a drop-in, has etcd's data, if not where the inventory has it."""
 
     by: str
@@ -101,7 +101,7 @@ class Facts:
     occupied: tuple[Occupied, ...] = ()
     """Of `paths.config` and its `pki`, unless a link of ours there says whose they are."""
     token: str | None = None
-    sent: tuple[Sent, ...] = ()
+    sent: tuple[DataDirOverride, ...] = ()
     marker: str | None = None
     """The cluster the host says it is a member of; empty if that cannot be read."""
     data: Data = Data.ABSENT
@@ -113,7 +113,7 @@ class Facts:
     listening: tuple[Socket, ...] = ()
     owners: Mapping[int, Process] = field(default_factory=dict)
     """By the socket's inode."""
-    places: Mapping[str, Place] = field(default_factory=dict)
+    places: Mapping[str, FileSystem] = field(default_factory=dict)
     links: Mapping[str, str] = field(default_factory=dict)
     """Where paths of ours lead, links resolved."""
     dropins: tuple[tuple[str, str], ...] = ()
@@ -198,7 +198,7 @@ def _read(cluster: ClusterSpec, node: str, said: Mapping[str, list[str]]) -> Fac
     lines = said.get
     ids, system, init = lines("id", []), lines("os", []), lines("init", [])
     active = dict(zip(FIREWALLS, lines("firewalls", []), strict=False))
-    data, wal = holding(lines("holds", []))
+    data, wal = read_contents(lines("holds", []))
     enforce, marked = _one(said, "selinux"), _one(said, "marker")
     unit = dict(line.split("=", 1) for line in lines("unit", []) if "=" in line)
     untrusted.digits(unit.get("MainPID") or "0")
@@ -207,7 +207,7 @@ def _read(cluster: ClusterSpec, node: str, said: Mapping[str, list[str]]) -> Fac
         clock=untrusted.seconds(_one(said, "clock") or "") or 0.0,
         uid=untrusted.digits(ids[0]) if ids else None,
         recorded=recording(lines("recorded", [])),
-        packages=beneath(cluster, lines("packaged", [])),
+        packages=read_packages(cluster, lines("packaged", [])),
         user_exists=len(ids) > 1,
         os=system[0] if system else "",
         machine=system[1] if len(system) > 1 else "",
@@ -221,11 +221,13 @@ def _read(cluster: ClusterSpec, node: str, said: Mapping[str, list[str]]) -> Fac
         foreign=tuple(lines("foreign", [])),
         occupied=tuple(_occupied(line) for line in lines("config", [])),
         token=_one(said, "token"),
-        sent=tuple(Sent(by, path, what == "member") for by, what, path in _sent(lines("sent", []))),
+        sent=tuple(
+            DataDirOverride(by, path, what == "member") for by, what, path in _sent(lines("sent", []))
+        ),
         marker=None if marked is None else marked.removeprefix("of").strip(),
         data=data,
         wal=wal,
-        written_by=(whose(lines("holds", [])) or (None,))[0],
+        written_by=(log_ids(lines("holds", [])) or (None,))[0],
         strange=tuple(lines("owners", [])),
         listening=parse(lines("listen", [])),
         owners=_owners(lines("sockets", [])),
@@ -263,7 +265,7 @@ def _words(said: Mapping[str, list[str]], section: str) -> list[list[str]]:
 
 
 def _sections(output: str) -> dict[str, list[str]]:
-    """Split the answer; only what `holding` judges, bytes of files, has lines that are longer than a person reads."""
+    """Split the answer; only what `read_contents` judges, bytes of files, has lines that are longer than a person reads."""
     found = sections(output).items()
     return {
         name: lines if name == "holds" else [line for line in map(untrusted.clean, lines) if line.strip()]
@@ -297,7 +299,7 @@ def _occupied(line: str) -> Occupied:
     return Occupied(path, f"{mode} {owner}", tuple(name for name in names.split("/") if name))
 
 
-def _places(cluster: ClusterSpec, said: Mapping[str, list[str]]) -> dict[str, Place]:
+def _places(cluster: ClusterSpec, said: Mapping[str, list[str]]) -> dict[str, FileSystem]:
     paths = cluster.paths
     wanted = (
         paths.data,
@@ -309,12 +311,12 @@ def _places(cluster: ClusterSpec, said: Mapping[str, list[str]]) -> dict[str, Pl
     )
     mounts = {line.split(" ", 2)[0]: line.split(" ", 2) for line in said.get("mounts", [])}
     rows = zip(*(said.get(name, []) for name in ("places", "inodes", "types")), strict=False)
-    found: dict[str, Place] = {}
+    found: dict[str, FileSystem] = {}
     for path, (blocks, inodes, type_) in zip(wanted, rows, strict=False):
         fields, mount = blocks.split(), blocks.partition("% ")[2]
         _, kind, options = mounts.get(mount, ["", type_, ""])
         left = inodes.split()
-        found[path] = Place(
+        found[path] = FileSystem(
             path=path,
             mount=mount,
             free=untrusted.digits(fields[3]) * 1024,

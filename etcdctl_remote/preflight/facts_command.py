@@ -35,7 +35,7 @@ def ports(cluster: ClusterSpec) -> dict[str, int]:
     return found | ({"metrics": cluster.ports.metrics} if cluster.ports.metrics else {})
 
 
-def walled(cluster: ClusterSpec) -> tuple[str, ...]:
+def sandbox_paths(cluster: ClusterSpec) -> tuple[str, ...]:
     """List the paths that the unit has to let etcd use."""
     return tuple(dict.fromkeys([*written(cluster), cluster.paths.config, cluster.paths.bin, INSTALL_ROOT]))
 
@@ -62,7 +62,7 @@ def command(cluster: ClusterSpec) -> Command:
         UNIT_PATH,
         " ".join(FIREWALLS),
         release_dir(cluster.version),
-        " ".join(walled(cluster)),
+        " ".join(sandbox_paths(cluster)),
         "|".join(sandbox.OPTIONS),
     )
     return Command(

@@ -18,7 +18,7 @@ from .checked_host import GIB, MIB, Check, CheckedHost
 from .facts import Facts
 from .facts_command import ports
 from .sockets import as_address
-from .storage import config, data, disk, mounts, walls
+from .storage import config, data, disk, mounts, sandbox_findings
 
 OLDEST_SYSTEMD = 239
 """RHEL 8's. What it does not know of our unit it ignores: see `unit`."""
@@ -302,7 +302,7 @@ CHECKS: tuple[Check, ...] = (
     data,
     disk,
     mounts,
-    walls,
+    sandbox_findings,
     memory,
     limits,
     surroundings,

@@ -26,7 +26,7 @@ from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Host
 from . import source_addresses
 from .bash_dial import connected, dial, look_again
-from .connections import DIAL_SECONDS, Trial, Way, split, ways
+from .connections import DIAL_SECONDS, Connection, Trial, split, ways
 from .facts import Facts
 from .latency import Trips
 from .listeners import TLS_SECONDS, Listeners, open_listeners
@@ -61,7 +61,7 @@ class Probe:
         )
 
 
-Attempt = Callable[[Sequence[Way], Mapping[str, Listeners], ExitStack], list[Trial]]
+Attempt = Callable[[Sequence[Connection], Mapping[str, Listeners], ExitStack], list[Trial]]
 """Tries these ways to open ports; what it connects stays open as long as the stack."""
 
 
@@ -79,12 +79,14 @@ def probe(
     hosts = {name: host for name, host in fleet.hosts.items() if name in facts}
     roles = contexts(generation, hosts)
 
-    def shake_hands(todo: Sequence[Way], listeners: Mapping[str, Listeners], stack: ExitStack) -> list[Trial]:
+    def shake_hands(
+        todo: Sequence[Connection], listeners: Mapping[str, Listeners], stack: ExitStack
+    ) -> list[Trial]:
         trials = _try_all(fleet, todo, listeners, roles, done)
         stack.callback(_close, trials)
         return look_again(fleet, hosts, trials, stack)
 
-    def connect(todo: Sequence[Way], _: Mapping[str, Listeners], stack: ExitStack) -> list[Trial]:
+    def connect(todo: Sequence[Connection], _: Mapping[str, Listeners], stack: ExitStack) -> list[Trial]:
         said = dial(fleet, hosts, todo, stack)
         for _way in todo:
             done()
@@ -104,7 +106,7 @@ def probe(
     return replace(found, resolved=source_addresses.resolve(generation, fleet, hosts, found.sources))
 
 
-def _astray(found: Probe) -> list[Way]:
+def _astray(found: Probe) -> list[Connection]:
     """List the ways that connect, and not with their target, as its table has it: TLS tells who answers there."""
     ways = [trial.way for trial in found.trials if trial.outcome == "connected"]
     return [way for way in ways if (way.source, way.target) not in found.sources]
@@ -117,7 +119,7 @@ class _Network:
     hosts: Mapping[str, Host]
     facts: Mapping[str, Facts]
 
-    def look(self, todo: Sequence[Way], roles: Mapping[str, Contexts], attempt: Attempt) -> Probe:
+    def look(self, todo: Sequence[Connection], roles: Mapping[str, Contexts], attempt: Attempt) -> Probe:
         """Open all ports, try these ways, and read all tables while they are connected."""
         with ExitStack() as stack:
             listeners = self._open(roles, stack)
@@ -163,12 +165,12 @@ def reason(error: Exception) -> str:
 
 def _try_all(
     fleet: Fleet,
-    todo: Sequence[Way],
+    todo: Sequence[Connection],
     listeners: Mapping[str, Listeners],
     roles: Mapping[str, Contexts],
     done: Callable[[], None],
 ) -> list[Trial]:
-    def one(way: Way) -> Trial:
+    def one(way: Connection) -> Trial:
         try:
             return _try(way, fleet.hosts[way.source], listeners[way.target].open[way.kind], roles[way.source])
         finally:
@@ -181,7 +183,7 @@ def _try_all(
     ]
 
 
-def _try(way: Way, host: Host, listener: str, role: Contexts) -> Trial:
+def _try(way: Connection, host: Host, listener: str, role: Contexts) -> Trial:
     """Dial, then shake hands; the tunnel stays open for the tables to be read."""
     began = time.monotonic()
     try:

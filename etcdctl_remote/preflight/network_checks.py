@@ -8,7 +8,7 @@ from ..desired.inventory.model import ClusterSpec, NodeSpec
 from ..observed.findings import Finding, Result
 from ..pki.generation import Generation
 from ..pki.profiles import Kind
-from .connections import Trial, Way
+from .connections import Connection, Trial
 from .facts import Facts
 from .firewall import End, opening
 from .network import Probe
@@ -66,7 +66,7 @@ def _as(seen: list[str]) -> str:
 
 def blocked(cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> Iterator[Finding]:
     """Group by the port that is not reached: one rule on its host opens it to all."""
-    groups: dict[tuple[str, int, str, str], list[Way]] = {}
+    groups: dict[tuple[str, int, str, str], list[Connection]] = {}
     shut = [trial for trial in trials if trial.outcome in ("refused", "lost")]
     commands = _commands(cluster, facts, [trial.way for trial in shut])
     for trial in shut:
@@ -91,7 +91,7 @@ def blocked(cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[T
 def _ways_in(
     cluster: ClusterSpec,
     facts: Mapping[str, Facts],
-    ways: Sequence[Way],
+    ways: Sequence[Connection],
     commands: Mapping[str, Sequence[str]],
 ) -> dict[str, str]:
     """Say what opens a port, by host, which is told all of its `commands` at once; else as its firewall is told."""
@@ -105,7 +105,9 @@ def _ways_in(
     return {node: f"On {node}: `{'; '.join(commands[node])}`; {saved}" for node in nodes}
 
 
-def _commands(cluster: ClusterSpec, facts: Mapping[str, Facts], ways: Iterable[Way]) -> dict[str, list[str]]:
+def _commands(
+    cluster: ClusterSpec, facts: Mapping[str, Facts], ways: Iterable[Connection]
+) -> dict[str, list[str]]:
     """List by host what opens these ways, in each chain that may close them."""
     found: dict[str, dict[str, None]] = {}
     for way in ways:

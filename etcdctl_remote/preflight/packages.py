@@ -53,7 +53,7 @@ class Package:
         )
 
 
-def beneath(cluster: ClusterSpec, lines: Iterable[str]) -> tuple[Package, ...]:
+def read_packages(cluster: ClusterSpec, lines: Iterable[str]) -> tuple[Package, ...]:
     """Read what `packaged` says: who would do what to this cluster's etcd."""
     scripts: dict[tuple[str, str], list[str]] = {}
     for line in lines:
@@ -86,7 +86,9 @@ def _places(paths: PathsSpec) -> tuple[str, ...]:
     return tuple(dict.fromkeys(path for path in (paths.data, paths.wal, paths.config) if path))
 
 
-def warned(todo: Plan, cluster: ClusterSpec, fleet: Fleet, names: Collection[str] | None = None) -> Plan:
+def with_package_warnings(
+    todo: Plan, cluster: ClusterSpec, fleet: Fleet, names: Collection[str] | None = None
+) -> Plan:
     """Add to a plan what packages would do to the etcd of these hosts, or of all; said once where several have it."""
     command = Command(
         scripts.load("preflight/packages"),
@@ -95,7 +97,7 @@ def warned(todo: Plan, cluster: ClusterSpec, fleet: Fleet, names: Collection[str
         writes=False,
     )
     asked = {name: host for name, host in fleet.hosts.items() if names is None or name in names}
-    said = fleet.spread(asked, lambda host: beneath(cluster, host.run(command).text.splitlines()))
+    said = fleet.spread(asked, lambda host: read_packages(cluster, host.run(command).text.splitlines()))
     hosts: dict[Package, list[str]] = {}
     for name, packages in said.items():
         for package in packages if isinstance(packages, tuple) else ():

@@ -11,7 +11,7 @@ from ..pki.profiles import Address, Kind
 from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Command, Host
 from . import sockets
-from .connections import Way
+from .connections import Connection
 from .facts import Facts
 from .latency import Trips, round_trips
 from .sockets import End, Socket, Source, as_address
@@ -35,7 +35,7 @@ def tables(fleet: Fleet, hosts: Mapping[str, Host], port: int) -> dict[str, list
 
 
 def read(
-    port: int, opened: Sequence[Way], lines: Mapping[str, Sequence[str]], facts: Mapping[str, Facts]
+    port: int, opened: Sequence[Connection], lines: Mapping[str, Sequence[str]], facts: Mapping[str, Facts]
 ) -> tuple[Sources, Trips]:
     """Tell from the tables of both ends who is seen as whom, and the round trips."""
     far = {name: round_trips(table) for name, table in lines.items()}
@@ -49,7 +49,7 @@ def read(
     return sources(port, opened, parsed, lambda way: _addresses(way, facts)), trips
 
 
-def _addresses(way: Way, facts: Mapping[str, Facts]) -> set[Address]:
+def _addresses(way: Connection, facts: Mapping[str, Facts]) -> set[Address]:
     """What the dialler's table shows as the far end of this way."""
     texts = facts[way.source].names.get(way.host, (way.host,))
     return {address for text in texts if (address := as_address(text))}
@@ -57,9 +57,9 @@ def _addresses(way: Way, facts: Mapping[str, Facts]) -> set[Address]:
 
 def sources(
     port: int,
-    opened: Sequence[Way],
+    opened: Sequence[Connection],
     tables: Mapping[str, Collection[Socket]],
-    addresses: Callable[[Way], Collection[Address]],
+    addresses: Callable[[Connection], Collection[Address]],
 ) -> dict[tuple[str, str], Source]:
     """Join the dialler's table with the acceptor's, for each way to a peer port."""
     dialled = {

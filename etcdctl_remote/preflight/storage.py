@@ -12,8 +12,8 @@ from ..observed.foreign import STAYS
 from ..observed.state import Data
 from ..quantities import size
 from .checked_host import GIB, MIB, CheckedHost
-from .facts import Place, Sent
-from .facts_command import walled, written
+from .facts import DataDirOverride, FileSystem
+from .facts_command import sandbox_paths, written
 
 INSTALL_SPACE = 256 * MIB
 """Archive (25 MB) and unpacked release (80 MB), and the same again while a broken one is replaced."""
@@ -58,7 +58,7 @@ def data(host: CheckedHost) -> Iterator[Finding]:
             yield host.says("data", Result.PASS, f"{path} {HOLDS.get(holds, 'is this member’s')}")
 
 
-def _sent_away(host: CheckedHost, away: Sent) -> Finding:
+def _sent_away(host: CheckedHost, away: DataDirOverride) -> Finding:
     """Whoever looks at the wanted directory alone takes a member's data for gone, or for where etcd has it."""
     path, here = host.cluster.paths.data, host.facts.data == "member"
     text = f"{away.by} sends etcd to {away.path}, and its data is in {path}"
@@ -133,14 +133,14 @@ def _room(host: CheckedHost, path: str, least: int, enough: int, purpose: str) -
         yield host.says("disk", Result.WARN, text)
 
 
-def walls(host: CheckedHost) -> Iterator[Finding]:
+def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
     """What the unit's sandbox would hide from etcd, or close to it, also where a link leads there."""
     extra: dict[str, list[str]] = {}
     for option, value in host.facts.dropins:
         extra.setdefault(option, []).append(value)
     options = {key: (*host.cluster.service.get(key, ()), *extra.get(key, ())) for key in sandbox.OPTIONS}
     bad = False
-    for path in walled(host.cluster):
+    for path in sandbox_paths(host.cluster):
         real, writes = host.facts.links.get(path, path), path in written(host.cluster)
         found = [one for at in (path, real) if (one := sandbox.restriction(at, options, writes=writes))]
         if found:
@@ -165,7 +165,7 @@ def mounts(host: CheckedHost) -> Iterator[Finding]:
         yield host.says("mounts", Result.PASS, f"writable, programs may run; {kinds}")
 
 
-def _mount(host: CheckedHost, place: Place) -> Iterator[Finding]:
+def _mount(host: CheckedHost, place: FileSystem) -> Iterator[Finding]:
     paths = host.cluster.paths
     if "ro" in place.options:
         text = f"{place.mount} is mounted read-only: {place.path} cannot be written; choose another under `paths`"

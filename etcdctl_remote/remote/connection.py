@@ -17,7 +17,7 @@ from ..errors import ConnectionLost, Failed, Unreachable
 from .sftp import Sftp
 from .ssh_config import Endpoint
 from .transport import Shared
-from .wire import Patience, Pulse
+from .wire import CountingSocket, Timeouts
 
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
@@ -36,9 +36,9 @@ class Link:
 
     host: str
     server: Endpoint
-    patience: Patience
+    patience: Timeouts
     transport: paramiko.Transport
-    pulse: Pulse
+    pulse: CountingSocket
     held: object = None
     """What has to last as long: paramiko closes a transport whose client is gone."""
     lost: str = ""

@@ -54,7 +54,7 @@ class Channel(Protocol):
 
 
 @dataclass
-class Ending:
+class ErrorTail:
     """The end of what a command says beside its output: that tells why it failed."""
 
     held: bytearray = field(default_factory=bytearray)

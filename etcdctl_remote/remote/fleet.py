@@ -25,7 +25,7 @@ from ..secret import Secret
 from .host import Host
 from .privilege import SudoPassword
 from .ssh_config import KnownKey, route
-from .wire import Patience, Unanswered
+from .wire import Timeouts, Unanswered
 
 if TYPE_CHECKING:
     from .jump_hosts import Gateways
@@ -70,7 +70,7 @@ class Fleet:
         require_all: bool = True,
         password: Callable[[str], Secret] | None = None,
         tell: Callable[[str], None] = lambda line: None,
-        patience: Patience | None = None,
+        patience: Timeouts | None = None,
     ) -> tuple[Fleet, dict[str, Problem]]:
         """Connect to all nodes at once; the fleet, and why the others are not in it.
 
@@ -221,7 +221,7 @@ class _Way:
         cluster: ClusterSpec,
         read_only: bool,
         ask: Callable[[str], Secret] | None,
-        patience: Patience | None,
+        patience: Timeouts | None,
         tell: Callable[[str], None],
     ) -> None:
         self.tell, self.unchecked = tell, set[str]()
@@ -255,7 +255,7 @@ class _Way:
         from .jump_hosts import open_route
         from .ssh_host import SshHost
 
-        patience = self.patience or Patience(connect=node.ssh.timeout)
+        patience = self.patience or Timeouts(connect=node.ssh.timeout)
         with self._lock:
             door = self._doors[way.target.host, way.target.port]
         with door:
@@ -276,7 +276,7 @@ class _Way:
         with self._lock:
             if self._gateways is None:
                 keyring = Keyring(self.passphrase if self.ask else no_passphrase, self.tell)
-                self._gateways = Gateways(keyring, self.patience or Patience(connect=self.timeout))
+                self._gateways = Gateways(keyring, self.patience or Timeouts(connect=self.timeout))
             return self._gateways
 
     def passphrase(self, path: Path) -> Secret:

@@ -10,7 +10,7 @@ from .connection import Link
 from .login import Keyring
 from .opening import open_link
 from .ssh_config import Endpoint, Route
-from .wire import Patience
+from .wire import Timeouts
 
 
 @dataclass
@@ -18,7 +18,7 @@ class Gateways:
     """Jump hosts, each logged in to once for all the nodes behind it."""
 
     keyring: Keyring
-    patience: Patience
+    patience: Timeouts
     _links: dict[tuple[Endpoint, ...], Link | Problem] = field(default_factory=dict)
     _locks: dict[tuple[Endpoint, ...], threading.Lock] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
@@ -56,7 +56,7 @@ class Gateways:
                 link.close()
 
 
-def open_route(way: Route, host: str, gateways: Gateways, patience: Patience) -> Link:
+def open_route(way: Route, host: str, gateways: Gateways, patience: Timeouts) -> Link:
     """Connect to a host through its hops."""
     via = gateways.reach(way.hops, host)
     return open_link(way.target, host, gateways.keyring, patience, via, way.hops)

@@ -26,7 +26,7 @@ from .login import Keyring, Login, has_passphrase, unlock
 from .openssh import DROPPED, logged_in, shared
 from .ssh_config import Endpoint
 from .transport import NothingInCommon, Shared, transport
-from .wire import Patience, Pulse, Unanswered, dial, endless, mute, not_connected
+from .wire import CountingSocket, Timeouts, Unanswered, dial, endless, mute, not_connected
 
 LONGEST_PAUSE = 1.0
 """Seconds between two tries to connect, at most, while sshd drops connections at random (MaxStartups)."""
@@ -52,7 +52,7 @@ def open_link(
     server: Endpoint,
     host: str,
     keyring: Keyring,
-    patience: Patience,
+    patience: Timeouts,
     via: Link | None = None,
     hops: Sequence[Endpoint] = (),
 ) -> Link:
@@ -76,7 +76,7 @@ def open_link(
             keyring.tell(f"{host}: ssh logs in; if your security key blinks, touch it")
         found = known or _by_ssh(server, hops, patience, SSH_RUNS if greeted else 1)
         if not isinstance(found, str):
-            pulse = Pulse(found)
+            pulse = CountingSocket(found)
             return _watched(Link(host, server, patience, Shared(pulse), pulse))
         if isinstance(error, NothingInCommon):
             raise disagreed(error, found, server, host) from error
@@ -86,7 +86,7 @@ def open_link(
     return _by_ourselves(replace(login, ask=True), patience, via)
 
 
-def _by_ssh(server: Endpoint, hops: Sequence[Endpoint], patience: Patience, runs: int) -> socket.socket | str:
+def _by_ssh(server: Endpoint, hops: Sequence[Endpoint], patience: Timeouts, runs: int) -> socket.socket | str:
     """Have ssh log in; again where the connection was only dropped, there or at a jump host."""
     with _AT_A_TIME:
         found = logged_in(server, hops, patience)
@@ -96,7 +96,7 @@ def _by_ssh(server: Endpoint, hops: Sequence[Endpoint], patience: Patience, runs
     return _by_ssh(server, hops, patience, runs - 1)
 
 
-def _by_ourselves(login: Login, patience: Patience, via: Link | None) -> Link:
+def _by_ourselves(login: Login, patience: Timeouts, via: Link | None) -> Link:
     """Try the connect phase alone again.
 
     sshd drops connections at random when many begin at once, and that must not fail a deploy. It may drop for as long
@@ -126,10 +126,12 @@ def _by_ourselves(login: Login, patience: Patience, via: Link | None) -> Link:
     raise not_connected(seen, server, host) from seen
 
 
-def _open(login: Login, patience: Patience, via: Link | None) -> Link:
+def _open(login: Login, patience: Timeouts, via: Link | None) -> Link:
     """One attempt."""
     server, host = login.server, login.host
-    pulse = Pulse(via.dial(server.host, server.port, patience.connect) if via else dial(server, patience))
+    pulse = CountingSocket(
+        via.dial(server.host, server.port, patience.connect) if via else dial(server, patience)
+    )
     connection = Connection(
         server.host,
         user=server.user,

@@ -20,7 +20,7 @@ from pathlib import Path
 
 from .. import untrusted
 from .ssh_config import Endpoint, literal
-from .wire import Patience, Tied
+from .wire import SocketWithCleanup, Timeouts
 
 QUIET = (
     "-o",
@@ -46,7 +46,7 @@ LONGEST = 120.0
 """Seconds for a login: a person may have to touch a token; a server hangs up after that time."""
 
 
-def logged_in(server: Endpoint, hops: Sequence[Endpoint], patience: Patience) -> socket.socket | str:
+def logged_in(server: Endpoint, hops: Sequence[Endpoint], patience: Timeouts) -> socket.socket | str:
     """Return a socket that speaks the connection protocol with a server, or what ssh said when it could not."""
     with (
         tempfile.TemporaryDirectory(prefix="etcdctl-remote-", dir=SHORT) as folder,
@@ -74,7 +74,7 @@ def logged_in(server: Endpoint, hops: Sequence[Endpoint], patience: Patience) ->
             return untrusted.line(telling[-1], 200) if telling else str(error)
 
 
-def shared(server: Endpoint, patience: Patience) -> socket.socket | None:
+def shared(server: Endpoint, patience: Timeouts) -> socket.socket | None:
     """Return a connection that the operator has opened by hand and shares (ControlMaster): he may have typed a code.
 
     A path that names no host is left alone: it would be any host's.
@@ -97,7 +97,7 @@ def through(hops: Sequence[Endpoint], folder: str) -> str:
     return shlex.join(words).replace("%", "%%").replace("[HOST]:PORT", "[%h]:%p")
 
 
-def _sharing(path: Path, server: Endpoint, patience: Patience) -> tuple[str, ...]:
+def _sharing(path: Path, server: Endpoint, patience: Timeouts) -> tuple[str, ...]:
     """Have ssh log in, share the connection, go to the background, and notice a peer that is silent."""
     ask = max(1, round(patience.ask_after))
     limit = {} if server.proxy_command else {"ConnectTimeout": max(1, round(patience.connect))}
@@ -129,7 +129,7 @@ def trust(server: Endpoint, folder: str) -> tuple[str, ...]:
     return (*note, "-o", f"UserKnownHostsFile={files}")
 
 
-def _proxy(path: Path, patience: Patience) -> Tied:
+def _proxy(path: Path, patience: Timeouts) -> SocketWithCleanup:
     """Ask the ssh behind a control socket to pass packets on."""
     dialled = _greeted(path, patience)
     try:
@@ -142,9 +142,9 @@ def _proxy(path: Path, patience: Patience) -> Tied:
     return dialled
 
 
-def _greeted(path: Path, patience: Patience) -> Tied:
+def _greeted(path: Path, patience: Timeouts) -> SocketWithCleanup:
     """Connect to a control socket."""
-    dialled = Tied(socket.AF_UNIX)
+    dialled = SocketWithCleanup(socket.AF_UNIX)
     try:
         dialled.settimeout(patience.connect)
         dialled.connect(str(path))

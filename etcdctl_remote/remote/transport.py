@@ -13,7 +13,7 @@ from paramiko.packet import Packetizer
 
 from .host_keys import known_kinds
 from .ssh_config import Endpoint
-from .wire import Endless, Patience
+from .wire import Endless, Timeouts
 
 CURVE = "curve25519-sha256"
 """RFC 8731 calls so what paramiko knows as `curve25519-sha256@libssh.org` only. Hardened servers may offer no other."""
@@ -160,7 +160,7 @@ class Shared(Orderly):
                 event.set()
 
 
-def transport(sock: Any, server: Endpoint, patience: Patience, options: dict[str, Any]) -> paramiko.Transport:
+def transport(sock: Any, server: Endpoint, patience: Timeouts, options: dict[str, Any]) -> paramiko.Transport:
     """Prefer what is quick and safe, and the kind of host key we can verify."""
     made = Orderly(sock, packetizer_class=Bounded, **options)
     made.handshake_timeout = patience.connect

@@ -16,7 +16,7 @@ from .ssh_config import Endpoint
 
 
 @dataclass(frozen=True)
-class Patience:
+class Timeouts:
     """How long we wait, in seconds."""
 
     connect: float = 10.0
@@ -41,7 +41,7 @@ def endless(error: BaseException) -> bool:
     return isinstance(error.__context__, Endless)
 
 
-class Pulse:
+class CountingSocket:
     """A socket that counts what arrives: any byte shows that the peer lives."""
 
     def __init__(self, sock: Any) -> None:
@@ -65,7 +65,7 @@ class Pulse:
         return bool(getattr(self.sock, "_closed", getattr(self.sock, "closed", False)))
 
 
-class Tied(socket.socket):
+class SocketWithCleanup(socket.socket):
     """A socket with something that ends when it is closed."""
 
     ending: Callable[[], object] | None = None
@@ -78,7 +78,7 @@ class Tied(socket.socket):
             ending()
 
 
-def dial(server: Endpoint, patience: Patience) -> socket.socket:
+def dial(server: Endpoint, patience: Timeouts) -> socket.socket:
     """A connected byte stream to the server: direct, or by ProxyCommand."""
     if server.proxy_command:
         return proxied(server)
@@ -92,14 +92,14 @@ def proxied(server: Endpoint) -> socket.socket:
     """Run ProxyCommand in the user's shell, with a socket for input and output, and hang up on it, as OpenSSH does."""
     words = [os.environ.get("SHELL") or "/bin/sh", "-c", f"exec {server.proxy_command}"]
     pair, theirs = socket.socketpair()
-    ours = Tied(fileno=pair.detach())
+    ours = SocketWithCleanup(fileno=pair.detach())
     with theirs:
         proxy = subprocess.Popen(words, stdin=theirs.fileno(), stdout=theirs.fileno())  # noqa: S603
     ours.ending = partial(proxy.send_signal, signal.SIGHUP)
     return ours
 
 
-def mute(server: Endpoint, host: str, patience: Patience, *, greeted: bool) -> Unreachable:
+def mute(server: Endpoint, host: str, patience: Timeouts, *, greeted: bool) -> Unreachable:
     """Say that somebody accepts the connection, and how far it came."""
     seen = "sshd greets, then says nothing" if greeted else "TCP is accepted, and then nothing is said"
     kind = Unreachable if server.proxy_command and not greeted else Unanswered  # a proxy may be slow

@@ -7,11 +7,11 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from .flags import command, helps, inventory_path
-from .running import screen, unasking, ways_on
+from .running import changing_without_question, screen, user_interface
 from .schedule import backup_schedule
 
 
-@unasking
+@changing_without_question
 @helps(
     node="save through this one (default: the follower that is furthest)",
     drill="restore it once, and compare: what was never restored is no backup",
@@ -44,12 +44,12 @@ def backup_save(
     arguments.known(path, node)
     cluster = load(path)
     refuse_locked_out(cluster)
-    stores = stores_of(cluster, ways_on(out).password)
+    stores = stores_of(cluster, user_interface(out).password)
     pki = sealed_pki(cluster) if with_pki else b""
     noted = {"node": node, "drill": drill, "with_pki": with_pki}
     with progress(out) as listen, spool(spool_dir()) as folder:
-        ways = ways_on(out, listen)
-        with session(path, "backup", "command", partial=True, ways=ways, arguments=noted) as opened:
+        ui = user_interface(out, listen)
+        with session(path, "backup", "command", partial=True, ui=ui, arguments=noted) as opened:
             found = operation(opened, stores, folder, drill=drill, node=node, pki=pki)
             if found.problems and opened.journal:
                 opened.journal.exit = 1
@@ -60,7 +60,7 @@ def backup_save(
         raise Exit(code=1)
 
 
-@unasking
+@changing_without_question
 @helps(name="only this one, in whichever store it lies", all_="all there are, not only the newest")
 def backup_verify(
     context: Context, name: str = "", all_: bool = False, inventory: str = "", output: str = "text"
@@ -77,9 +77,9 @@ def backup_verify(
     out, path = screen(output), inventory_path(inventory)
     noted = {"name": name, "all": all_}
     with progress(out) as listen, spool(spool_dir()) as folder:
-        ways = ways_on(out, listen)
-        with session(path, "backup.verify", "command", partial=True, ways=ways, arguments=noted) as opened:
-            found = operation(opened, stores_of(opened.cluster, ways.password), folder, name, everything=all_)
+        ui = user_interface(out, listen)
+        with session(path, "backup.verify", "command", partial=True, ui=ui, arguments=noted) as opened:
+            found = operation(opened, stores_of(opened.cluster, ui.password), folder, name, everything=all_)
             if not found.well and opened.journal:
                 opened.journal.exit = 1
     for silent in found.silent:
@@ -115,7 +115,7 @@ def backup_list(
     if file:
         writable(file)
     cluster = load(inventory_path(inventory))
-    report = listed(cluster, opened(cluster, ways_on(out).password), datetime.now(UTC))
+    report = listed(cluster, opened(cluster, user_interface(out).password), datetime.now(UTC))
     out.result(BackupsView(report), document(report))
     if file:
         write_metrics(file, report)
@@ -141,9 +141,9 @@ def backup_prune(
     from ..session import recorded
 
     out = screen(output)
-    ways, noted = ways_on(out), {"yes": yes, "dry_run": dry_run}
-    with recorded(inventory_path(inventory), "backup.prune", noted, ways) as (cluster, journal):
-        stores = opened(cluster, ways.password)
+    ui, noted = user_interface(out), {"yes": yes, "dry_run": dry_run}
+    with recorded(inventory_path(inventory), "backup.prune", noted, ui) as (cluster, journal):
+        stores = opened(cluster, ui.password)
         report = listed(cluster, stores, datetime.now(UTC))
         for line in staying(report):
             out.warn(line)

@@ -7,15 +7,15 @@ from typing import TYPE_CHECKING
 from invoke.context import Context
 
 from .flags import helps, inventory_path
-from .running import screen, unasking, ways_on
+from .running import changing_without_question, screen, user_interface
 
 if TYPE_CHECKING:
     from ..console.output import Output
-    from ..operations.session import Ways
+    from ..operations.session import UserInterface
     from ..pki.keyring import Ask, Passphrase
 
 
-@unasking
+@changing_without_question
 @helps(
     import_="CERT,KEY: the CA for clients and servers, its chain up to the root behind it",
     import_peer="CERT,KEY: the CA for peers (left out: it is made)",
@@ -41,14 +41,14 @@ def certs_init(
     from ..session import offline, session
 
     out = screen(output)
-    ways = ways_on(out)
-    imports = Imports(import_, import_peer, _passphrase(passphrase, ways.password))
+    ui = user_interface(out)
+    imports = Imports(import_, import_peer, _passphrase(passphrase, ui.password))
     noted = {"import": bool(import_), "import_peer": bool(import_peer), "dry_run": dry_run}
     path = inventory_path(inventory)
-    with offline(path, "certs.init", noted, ways) as (cluster, keys):
+    with offline(path, "certs.init", noted, ui) as (cluster, keys):
         store = Store.beside(cluster, keys)
         if store.load() is None and deployed(cluster):
-            with session(path, "certs.init", partial=True, ways=ways) as opened:
+            with session(path, "certs.init", partial=True, ui=ui) as opened:
                 refuse_second(opened)
         result = operation(cluster, store, imports, dry_run=dry_run)
     for warning in result.warnings:
@@ -57,7 +57,7 @@ def certs_init(
     out.result("\n".join(lines), result.document())
 
 
-@unasking
+@changing_without_question
 @helps(
     out="the file to write (default certs/CLUSTER-DATE.tar.age); never over one",
     recipient="an age recipient or SSH public key to encrypt for; repeatable",
@@ -86,9 +86,9 @@ def certs_backup(
     if recipient and passphrase:
         raise UsageError("both --recipient and --passphrase: a backup is for one of them", "leave out one")
     screened = screen(output)
-    ways = ways_on(screened)
-    phrase = _passphrase(passphrase or "ask", ways.password)
-    with offline(inventory_path(inventory), "certs.backup", {"out": bool(out)}, ways) as (cluster, _):
+    ui = user_interface(screened)
+    phrase = _passphrase(passphrase or "ask", ui.password)
+    with offline(inventory_path(inventory), "certs.backup", {"out": bool(out)}, ui) as (cluster, _):
         store = Store.beside(cluster)
         stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}"
         path = Path(out).expanduser() if out else store.root.with_name(f"{cluster.name}-{stamp}.tar.age")
@@ -102,7 +102,7 @@ def certs_backup(
     )
 
 
-@unasking
+@changing_without_question
 @helps(
     from_="the backup",
     from_hosts="without any copy: take what the nodes hold, all but the keys of the CAs",
@@ -138,12 +138,12 @@ def certs_restore(
             "--from FILE, as `certs.backup` wrote it; without any, `certs.restore --from-hosts`",
         )
     out = screen(output)
-    ways = ways_on(out)
+    ui = user_interface(out)
     if from_hosts:
-        _regain(inventory, out, ways)
+        _regain(inventory, out, ui)
         return
-    phrase = _passphrase(passphrase or "ask", ways.password)
-    with offline(inventory_path(inventory), "certs.restore", {}, ways) as (cluster, keys):
+    phrase = _passphrase(passphrase or "ask", ui.password)
+    with offline(inventory_path(inventory), "certs.restore", {}, ui) as (cluster, keys):
         own = cluster.backup.identity if from_.endswith(PKI) else cluster.pki.ca_key.identity
         key = Path(identity).expanduser() if identity else own
         keys = replace(keys, spec=replace(keys.spec, identity=key))
@@ -152,7 +152,7 @@ def certs_restore(
     out.result(done or "nothing to do: this is what is there", {"restored": bool(done), "what": done})
 
 
-def _regain(inventory: str, out: Output, ways: Ways) -> None:
+def _regain(inventory: str, out: Output, ui: UserInterface) -> None:
     from datetime import UTC, datetime
 
     from ..operations.certificates.from_hosts import restore_from_hosts
@@ -165,7 +165,7 @@ def _regain(inventory: str, out: Output, ways: Ways) -> None:
         "command",
         partial=True,
         regaining=True,
-        ways=ways,
+        ui=ui,
         arguments=noted,
     ) as opened:
         found = restore_from_hosts(opened, datetime.now(UTC))

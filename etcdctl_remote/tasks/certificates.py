@@ -12,7 +12,7 @@ from invoke.exceptions import Exit
 from ..errors import UsageError, collecting, refuse_mistakes
 from .certificate_store import certs_backup, certs_init, certs_restore
 from .flags import command, helps, inventory_path
-from .running import Asked, change, changing, look, screen, unasking, ways_on
+from .running import ChangeFlags, change, changing, changing_without_question, look, screen, user_interface
 
 if TYPE_CHECKING:
     from datetime import timedelta
@@ -81,7 +81,7 @@ def _monitoring(
 # -- for applications --------------------------------------------------------------------------
 
 
-@unasking
+@changing_without_question
 @helps(
     name="whose it is: the common name, and etcd's user where auth is on",
     kind="ready-made: apiserver, prometheus or patroni",
@@ -116,7 +116,10 @@ def certs_issue(
 
     screened, wanted = screen(output), IssueOptions(name, kind, usage, names, days, out, csr)
     noted = {"name": name, "kind": kind, "usage": usage, "out": bool(out), "csr": bool(csr)}
-    with offline(inventory_path(inventory), "certs.issue", noted, ways_on(screened)) as (cluster, keys):
+    with offline(inventory_path(inventory), "certs.issue", noted, user_interface(screened)) as (
+        cluster,
+        keys,
+    ):
         handed = operation(cluster, wanted, datetime.now(UTC), keys)
     for note in handed.notes:
         screened.warn(note)
@@ -128,7 +131,7 @@ def certs_issue(
         screened.result(applications.issued(cluster, handed), document)
 
 
-@unasking
+@changing_without_question
 @helps(out="the folder for the files", name="whose certificate (default: operator, issued at need)")
 def certs_export(
     context: Context, out: str = "", name: str = "", inventory: str = "", output: str = "text"
@@ -142,9 +145,9 @@ def certs_export(
     from ..session import addressed, offline
 
     screened, path = screen(output), inventory_path(inventory)
-    ways = ways_on(screened)
-    with offline(path, "certs.export", {"name": name}, ways) as (cluster, keys):
-        known = addressed(cluster, path, ways)
+    ui = user_interface(screened)
+    with offline(path, "certs.export", {"name": name}, ui) as (cluster, keys):
+        known = addressed(cluster, path, ui)
         handed = operation(known, IssueOptions(name, out=out), datetime.now(UTC), keys)
     for note in handed.notes:
         screened.warn(note)
@@ -158,7 +161,9 @@ def certs_export(
     crl="a list made by the owner of the CA, or copied from a node; one for each CA: ca.crl,peer-ca.crl",
     confirm="the cluster's name: agreement to revoke a serial that nobody here knows",
 )
-def certs_revoke(context: Context, asked: Asked, name: str = "", serial: str = "", crl: str = "") -> None:
+def certs_revoke(
+    context: Context, asked: ChangeFlags, name: str = "", serial: str = "", crl: str = ""
+) -> None:
     """Revoke --name NAME or --serial HEX; success once every member was seen to refuse it.
 
     The first list for a port restarts every member, one at a time; later ones restart none.

@@ -8,7 +8,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from .flags import command, helps, inventory_path
-from .running import Asked, change, changing, consent_on, screen, show_plan, ways_on
+from .running import ChangeFlags, change, changing, consent_on, screen, show_plan, user_interface
 
 
 @command
@@ -58,8 +58,8 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
 
     out = screen(output)
     with progress(out) as listen:
-        ways = ways_on(out, listen)
-        with session(inventory_path(inventory), "check", "command", partial=True, ways=ways) as opened:
+        ui = user_interface(out, listen)
+        with session(inventory_path(inventory), "check", "command", partial=True, ui=ui) as opened:
             findings = operation(opened)
             failing = any(finding.result is Result.FAIL for finding in findings)
             if failing and opened.journal:
@@ -78,7 +78,7 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
     from ..session import session
 
     out = screen(output)
-    with session(inventory_path(inventory), "plan", ways=ways_on(out)) as opened:
+    with session(inventory_path(inventory), "plan", ui=user_interface(out)) as opened:
         todo = operation(opened, consent_on(out, yes=False, dry_run=True))
     show_plan(out, todo)
     if todo:
@@ -86,7 +86,7 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
 
 
 @changing
-def deploy(context: Context, asked: Asked) -> None:
+def deploy(context: Context, asked: ChangeFlags) -> None:
     """Bring every host to what the inventory says: first start together, later changes rolling.
 
     Where a restart interrupts service (one or two members), it needs --confirm CLUSTER, given or typed.
@@ -104,7 +104,7 @@ def start(
     """Start all members that have their data."""
     from ..operations.deploy.start_stop import start as operation
 
-    asked = Asked(inventory, output, yes, dry_run)
+    asked = ChangeFlags(inventory, output, yes, dry_run)
     change("start", operation, asked, "every started member serves", partial=True)
 
 
@@ -123,7 +123,7 @@ def stop(
     """
     from ..operations.deploy.start_stop import stop as operation
 
-    asked = Asked(inventory, output, yes, dry_run, confirm)
+    asked = ChangeFlags(inventory, output, yes, dry_run, confirm)
     change("stop", operation, asked, "every member is stopped. Next: `start`")
 
 
@@ -133,7 +133,7 @@ def stop(
 )
 def restart(
     context: Context,
-    asked: Asked,
+    asked: ChangeFlags,
     node: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     again: bool = False,
 ) -> None:
@@ -171,7 +171,7 @@ def destroy(
 
     run = functools.partial(operation, confirm=confirm, delete_data=delete_data)
     noted = {"delete_data": delete_data, "confirm": bool(confirm)}
-    asked = Asked(inventory, output, yes, dry_run)
+    asked = ChangeFlags(inventory, output, yes, dry_run)
     change("destroy", run, asked, "the cluster is gone from its hosts", noted=noted)
 
 

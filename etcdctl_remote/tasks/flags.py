@@ -22,8 +22,8 @@ from invoke.parser.argument import Argument
 from invoke.tasks import Task
 
 from ..errors import Failed, Interrupted, LeftAtQuestion, Problem, UsageError
-from ..outlet import present
-from ..secret import veiled
+from ..secret import redacted
+from ..std_streams import ensure_streams
 from .inventory_choice import ENVIRONMENT, inventory_path
 
 __all__ = ["ENVIRONMENT", "HELP", "SHORT", "Command", "command", "helps", "inventory_path"]
@@ -102,7 +102,7 @@ def _problem(ended: BaseException, changes: bool) -> Problem:
     if isinstance(ended, KeyboardInterrupt):
         again = str(ended) or "run the task again: it goes on from where the cluster is"
         return Interrupted("interrupted", again if changes else "")
-    print(veiled("".join(traceback.format_exception(ended))), file=sys.stderr, end="")
+    print(redacted("".join(traceback.format_exception(ended))), file=sys.stderr, end="")
     seen = "".join(traceback.format_exception_only(ended)).strip()
     return Failed(f"a bug: {seen}", "report it with the lines above; `audit` lists what was done before")
 
@@ -171,7 +171,7 @@ def command(body: Body) -> Command:
     def run(context: Context, **arguments: Any) -> None:
         # Invoke turns bytecode off, and then each run compiles everything anew.
         sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
-        present()
+        ensure_streams()
         output = str(arguments.get("output", "text"))
         changes = "dry_run" in arguments and not (arguments["dry_run"] or context.config.run.dry)
         with terminable(), reported(output, changes=changes):

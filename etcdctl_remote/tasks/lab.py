@@ -10,7 +10,7 @@ from invoke.context import Context
 from ..errors import UsageError
 from ..installed import adding
 from .flags import command, helps
-from .running import screen, unasking
+from .running import changing_without_question, screen
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from ..lab.nodes import Lab
 
 
-@unasking
+@changing_without_question
 @helps(nodes="how many nodes", os="debian12 or debian13", name="the lab's name: its files are in .lab/NAME")
 def lab_up(
     context: Context, nodes: int = 3, os: str = "debian12", name: str = "lab", output: str = "text"
@@ -50,7 +50,7 @@ def lab_list(context: Context, output: str = "text") -> None:
     out.result("\n".join(rows) or "there is no lab", {"labs": [_lab_document(each) for each in found]})
 
 
-@unasking
+@changing_without_question
 @helps(name="the lab's name")
 def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
     """Remove a lab that was made in this folder: its nodes, its network, its files."""

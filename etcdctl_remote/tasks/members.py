@@ -9,7 +9,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from .flags import command, helps, inventory_path
-from .running import Asked, change, changing, look, screen
+from .running import ChangeFlags, change, changing, look, screen
 
 if TYPE_CHECKING:
     from ..operations.consent import Consent
@@ -31,7 +31,7 @@ def members(context: Context, inventory: str = "", output: str = "text") -> None
 
 @changing
 @helps(to="the node that is to lead (default: the follower that has applied the most)")
-def move_leader(context: Context, asked: Asked, to: str = "") -> None:
+def move_leader(context: Context, asked: ChangeFlags, to: str = "") -> None:
     """Hand leadership to --to NODE, or to the follower that has applied the most."""
     from ..operations.members import arguments as mistakes
     from ..operations.members.move_leader import move_leader as operation
@@ -45,7 +45,7 @@ def move_leader(context: Context, asked: Asked, to: str = "") -> None:
 @helps(name="only this node; repeatable (default: all of the inventory that are no members)")
 def add_node(
     context: Context,
-    asked: Asked,
+    asked: ChangeFlags,
     name: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
 ) -> None:
     """Add nodes of the inventory that are no members: as learners, promoted once they have caught up."""
@@ -60,7 +60,7 @@ def add_node(
 
 @changing
 @helps(name="only this node (default: whoever is a learner)")
-def promote(context: Context, asked: Asked, name: str = "") -> None:
+def promote(context: Context, asked: ChangeFlags, name: str = "") -> None:
     """Make a learner a voter; etcd itself refuses one that has not caught up, and nothing overrides it."""
     from ..operations.members import arguments as mistakes
     from ..operations.members.promote import promote as operation
@@ -72,7 +72,7 @@ def promote(context: Context, asked: Asked, name: str = "") -> None:
 
 @changing
 @helps(name="the node; a member of no node by its name or its id in hex")
-def remove_node(context: Context, asked: Asked, name: str = "") -> None:
+def remove_node(context: Context, asked: ChangeFlags, name: str = "") -> None:
     """Remove --name NODE (or a member of no node, by name or id): off the list, off its host, out of the inventory.
 
     Data is moved aside. What leaves just a quorum needs --confirm CLUSTER, given or typed.
@@ -92,7 +92,7 @@ def remove_node(context: Context, asked: Asked, name: str = "") -> None:
     name="the node whose member goes",
     with_="the node of the inventory that takes its place (default: the same)",
 )
-def replace_node(context: Context, asked: Asked, name: str = "", with_: str = "") -> None:
+def replace_node(context: Context, asked: ChangeFlags, name: str = "", with_: str = "") -> None:
     """Replace --name NODE: a dead disk by the same host, a dead host by --with NEW of the inventory."""
     from ..operations.members import arguments as mistakes
     from ..operations.members.replace import replace_node as operation
@@ -109,7 +109,7 @@ def replace_node(context: Context, asked: Asked, name: str = "", with_: str = ""
     name="the node (default: all that are elsewhere)",
     address="its new address (default: what the inventory has)",
 )
-def readdress(context: Context, asked: Asked, name: str = "", address: str = "") -> None:
+def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str = "") -> None:
     """Take all members, or --name NODE, to where the inventory has them; or that one to --address IP of its host.
 
     One at a time. Where the old addresses are gone, and nobody finds anybody, all together, and all data is kept.

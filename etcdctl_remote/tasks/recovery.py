@@ -10,7 +10,7 @@ from invoke.context import Context
 
 from ..errors import UsageError
 from .flags import helps, inventory_path
-from .running import Asked, change, changing, consent_on, screen, ways_on
+from .running import ChangeFlags, change, changing, consent_on, screen, user_interface
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     foreign="take a backup of another cluster",
 )
 def restore(
-    context: Context, asked: Asked, from_: str = "", undo: bool = False, foreign: bool = False
+    context: Context, asked: ChangeFlags, from_: str = "", undo: bool = False, foreign: bool = False
 ) -> None:
     """Restore a whole cluster from a backup, onto the same hosts or blank ones: --from latest, a file, an address.
 
@@ -46,7 +46,7 @@ def restore(
         raise UsageError("which backup?", "--from latest, --from FILE, --from sftp://…; or --undo alone")
 
 
-def _restore(asked: Asked, source: str, *, foreign: bool) -> None:
+def _restore(asked: ChangeFlags, source: str, *, foreign: bool) -> None:
     from ..backups.spool import spool
     from ..operations.recovery.rebuild import hint_on_lost_host
     from ..operations.recovery.restore import restore as operation
@@ -60,17 +60,17 @@ def _restore(asked: Asked, source: str, *, foreign: bool) -> None:
             change("restore", run, asked, done, noted={"from": backup.name, "foreign": foreign})
 
 
-def _accepted(asked: Asked, source: str, folder: Path, *, foreign: bool) -> FetchedBackup:
+def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -> FetchedBackup:
     """Fetch the backup into `folder` and check it, before any host is contacted."""
-    from ..console.arriving import arriving
+    from ..console.transfer_progress import transfer_progress
     from ..desired.inventory.reader import load
     from ..operations.backups.fetch import Fetcher, located
     from ..operations.recovery.restore import accept
     from ..pki.store import Store
 
     cluster, out = load(inventory_path(asked.inventory)), screen(asked.output)
-    stores, name = located(cluster, source, ways_on(out).password)
-    with arriving(out, "fetch the backup") as sent:
+    stores, name = located(cluster, source, user_interface(out).password)
+    with transfer_progress(out, "fetch the backup") as sent:
         fetcher = Fetcher(cluster, stores, folder, sent, foreign=foreign)
         backup = fetcher.take(name, with_pki=Store.beside(cluster).load() is None)
 
@@ -83,7 +83,7 @@ def _accepted(asked: Asked, source: str, folder: Path, *, foreign: bool) -> Fetc
     return backup
 
 
-def _undo(asked: Asked) -> None:
+def _undo(asked: ChangeFlags) -> None:
     from ..backups.spool import spool
     from ..operations.recovery.rebuild import hint_on_lost_host
     from ..operations.recovery.undo import undo as operation
@@ -96,7 +96,7 @@ def _undo(asked: Asked) -> None:
 
 @changing
 @helps(node="take what this one holds (default: the one whose log goes furthest)")
-def recover(context: Context, asked: Asked, node: str = "") -> None:
+def recover(context: Context, asked: ChangeFlags, node: str = "") -> None:
     """Bring a cluster back whose quorum is lost for good, out of the data that goes furthest, or that of --node.
 
     The question says what may be lost. Needs --confirm CLUSTER, given or typed.

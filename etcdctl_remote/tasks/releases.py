@@ -9,7 +9,7 @@ from invoke.context import Context
 
 from ..errors import UsageError
 from .flags import command, helps, inventory_path
-from .running import Asked, change, changing, look, screen
+from .running import ChangeFlags, change, changing, look, screen
 
 if TYPE_CHECKING:
     from ..operations.consent import Consent
@@ -29,7 +29,7 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
 
 @changing
 @helps(to="the release to run, X.Y.Z", pause="stop after each member; the same command goes on")
-def upgrade(context: Context, asked: Asked, to: str = "", pause: bool = False) -> None:
+def upgrade(context: Context, asked: ChangeFlags, to: str = "", pause: bool = False) -> None:
     """Bring the cluster to a newer release, --to X.Y.Z, over all between, member by member; --pause after each."""
     from ..desired.etcd.upgrade_path import asked_for
     from ..desired.inventory.reader import load
@@ -46,7 +46,7 @@ def upgrade(context: Context, asked: Asked, to: str = "", pause: bool = False) -
 
 @changing
 @helps(to="the line to go back to, X.Y, or an older patch of the one that runs, X.Y.Z")
-def downgrade(context: Context, asked: Asked, to: str = "") -> None:
+def downgrade(context: Context, asked: ChangeFlags, to: str = "") -> None:
     """Take the cluster back one line while it serves, --to X.Y, or to an older patch of its line, --to X.Y.Z."""
     from ..desired.etcd.upgrade_path import asked_for, line_of
 

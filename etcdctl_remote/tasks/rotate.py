@@ -9,7 +9,7 @@ from invoke.context import Context
 
 from ..errors import UsageError, collecting, refuse_mistakes
 from .flags import helps, inventory_path
-from .running import Asked, change, changing
+from .running import ChangeFlags, change, changing
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 )
 def rotate_certs(
     context: Context,
-    asked: Asked,
+    asked: ChangeFlags,
     only: str = "",
     node: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     within: str | None = None,

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from ..console.output import Output
     from ..operations.consent import Consent
-    from ..operations.session import Session, Ways
+    from ..operations.session import Session, UserInterface
     from ..plan.canary import Report
     from ..plan.events import Event, Listener
     from ..plan.journal import Journal
@@ -33,7 +33,7 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True)
-class Asked:
+class ChangeFlags:
     """The flags that every task which changes something has."""
 
     inventory: str
@@ -62,7 +62,7 @@ def changing(body: Callable[..., None]) -> Command:
     def run(context: Context, **given: Any) -> None:
         flags: dict[str, Any] = {name: given.pop(name, default) for name, default in FLAGS.items()}
         canary = not flags.pop("no_canary")
-        body(context, Asked(**flags, canary=canary), **given)
+        body(context, ChangeFlags(**flags, canary=canary), **given)
 
     shared = [Parameter(name, Parameter.KEYWORD_ONLY, default=default) for name, default in FLAGS.items()]
     own = [each for name, each in signature(body).parameters.items() if name != "asked"]
@@ -70,7 +70,7 @@ def changing(body: Callable[..., None]) -> Command:
     return command(run)
 
 
-def unasking(body: Callable[..., None]) -> Command:
+def changing_without_question(body: Callable[..., None]) -> Command:
     """Make a function a task that changes something and asks nobody: --yes, out of habit or in a script, is no mistake."""
 
     @wraps(body)
@@ -94,15 +94,15 @@ def look(task: str, operation: Callable[[Session], T], inventory: str, output: s
     """Run an operation that changes nothing, and goes on without the hosts that cannot be reached."""
     from ..session import session
 
-    ways = ways_on(screen(output))
-    with session(inventory_path(inventory), task, partial=True, ways=ways) as opened:
+    ui = user_interface(screen(output))
+    with session(inventory_path(inventory), task, partial=True, ui=ui) as opened:
         return operation(opened)
 
 
 def change(
     task: str,
     operation: Operation,
-    asked: Asked,
+    asked: ChangeFlags,
     done: str,
     *,
     partial: bool = False,
@@ -120,13 +120,13 @@ def change(
 
     out = screen(asked.output)
     path = inventory_path(asked.inventory)
-    with progress(out) as listen, heard(out) as seen:
-        ways = replace(ways_on(out, broadcast(listen, seen)), canary=asked.canary)
+    with progress(out) as listen, canary_listener(out) as seen:
+        ui = replace(user_interface(out, broadcast(listen, seen)), canary=asked.canary)
         if quiet:
-            ways = replace(ways, tell=lambda line: None)
+            ui = replace(ui, tell=lambda line: None)
         mode: Mode = "read" if asked.dry_run else "change"
         arguments = {**asked.noted, **(noted or {})}
-        with session(path, task, mode, partial=partial, ways=ways, arguments=arguments) as opened:
+        with session(path, task, mode, partial=partial, ui=ui, arguments=arguments) as opened:
             refuse_task(opened, task)
             consent = replace(
                 consent_on(out, yes=asked.yes, dry_run=asked.dry_run, journal=opened.journal),
@@ -145,7 +145,7 @@ def change(
         finish(out, todo, done, seen.report, seen.stopped)
 
 
-class Heard:
+class CanaryListener:
     """Listens for what a canary saw, and for whom it was told to expect that of."""
 
     report: Report | None = None
@@ -164,16 +164,16 @@ class Heard:
 
 
 @contextmanager
-def heard(out: Output) -> Iterator[Heard]:
+def canary_listener(out: Output) -> Iterator[CanaryListener]:
     """Listen while a task runs; where it fails, what was seen until then is told before the error."""
-    seen = Heard()
+    seen = CanaryListener()
     try:
         yield seen
     except BaseException:
         if seen.report:
-            from ..console.canary import told
+            from ..console.canary import summary
 
-            out.note(told(seen.report, seen.stopped))
+            out.note(summary(seen.report, seen.stopped))
         raise
 
 
@@ -195,20 +195,20 @@ def finish(
     if todo.left_out:
         end = f"{done if todo else 'nothing was started'}; left out: {' '.join(todo.left_out)}"
     found = canary.document(seen) if seen else {}
-    lines = [f"{todo.title}: {end}", *([canary.told(seen, stopped)] if seen else [])]
+    lines = [f"{todo.title}: {end}", *([canary.summary(seen, stopped)] if seen else [])]
     out.result("\n".join(lines), {**document(todo), **found})
     if todo.incomplete or (seen and seen.grave):
         raise Exit(code=1)
 
 
-def ways_on(out: Output, listen: Listener | None = None) -> Ways:
-    """Give an operation its ways to the person at the screen: told, asked for a password if present."""
+def user_interface(out: Output, listen: Listener | None = None) -> UserInterface:
+    """Connect an operation to the screen: it tells there, and asks for a password if a person is present."""
     from ..console.ask import Asker
-    from ..operations.session import Ways
+    from ..operations.session import UserInterface
 
     asker = Asker(out)
     password = asker.password if asker.present else None
-    return Ways(tell=out.note, password=password, listen=listen or (lambda event: None))
+    return UserInterface(tell=out.note, password=password, listen=listen or (lambda event: None))
 
 
 def consent_on(out: Output, *, yes: bool, dry_run: bool, journal: Journal | None = None) -> Consent:

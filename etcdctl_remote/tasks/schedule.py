@@ -8,7 +8,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from .flags import command, helps, inventory_path
-from .running import Asked, change, look, screen
+from .running import ChangeFlags, change, look, screen
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -64,7 +64,9 @@ def backup_schedule(
         else "the timers run. Next: `backup.schedule --show`"
     )
     noted = {"every": every, "keep": keep, "days": days, "max_size": max_size, "remove": remove}
-    change("backup.schedule", run, Asked(inventory, output, yes, dry_run), done, partial=True, noted=noted)
+    change(
+        "backup.schedule", run, ChangeFlags(inventory, output, yes, dry_run), done, partial=True, noted=noted
+    )
     if not remove:
         line = operation.cron(load(inventory_path(inventory)), _program())
         screen(output).note(f"for the crontab of this computer, with a drill of each backup:\n{line}")

@@ -7,7 +7,7 @@ from invoke.exceptions import Exit
 
 from ..errors import UsageError
 from .flags import command, helps, inventory_path
-from .running import look, screen, ways_on
+from .running import look, screen, user_interface
 
 
 @command
@@ -68,7 +68,7 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     """Run etcdctl on a node: -c 'member list -w table'; its exit code is passed on."""
     import sys
 
-    from ..console.passing import passing
+    from ..console.passthrough import passthrough
     from ..operations.status.etcdctl import run_etcdctl as operation
     from ..operations.status.etcdctl import split, verb
     from ..session import session
@@ -78,8 +78,12 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     arguments = {"node": node, "command": verb(command)}
     typed = sys.stdin is None or sys.stdin.isatty()
     stdin = None if typed else open(0, "rb", buffering=0, closefd=False)  # noqa: SIM115
-    with session(path, "etcdctl", "command", partial=True, ways=ways_on(out), arguments=arguments) as opened:
-        code = operation(opened, words, node, stdin=stdin, out=passing(sys.stdout), err=passing(sys.stderr))
+    with session(
+        path, "etcdctl", "command", partial=True, ui=user_interface(out), arguments=arguments
+    ) as opened:
+        code = operation(
+            opened, words, node, stdin=stdin, out=passthrough(sys.stdout), err=passthrough(sys.stderr)
+        )
     if code:
         raise Exit(code=code)
 
@@ -105,7 +109,7 @@ def logs(
     if follow and output == "json":
         raise UsageError("--follow has no end, so it is no JSON document", "leave out one of the two")
     out = screen(output)
-    with session(inventory_path(inventory), "logs", partial=True, ways=ways_on(out)) as opened:
+    with session(inventory_path(inventory), "logs", partial=True, ui=user_interface(out)) as opened:
         from ..console import logs as view
 
         found = {

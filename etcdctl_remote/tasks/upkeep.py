@@ -9,7 +9,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from .flags import command, helps, inventory_path
-from .running import Asked, change, changing, look, screen
+from .running import ChangeFlags, change, changing, look, screen
 
 
 @changing
@@ -21,7 +21,7 @@ from .running import Asked, change, changing, look, screen
 )
 def defrag(
     context: Context,
-    asked: Asked,
+    asked: ChangeFlags,
     node: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     free: int = 45,
     size: int = 100,
@@ -33,13 +33,13 @@ def defrag(
     """
     from ..errors import UsageError
     from ..operations.members import arguments
-    from ..operations.upkeep.defrag import Worth
+    from ..operations.upkeep.defrag import Thresholds
     from ..operations.upkeep.defrag import defrag as operation
 
     if free > 100:
         raise UsageError(f"--free {free}: no file has more than 100 per cent", "without it, 45 are enough")
     arguments.known(inventory_path(asked.inventory), *node)
-    run = functools.partial(operation, worth=Worth(free, size), budget=budget, nodes=node)
+    run = functools.partial(operation, worth=Thresholds(free, size), budget=budget, nodes=node)
     noted = {"node": node, "free": free, "size": size, "budget": budget}
     change("defrag", run, asked, "every member has caught up", partial=True, noted=noted)
 
@@ -50,20 +50,20 @@ def defrag(
     older_than="discard what is older: 24h, 7d; somebody has to have noted the revision of that time",
     confirm="the cluster's name: agreement to go ahead of a kube-apiserver that compacts it",
 )
-def compact(context: Context, asked: Asked, revision: int = 0, older_than: str = "") -> None:
+def compact(context: Context, asked: ChangeFlags, revision: int = 0, older_than: str = "") -> None:
     """Discard the history of keys before --revision N, or what is --older-than 24h, and wait until it is gone.
 
     Where a kube-apiserver compacts the cluster, it needs --confirm CLUSTER, given or typed.
     """
     from ..desired.inventory.durations import parse_duration
     from ..errors import UsageError
-    from ..operations.upkeep.compact import Wanted
+    from ..operations.upkeep.compact import CompactRequest
     from ..operations.upkeep.compact import compact as operation
 
     if bool(revision) == bool(older_than):
         raise UsageError("how far? One of --revision N and --older-than 24h", "give one of them")
     age = parse_duration(older_than, "--older-than") if older_than else None
-    run = functools.partial(operation, wanted=Wanted(revision, age))
+    run = functools.partial(operation, wanted=CompactRequest(revision, age))
     noted = {"revision": revision, "older_than": older_than}
     done = "it is gone. Next: `defrag` gives the room back to the disk"
     change("compact", run, asked, done, partial=True, noted=noted)
@@ -82,7 +82,7 @@ def alarms_list(context: Context, inventory: str = "", output: str = "text") -> 
 
 
 @changing
-def alarms_resolve(context: Context, asked: Asked) -> None:
+def alarms_resolve(context: Context, asked: ChangeFlags) -> None:
     """Have the cluster take writes again: compact, defragment each member, disarm, prove it.
 
     With data that differs it names the member and disarms nothing.

@@ -14,15 +14,15 @@ from etcdctl_remote.observed import gateway
 from etcdctl_remote.observed.gateway import Gateway
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.ssh_host import SshHost
-from etcdctl_remote.remote.wire import Patience
+from etcdctl_remote.remote.wire import Timeouts
 from etcdctl_remote.secret import Secret
 from tests.waiting import PATIENCE
 
 from .sshd import SSHD, Sshd, running, signal_all
 
-QUICK = Patience(connect=5.0, ask_after=0.5, lost_after=2.0)
+QUICK = Timeouts(connect=5.0, ask_after=0.5, lost_after=2.0)
 """For peers that are silent for good: one that lives may be silent as long on a busy machine."""
-PATIENT = Patience(connect=PATIENCE, lost_after=PATIENCE)
+PATIENT = Timeouts(connect=PATIENCE, lost_after=PATIENCE)
 
 Start = Callable[..., Sshd]
 Connect = Callable[..., Fleet]

@@ -19,7 +19,7 @@ from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.lock import SILENCE
 from etcdctl_remote.remote.ssh_host import SshHost
-from etcdctl_remote.remote.wire import Patience
+from etcdctl_remote.remote.wire import Timeouts
 from tests.waiting import PATIENCE, until
 
 from .conftest import PATIENT, QUICK, Connect, Start, freeze
@@ -67,7 +67,7 @@ def test_frozen_peer_is_noticed_in_time(server: Sshd, host: SshHost, when: str) 
 
 def test_default_patience_is_fifteen_seconds() -> None:
     """A frozen peer is noticed in about fifteen seconds without any option, long before the lock on it is free."""
-    patience = Patience()
+    patience = Timeouts()
     assert patience.lost_after + patience.ask_after / 3 <= SILENCE - 10
 
 
@@ -130,7 +130,7 @@ def test_server_that_says_nothing(server: Sshd, connect: Connect) -> None:
     with socket.create_server(("127.0.0.1", 0)) as mute:
         began = time.monotonic()
         with pytest.raises(Unreachable, match="TCP is accepted, and then nothing is said for 1 s"):
-            connect(server, port=mute.getsockname()[1], patience=Patience(connect=1.0))
+            connect(server, port=mute.getsockname()[1], patience=Timeouts(connect=1.0))
         assert time.monotonic() - began < PATIENCE
 
 
@@ -160,7 +160,7 @@ def test_server_that_stops_speaking(server: Sshd, connect: Connect, said: bytes,
 
         threading.Thread(target=serve, daemon=True).start()
         with pytest.raises(Unreachable, match=seen):
-            connect(server, port=listener.getsockname()[1], patience=Patience(connect=2.0))
+            connect(server, port=listener.getsockname()[1], patience=Timeouts(connect=2.0))
         listener.shutdown(socket.SHUT_RDWR)
     for each in open_ones:
         each.close()

@@ -20,7 +20,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PortsS
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.operations.rollout import canary as operation
 from etcdctl_remote.operations.rollout.canary import PREFIX, Canary, with_canary
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.canary import Report
 from etcdctl_remote.plan.events import Event, Watched
@@ -60,8 +60,8 @@ class Etcd:
 
     def session(self, heard: list[Event]) -> Session:
         hosts = {"n1": Here()}
-        ways = Ways(listen=heard.append, canary=True)
-        return Session(self.cluster, Fleet(hosts), None, ways)  # type: ignore[arg-type]
+        ui = UserInterface(listen=heard.append, canary=True)
+        return Session(self.cluster, Fleet(hosts), None, ui)  # type: ignore[arg-type]
 
     def etcdctl(self, *words: str) -> str:
         pki = self.place / "pki"
@@ -285,7 +285,7 @@ def test_nobody_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         replace(cluster, ports=PortsSpec(free_port(), 2)),
         Fleet({"n1": Here()}),  # type: ignore[dict-item]
         None,
-        Ways(listen=heard.append, canary=True),
+        UserInterface(listen=heard.append, canary=True),
     )
     monkeypatch.setattr(operation, "FIRST", 0.1)
     began = time.monotonic()

@@ -16,8 +16,8 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.rollout.data_checks import refuse_parted
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.rollout.data_checks import refuse_hash_mismatch
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.plan.steps.release import CheckV2Store
 from etcdctl_remote.remote.fleet import Fleet
 from tests.conftest import Release
@@ -93,10 +93,10 @@ def parted(members: Mapping[str, Alone]) -> tuple[dict[str, str], list[str]]:
     """What is refused, by host, and what is only told."""
     hosts: Any = {name: Local(name) for name in members}
     spoken: list[str] = []
-    session = Session(cluster(len(members)), Fleet(hosts), None, Ways(tell=spoken.append))
+    session = Session(cluster(len(members)), Fleet(hosts), None, UserInterface(tell=spoken.append))
     seen = {name: observed(name, member) for name, member in members.items()}
     try:
-        refuse_parted(session, ClusterState(seen))
+        refuse_hash_mismatch(session, ClusterState(seen))
     except Refused as problem:
         return problem.hosts, spoken
     return {}, spoken

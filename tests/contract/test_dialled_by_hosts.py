@@ -10,15 +10,15 @@ import pytest
 
 from etcdctl_remote.preflight import bash_dial
 from etcdctl_remote.preflight.bash_dial import connected, dial
-from etcdctl_remote.preflight.connections import Trial, Way
+from etcdctl_remote.preflight.connections import Connection, Trial
 from tests.ports import free_port
 
 from .conftest import Connect
 from .sshd import Sshd
 
 
-def way(port: int, host: str = "127.0.0.1") -> Way:
-    return Way("n1", "n2", "peer", host, port)
+def way(port: int, host: str = "127.0.0.1") -> Connection:
+    return Connection("n1", "n2", "peer", host, port)
 
 
 def test_each_way_is_told(server: Sshd, connect: Connect) -> None:
@@ -54,5 +54,5 @@ def test_what_has_answered_is_told_by_a_busy_host(
     monkeypatch.setattr(bash_dial, "DIAL_SECONDS", -1.0)
     fleet = connect(server, "n1")
     with socket.create_server(("127.0.0.1", 0)) as there, ExitStack() as stack:
-        wanted = [Way("n1", f"n{number}", "peer", *there.getsockname()) for number in range(2, 12)]
+        wanted = [Connection("n1", f"n{number}", "peer", *there.getsockname()) for number in range(2, 12)]
         assert dial(fleet, fleet.hosts, wanted, stack) == dict.fromkeys(wanted, "open")

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.backups.drill import NoRoom, Restored, Unrestorable, here
+from etcdctl_remote.backups.drill import NoRoom, Restored, Unrestorable, drill_locally
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.pki.store import Store
@@ -45,7 +45,7 @@ class Saved:
     files: Mapping[str, bytes | Secret]
 
     def drill(self, compact: int = 0) -> Restored:
-        return here(self.programs, self.files, self.snapshot, self.place, compact)
+        return drill_locally(self.programs, self.files, self.snapshot, self.place, compact)
 
     def left(self) -> list[str]:
         """List what is there besides the snapshot: files, and processes."""

@@ -26,7 +26,7 @@ from etcdctl_remote.remote.fence import Due, Fenced
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Held, Host, Result
 from etcdctl_remote.remote.lock import hold
-from etcdctl_remote.remote.wire import Patience
+from etcdctl_remote.remote.wire import Timeouts
 from tests.waiting import PATIENCE, until
 
 from .conftest import PATIENT, Start
@@ -65,7 +65,7 @@ class Own:
         return replace(command, args=tuple(arg.replace("@/", f"{self.folder}/") for arg in command.args))
 
 
-def reach(told: Mapping[str, str], patience: Patience = PATIENT) -> Fleet:
+def reach(told: Mapping[str, str], patience: Timeouts = PATIENT) -> Fleet:
     """Connect to the three; `told` has the ways to them, as JSON."""
     ways = {name: json.loads(way) for name, way in told.items()}
     nodes = tuple(

@@ -16,7 +16,7 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.observed.data_directory import holding
+from etcdctl_remote.observed.data_directory import read_contents
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.plan.steps.node import SetAside
 from tests.conftest import Release
@@ -119,7 +119,7 @@ def judged(data: Path) -> Data:
         sh(scripts.load("data/holds"), data, ""), capture_output=True, text=True, check=True
     )
     assert done.stderr == ""
-    return holding(done.stdout.splitlines())[0]
+    return read_contents(done.stdout.splitlines())[0]
 
 
 def set_aside(data: Path, active: str = "inactive") -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.backups.drill import Unrestorable, here
+from etcdctl_remote.backups.drill import Unrestorable, drill_locally
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, located
@@ -63,7 +63,7 @@ def test_a_database_file(programs: Release, tmp_path: Path) -> None:
     assert f"`--from {data}/member/snap/db` takes the database in it" in caught.value.hint
     found = fetched(data / "member/snap/db")
     assert found.raw
-    held = here(release, given, found.path, tmp_path / "drills").content
+    held = drill_locally(release, given, found.path, tmp_path / "drills").content
     assert (held.keys, held.revision) == (KEYS, 2 * KEYS + 1)
     assert (data / "member/snap/db").read_bytes() == late, "the file itself stays as it is"
 
@@ -71,7 +71,7 @@ def test_a_database_file(programs: Release, tmp_path: Path) -> None:
     (tmp_path / "torn").mkdir()
     (tmp_path / "torn/db").write_bytes(late[:TORN] + early[TORN:])
     with pytest.raises(Unrestorable, match=r"db cannot be restored \(this computer\): \S+"):
-        here(release, given, fetched(tmp_path / "torn/db").path, tmp_path / "drills")
+        drill_locally(release, given, fetched(tmp_path / "torn/db").path, tmp_path / "drills")
     (tmp_path / "torn/none").write_bytes(b"\1" * 4096)
     with pytest.raises(Damaged, match="no whole snapshot"):
         Fetcher(cluster(), [Folder(tmp_path / "torn")], spool).take("none")

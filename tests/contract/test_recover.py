@@ -19,11 +19,11 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.backups.drill import here
+from etcdctl_remote.backups.drill import drill_locally
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.wal import Reading, Tail
-from etcdctl_remote.plan.steps.recover import TakeOut, Unreadable
+from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.secret import Secret
 from tests.conftest import NEWEST, Release
 from tests.contract.test_drill import files
@@ -112,7 +112,7 @@ class Survivor:
         before = self.log
         host: Any = Local("n1")
         places = (str(self.data), str(self.apart or ""), str(self.programs), str(self.pki))
-        step = TakeOut("n1", *places, Path(SEGMENT).name, tail, into)
+        step = SnapshotFromData("n1", *places, Path(SEGMENT).name, tail, into)
         try:
             step.run(host, lambda done, total: None)
         finally:
@@ -261,7 +261,9 @@ def test_a_database_beyond_the_quota_that_etcd_has_unless_told(survivor: Survivo
     replace(survivor, programs=own).taken(survivor.tail)
     files = {path.name: path.read_bytes() for path in survivor.pki.iterdir()}
     assert (
-        here(survivor.programs, files, survivor.data.with_name("recovered.db"), survivor.data.parent).alarms
+        drill_locally(
+            survivor.programs, files, survivor.data.with_name("recovered.db"), survivor.data.parent
+        ).alarms
         == ()
     )
 

@@ -19,7 +19,7 @@ from etcdctl_remote.desired.etcd import settings
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.state import ClusterState, HostState
-from etcdctl_remote.operations.rollout.check_settings import rehearsing
+from etcdctl_remote.operations.rollout.check_settings import trial_starts
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.generation import begin, renewed
 from etcdctl_remote.plan.steps.snapshot import said
@@ -48,7 +48,7 @@ def trial(
     now = datetime.now(UTC)
     generation = renewed(begin(cluster, now), cluster, now)
     hosts = {"n1": HostState("n1", arch="amd64")}
-    (step,) = rehearsing(DesiredState(cluster, generation, {}), ClusterState(hosts), ["n1"])
+    (step,) = trial_starts(DesiredState(cluster, generation, {}), ClusterState(hosts), ["n1"])
     for file in step.certificates:
         (folder / Path(file.path).name).write_bytes(file.data)
     words = tuple(word.replace(step.pki, str(folder)) for word in step.words)

@@ -20,7 +20,7 @@ NAMES = {"title", "hint", "note", "advice", "reason", "why"}
 TOLD = {"step", "stage", "problem", "refusal", "change", "renewal"}
 """What `str()` turns into a text of ours."""
 KEYS = {"title", "step", "message"}
-FUNCTIONS = {"in_full", "why_silent", "silence", "not_shown", "gate"}
+FUNCTIONS = {"bare", "in_full", "why_silent", "silence", "not_shown", "gate"}
 METHODS = {
     "startswith", "endswith", "find", "rfind", "index", "rindex", "count", "replace", "removeprefix", "removesuffix",
     "split", "rsplit", "splitlines", "partition", "rpartition",
@@ -78,10 +78,8 @@ class Scope:
                 return _name(value) in self.told or self.is_text(value)
             case ast.Call(ast.Attribute(value, method)) if method in (*SAME_TEXT, "get"):
                 return self.is_text(value)
-            case ast.Call(
-                function, arguments
-            ):  # `bare` of a state names hosts; of a host and an error, it tells
-                return _name(function) in FUNCTIONS or (_name(function), len(arguments)) == ("bare", 2)
+            case ast.Call(function):
+                return _name(function) in FUNCTIONS
             case ast.Subscript(value) | ast.NamedExpr(value=value):
                 return self.is_text(value)
             case ast.BoolOp(values=parts) | ast.JoinedStr(parts):

@@ -14,7 +14,7 @@ from etcdctl_remote.desired.inventory.reader import load
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.plan.events import StepFailed
 from etcdctl_remote.plan.journal import Journal
-from etcdctl_remote.secret import veiled
+from etcdctl_remote.secret import redacted
 
 PLAIN = (
     "https://10.0.0.1:2379,https://[fd00::1]:2379",
@@ -27,7 +27,7 @@ PLAIN = (
 
 @pytest.mark.parametrize("text", PLAIN)
 def test_an_address_without_a_login_stays(text: str) -> None:
-    assert veiled(text) == text
+    assert redacted(text) == text
 
 
 @pytest.mark.parametrize(
@@ -104,12 +104,12 @@ def test_a_login_that_others_can_read_is_a_warning(line: str, tmp_path: Path) ->
 )
 def test_an_address_that_was_taken_for_a_path(text):
     """It has lost a slash, and has a password all the same."""
-    assert "HUSH" not in veiled(text)
+    assert "HUSH" not in redacted(text)
 
 
 def test_long_texts_take_no_time():
     """A megabyte of log lines in well under five seconds."""
     text = "ssh://git@host said https://a:b\n" * 30_000
     began = time.process_time()
-    assert "git@host" in veiled(text)
+    assert "git@host" in redacted(text)
     assert time.process_time() - began < 5

@@ -18,7 +18,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Failed, LoginFailed, Problem, Refused, Unreachable, UsageError
 from etcdctl_remote.operations.connect import interface_addresses
 from etcdctl_remote.operations.connect.interface_addresses import candidates
-from etcdctl_remote.operations.session import Ways
+from etcdctl_remote.operations.session import UserInterface
 from etcdctl_remote.plan.journal import beside, read
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
@@ -175,7 +175,7 @@ def test_a_broken_inventory_is_not_journaled(tmp_path: Path) -> None:
 )
 def test_every_end_is_written(inventory: Path, error: BaseException, code: int, message: str) -> None:
     """Whatever it was; and it is raised all the same."""
-    with pytest.raises(type(error)), recorded(inventory, "task", {}, Ways()):
+    with pytest.raises(type(error)), recorded(inventory, "task", {}, UserInterface()):
         raise error
     _, end = entries(inventory)
     assert (end["exit"], end["message"]) == (code, message)
@@ -183,7 +183,7 @@ def test_every_end_is_written(inventory: Path, error: BaseException, code: int, 
 
 def test_a_good_end(inventory: Path) -> None:
     """Exit 0, without a message."""
-    with recorded(inventory, "task", {}, Ways()):
+    with recorded(inventory, "task", {}, UserInterface()):
         pass
     _, end = entries(inventory)
     assert (end["exit"], "message" in end) == (0, False)
@@ -191,7 +191,7 @@ def test_a_good_end(inventory: Path) -> None:
 
 def test_an_end_that_raises_nothing_and_is_no_good_one(inventory: Path) -> None:
     """A check that found failures shows them, and ends with 1."""
-    with recorded(inventory, "task", {}, Ways()) as (_, journal):
+    with recorded(inventory, "task", {}, UserInterface()) as (_, journal):
         journal.exit = 1
     assert entries(inventory)[-1]["exit"] == 1
 

@@ -235,7 +235,7 @@ def hides_status(version: Version) -> bool:
     return any(each.name == HIDDEN and each.hits(version) for each in ADVISORIES)
 
 
-def parts_when_killed(version: Version) -> bool:
+def diverges_when_killed(version: Version) -> bool:
     """Whether a member of this release may part from the others if it is killed while it is defragmented."""
     return any(each.name == KILLED and each.hits(version) for each in ADVISORIES)
 
@@ -263,7 +263,7 @@ class Hit:
     """The nearest release without the problem; empty if there is none."""
 
 
-def hitting(running: Mapping[str, Version]) -> tuple[Hit, ...]:
+def affecting(running: Mapping[str, Version]) -> tuple[Hit, ...]:
     """List what concerns the releases that run, by node: security first."""
     found = []
     for advisory in sorted(ADVISORIES, key=lambda each: not each.security):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ...secret import parted, veiled
+from ...secret import redacted, split_login
 from ..etcd import logs, versions
 from ..etcd.settings import Complaint, check, resolve
 from ..host import service
@@ -183,11 +183,11 @@ def _walled(data: object, *, refused: bool) -> Iterator[Finding]:
 def _readable(data: object) -> Iterator[Finding]:
     """Find logins that others would learn: on their way to the mirror, or in the unit."""
     url = _map(data, "release").get("url")
-    if isinstance(url, str) and url.startswith("http://") and parted(url)[1]:
+    if isinstance(url, str) and url.startswith("http://") and split_login(url)[1]:
         yield ("release", "url"), False, "over plain http others can read the login; expected https"
     for section in ("service", "settings"):
         for key, value in _map(data, section).items():
-            if veiled(str(value)) != str(value):
+            if redacted(str(value)) != str(value):
                 text = (
                     f"every user of the hosts can read the login in `{key}`; expected it in a file of root's"
                 )

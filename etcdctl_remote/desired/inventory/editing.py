@@ -21,7 +21,7 @@ from . import reader, yamltext, yamltree
 from .encoding import Encoding, decoded
 from .init import quoted
 from .model import Version
-from .yamltext import Cut, Entry
+from .yamltext import Entry, TextEdit
 
 if TYPE_CHECKING:
     from yaml.nodes import MappingNode
@@ -35,7 +35,7 @@ class Edit:
     """One change: what it makes of the data, where in the text, and how an operator makes it."""
 
     meant: Callable[[Data], None]
-    cuts: Sequence[Cut]
+    cuts: Sequence[TextEdit]
     at: Entry | None
     by_hand: str
 
@@ -144,12 +144,14 @@ def set_address(
     return _write(document, edit, trial=trial)
 
 
-def _readdressed(text: str, place: Entry, address: str, names: Sequence[str] | None) -> Sequence[Cut]:
+def _readdressed(text: str, place: Entry, address: str, names: Sequence[str] | None) -> Sequence[TextEdit]:
     """Change what stands there: a bare address, or a map; None leaves the names as they are."""
     inner, listed = _map_of(place), yamltext.listed(names or ())
     if inner is None:
         new = f"{{address: {quoted(address)}, names: {listed}}}"
-        return [Cut(place.value.start_mark.index, place.end, new)] if names else _reworded(place, address)
+        return (
+            [TextEdit(place.value.start_mark.index, place.end, new)] if names else _reworded(place, address)
+        )
     old, found = _find_entry(inner, "address"), _find_entry(inner, "names")
     cuts = _reworded(old, address)
     if names is None or old is None:
@@ -183,7 +185,7 @@ def _map_of(entry: Entry | None) -> MappingNode | None:
     return entry.value if entry and isinstance(entry.value, MappingNode) else None
 
 
-def _reworded(entry: Entry | None, text: str) -> list[Cut]:
+def _reworded(entry: Entry | None, text: str) -> list[TextEdit]:
     """Give a key another value, if it has one plain value."""
     from yaml.nodes import ScalarNode
 

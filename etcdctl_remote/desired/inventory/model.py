@@ -12,7 +12,7 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Literal
 
-from ...secret import Login, parted
+from ...secret import Login, split_login
 
 
 @dataclass(frozen=True, order=True)
@@ -105,7 +105,7 @@ class ReleaseSpec:
 
     def __post_init__(self) -> None:
         """Part address and login."""
-        url, login = parted(self.url)
+        url, login = split_login(self.url)
         if login:
             object.__setattr__(self, "url", url)
             object.__setattr__(self, "login", login)

@@ -29,7 +29,7 @@ _ENDPOINT = re.compile(r"https?://[^\s/?#@]+/?")
 
 
 @dataclass(frozen=True)
-class Place:
+class StoreAddress:
     """An address, taken apart."""
 
     kind: str
@@ -62,7 +62,7 @@ def place(text: str) -> str:
     return text
 
 
-def parse(text: str) -> Place:
+def parse(text: str) -> StoreAddress:
     """Take an address apart; ValueError says what is wrong with it, and repeats no password."""
     scheme = _SCHEME.match(text)
     kind = scheme[1].lower() if scheme else ""
@@ -76,15 +76,17 @@ def parse(text: str) -> Place:
     except ValueError:
         raise ValueError(f"{text!r} cannot be read; expected {KINDS[kind]}") from None
     if kind == "sftp":
-        return _server(text, Place(kind, parts.hostname or "", unquote(parts.path), parts.username, port))
+        return _server(
+            text, StoreAddress(kind, parts.hostname or "", unquote(parts.path), parts.username, port)
+        )
     if port or parts.username or not _NAME.fullmatch(parts.netloc) or parts.fragment:
         raise ValueError(f"{text!r} names no bucket; expected {KINDS[kind]}")
     options = dict(parse_qsl(parts.query, keep_blank_values=True))
     _refuse_other_options(kind, options)
-    return Place(kind, parts.netloc, unquote(parts.path).strip("/"), options=options)
+    return StoreAddress(kind, parts.netloc, unquote(parts.path).strip("/"), options=options)
 
 
-def _server(text: str, found: Place) -> Place:
+def _server(text: str, found: StoreAddress) -> StoreAddress:
     if not found.host or found.host.startswith("-") or "?" in text or "#" in text:
         raise ValueError(f"{text!r} names no server; expected {KINDS['sftp']}")
     if len(found.path) < 2:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from ... import errors
 from ...installed import page
-from ...secret import veiled_quotes
+from ...secret import redacted_quotes
 from ..etcd import settings, versions
 from ..etcd.owned import OWNED
 from ..host import service
@@ -109,7 +109,7 @@ def _usage(path: Path, mistakes: Iterable[Mistake]) -> errors.UsageError:
 def _lines(path: Path, mistakes: Iterable[Mistake]) -> Iterable[str]:
     ordered = sorted(mistakes, key=lambda mistake: (mistake.line, mistake.column))
     return dict.fromkeys(
-        f"{path}:{found.line}:{found.column}: {_printable(veiled_quotes(found.text))}" for found in ordered
+        f"{path}:{found.line}:{found.column}: {_printable(redacted_quotes(found.text))}" for found in ordered
     )
 
 

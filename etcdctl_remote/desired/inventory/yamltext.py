@@ -20,7 +20,7 @@ _COMMA = re.compile(r"[ \t]*,[ \t]*")
 
 
 @dataclass(frozen=True)
-class Cut:
+class TextEdit:
     """Characters from `start` to `end`, and what comes in their place."""
 
     start: int
@@ -38,7 +38,7 @@ class Entry:
     end: int
 
 
-def applied(text: str, cuts: Iterable[Cut]) -> str:
+def applied(text: str, cuts: Iterable[TextEdit]) -> str:
     """Make the cuts, which do not overlap."""
     for cut in sorted(cuts, key=lambda cut: (cut.start, cut.end), reverse=True):
         text = text[: cut.start] + cut.text + text[cut.end :]
@@ -62,29 +62,29 @@ def _end(node: Node) -> int:
     return max(map(_end, last if isinstance(last, tuple) else (last,)))
 
 
-def reworded(scalar: ScalarNode, word: str) -> Cut:
+def reworded(scalar: ScalarNode, word: str) -> TextEdit:
     """Replace a scalar, in the quotes it has."""
     mark = scalar.style if scalar.style in ("'", '"') else ""
     new = f"{mark}{word}{mark}" if mark else quoted(word)
-    return Cut(scalar.start_mark.index, scalar.end_mark.index, new)
+    return TextEdit(scalar.start_mark.index, scalar.end_mark.index, new)
 
 
-def dropped(text: str, node: MappingNode, entry: Entry) -> Cut:
+def dropped(text: str, node: MappingNode, entry: Entry) -> TextEdit:
     """Take an entry out of its map: with its lines, or between braces with its comma."""
     if node.flow_style:
         comma = _COMMA.match(text, entry.end)
-        return Cut(entry.start, comma.end() if comma else entry.end)
-    return Cut(_line_start(text, entry), _line_end(text, entry))
+        return TextEdit(entry.start, comma.end() if comma else entry.end)
+    return TextEdit(_line_start(text, entry), _line_end(text, entry))
 
 
-def inserted(text: str, node: MappingNode, behind: Entry, line: str) -> Cut:
+def inserted(text: str, node: MappingNode, behind: Entry, line: str) -> TextEdit:
     """Put an entry, as it is spelled, behind another one of a map."""
     if node.flow_style:
-        return Cut(behind.end, behind.end, f", {line}")
+        return TextEdit(behind.end, behind.end, f", {line}")
     newline = "\r\n" if "\r\n" in text else "\n"
     indent, end = " " * behind.key.start_mark.column, _line_end(text, behind)
     first = "" if text[:end].endswith("\n") else newline
-    return Cut(end, end, f"{first}{indent}{line}{newline}")
+    return TextEdit(end, end, f"{first}{indent}{line}{newline}")
 
 
 def listed(words: Iterable[str]) -> str:
@@ -92,10 +92,10 @@ def listed(words: Iterable[str]) -> str:
     return f"[{', '.join(map(quoted, words))}]"
 
 
-def relisted(text: str, entry: Entry, line: str) -> list[Cut]:
+def relisted(text: str, entry: Entry, line: str) -> list[TextEdit]:
     """Give a key another list, in one line; nothing where comments stand inside the old one."""
     start = entry.value.start_mark.index
-    return [] if "#" in text[start : entry.end] else [Cut(start, entry.end, line)]
+    return [] if "#" in text[start : entry.end] else [TextEdit(start, entry.end, line)]
 
 
 def _line_start(text: str, entry: Entry) -> int:

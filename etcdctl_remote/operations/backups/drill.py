@@ -54,13 +54,15 @@ class DrillSite:
         programs = local(self.session.cluster.release, self.version, cache_dir())
         if programs and held and held.credentials:
             node = next(iter(held.credentials))[0]
-            yield lambda compact: drill.here(programs, held.node_files(node), snapshot, spool_dir(), compact)
+            yield lambda compact: drill.drill_locally(
+                programs, held.node_files(node), snapshot, spool_dir(), compact
+            )
         for name in self._nodes():
             told, host = self.now.hosts[name].told, self.session.fleet.hosts[name]
             if told:
                 pki = f"{told.config}/pki/current"
                 there = release_dir(self.version)
-                yield lambda compact: drill.there(host, there, pki, snapshot, compact, sent)  # noqa: B023 (called at once)
+                yield lambda compact: drill.drill_on_node(host, there, pki, snapshot, compact, sent)  # noqa: B023 (called at once)
 
     def _nodes(self) -> list[str]:
         """List the nodes that have the release, the leader's last."""
@@ -106,7 +108,9 @@ def asked(session: Session, source: HostState, mine: Content, whole: int) -> tup
         return None, f"{source.node} does not tell how it is asked"
     small = whole <= LARGEST
     try:
-        found = drill.held(session.fleet.hosts[source.node], source.told.argv, mine.revision, hashed=small)
+        found = drill.content_at(
+            session.fleet.hosts[source.node], source.told.argv, mine.revision, hashed=small
+        )
     except drill.Compacted:
         return (
             None,

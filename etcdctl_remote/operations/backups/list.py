@@ -30,7 +30,7 @@ _HELP = {
 
 
 @dataclass(frozen=True)
-class Place:
+class StoreListing:
     """One store: what it has of the cluster, or why it does not tell."""
 
     url: str
@@ -70,9 +70,9 @@ class Report:
     cluster: str
     taken: datetime
     max_age: timedelta
-    places: tuple[Place, ...]
+    places: tuple[StoreListing, ...]
 
-    def late(self, place: Place) -> bool:
+    def late(self, place: StoreListing) -> bool:
         """Whether a place has no drilled backup that is as young as the policy asks for."""
         return place.drilled is None or self.taken - place.drilled.taken_at > self.max_age
 
@@ -95,9 +95,9 @@ def listed(cluster: ClusterSpec, stores: Iterable[Store], now: datetime) -> Repo
         if isinstance(found, Listing):
             strange = by.strange(found.doubts)
             verdicts = judge(found.manifests, cluster.backup.keep, now, strange, by.made)
-            places.append(Place(url, found, verdicts, strange=strange))
+            places.append(StoreListing(url, found, verdicts, strange=strange))
         elif isinstance(found, Problem):
-            places.append(Place(url, problem=found))
+            places.append(StoreListing(url, problem=found))
         else:
             raise found
     return Report(cluster.name, now, cluster.backup.max_age, tuple(places))

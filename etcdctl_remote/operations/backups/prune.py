@@ -12,7 +12,7 @@ from ...errors import Problem
 from ...plan.events import Listener, StepDone, StepFailed, StepStarted
 from ..consent import Declined
 from .copies import some
-from .list import Place, Report
+from .list import Report, StoreListing
 
 
 @dataclass(frozen=True)
@@ -46,7 +46,7 @@ def staying(report: Report) -> Iterator[str]:
         yield from some(f"{place.url}: {name} stays: {why}" for name, why in place.listing.unknown.items())
 
 
-def _emptied(store: Store, place: Place, tell: Listener) -> Iterator[Manifest]:
+def _emptied(store: Store, place: StoreListing, tell: Listener) -> Iterator[Manifest]:
     """Delete the keys beside a backup, the backup, then its manifest: after a kill the next run finds all data."""
     for backup in place.going:
         step, began = f"delete {backup.name}", time.monotonic()

@@ -34,11 +34,11 @@ from ...pki.archive import Archive, pack, tree
 from ...pki.disk import exclusive
 from ...pki.keyring import decrypt, encrypt, identities
 from ...pki.store import Store
-from ...plan.board import LAG, board
+from ...plan.quorum_view import LAG, quorum_view
 from ...plan.steps import snapshot
 from ...quantities import age
 from ...secret import Secret
-from ..progress import LAPTOP, Doing
+from ..progress import LAPTOP, StageReporter
 from ..session import Session
 from .drill import DrillSite, compared
 from .signing import sign_and_record
@@ -71,11 +71,11 @@ def backup(
     In between it lies in `folder`, which is ours alone.
     """
     now, cluster = session.observe(), session.cluster
-    apart = ahead_of(now, datetime.now(UTC))
+    apart = clock_offset_note(now, datetime.now(UTC))
     if apart:
-        session.ways.tell(_misdated(apart))
+        session.ui.tell(_misdated(apart))
     source = now.hosts[choose_member(now, node)]
-    doing = Doing(session, 2 + drill)
+    doing = StageReporter(session, 2 + drill)
     taken_at = datetime.now(UTC) - max(apart, timedelta(0))
     path = folder / name_of(cluster.name, taken_at)
     found = _save_snapshot(doing, source, path, taken_at)
@@ -93,7 +93,7 @@ def backup(
     return Saved(found, stored, (*problems, *refused), tuple(made))
 
 
-def ahead_of(now: ClusterState, here: datetime) -> timedelta:
+def clock_offset_note(now: ClusterState, here: datetime) -> timedelta:
     """Say by how much the clock here is ahead of those of the hosts, or behind them; nothing where it may be the look."""
     clocks = [host.clock for host in now.hosts.values() if host.clock]
     apart = timedelta(seconds=here.timestamp() - median(clocks)) if clocks else timedelta(0)
@@ -110,7 +110,9 @@ def _misdated(apart: timedelta) -> str:
     )
 
 
-def _drill(doing: Doing, now: ClusterState, found: Manifest, path: Path) -> tuple[Manifest, tuple[str, ...]]:
+def _drill(
+    doing: StageReporter, now: ClusterState, found: Manifest, path: Path
+) -> tuple[Manifest, tuple[str, ...]]:
     """Restore it once; say what is wrong. It is stored whatever comes out: it may be the last there ever is."""
     at = DrillSite(doing.session, now, Version.leading(found.version))
     try:
@@ -166,7 +168,9 @@ def sealed_pki(cluster: ClusterSpec) -> bytes:
 
 def choose_member(now: ClusterState, node: str = "") -> str:
     """Choose whom to ask: a voter that has kept up, a follower if there is one, the best of them."""
-    sound = {m.name for m in board(now).members if m.voter and m.live and m.lag <= LAG and not m.corrupt}
+    sound = {
+        m.name for m in quorum_view(now).members if m.voter and m.live and m.lag <= LAG and not m.corrupt
+    }
     able = {
         name: -now.apart(name)
         for name, host in now.hosts.items()
@@ -191,12 +195,12 @@ def _denied(nodes: Sequence[str], seen: Mapping[str, str], etcdctl: str) -> Refu
     """Say whose certificate needs which role."""
     return Refused(
         "etcd's auth is enabled, and gives a snapshot to users with the role root only; nothing was saved",
-        auth.way_out(nodes, etcdctl),
+        auth.advise_users(nodes, etcdctl),
         seen,
     )
 
 
-def _save_snapshot(doing: Doing, host: HostState, path: Path, taken_at: datetime) -> Manifest:
+def _save_snapshot(doing: StageReporter, host: HostState, path: Path, taken_at: datetime) -> Manifest:
     if host.told is None or host.endpoint is None:
         raise Failed(f"{host.node} does not tell how it is asked", "`status`")
     session, began = doing.session, time.monotonic()
@@ -240,7 +244,7 @@ def _files(found: Manifest, path: Path, pki: bytes) -> list[Path]:
 
 
 def _store(
-    doing: Doing, stores: Sequence[backups.Store], files: Sequence[Path]
+    doing: StageReporter, stores: Sequence[backups.Store], files: Sequence[Path]
 ) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Put the files into every store; return the stores that took them, and what went wrong with the others."""
     whole = sum(file.stat().st_size for file in files)

@@ -29,7 +29,7 @@ from ...quantities import size
 from ...remote.host import Host
 from ..consent import Consent
 from ..ownership import ours, refuse_other_store
-from ..rollout.uninstall import leaving
+from ..rollout.uninstall import unschedule_steps
 from ..session import Session
 
 LATE = 2
@@ -37,7 +37,7 @@ LATE = 2
 
 
 @dataclass(frozen=True)
-class Wanted:
+class ScheduleRequest:
     """What was asked for; None leaves it as the nodes have it."""
 
     every: timedelta | None = None
@@ -51,26 +51,26 @@ class Wanted:
         return replace(had, **{name: value for name, value in asked.items() if value is not None})
 
 
-def asked(every: str, keep: int, days: int, max_size: str) -> Wanted:
+def asked(every: str, keep: int, days: int, max_size: str) -> ScheduleRequest:
     """Read the flags; UsageError before any host is asked."""
     span = parse_duration(every, "--every") if every else None
     if span is not None:
         schedule.calendar(span)
-    return Wanted(
+    return ScheduleRequest(
         span, keep or None, days or None, schedule.size_of(max_size, "--max-size") if max_size else None
     )
 
 
-def refuse_mixed(wanted: Wanted, *, show: bool, remove: bool) -> None:
+def refuse_mixed(wanted: ScheduleRequest, *, show: bool, remove: bool) -> None:
     """Refuse flags that say two things."""
-    if show + remove + (wanted != Wanted()) > 1:
+    if show + remove + (wanted != ScheduleRequest()) > 1:
         raise UsageError(
             "--show, --remove and a change of the schedule: one at a time", "leave out the others"
         )
 
 
 @dataclass(frozen=True)
-class Seen:
+class ScheduleState:
     """The nodes, and what their schedule has done."""
 
     now: ClusterState
@@ -80,7 +80,7 @@ class Seen:
     """Of the cluster whose certificates this laptop has."""
 
 
-def backup_schedule(session: Session, consent: Consent, wanted: Wanted) -> Plan:
+def backup_schedule(session: Session, consent: Consent, wanted: ScheduleRequest) -> Plan:
     """Install the schedule, or change it; done once a backup is there that it took."""
     todo = plan(session.cluster, _seen(session), wanted)
     if not todo or not consent.given(todo):
@@ -102,12 +102,12 @@ def remove(session: Session, consent: Consent) -> Plan:
     return todo
 
 
-def _seen(session: Session) -> Seen:
+def _seen(session: Session) -> ScheduleState:
     cluster, held = session.cluster, session.held()
     paths = (schedule.folder(cluster), *schedule.installed(cluster))
     now = session.observe({node.name: paths for node in cluster.nodes})
     refuse_other_store(cluster, held, now)
-    return Seen(now, nodes(session), datetime.now(UTC), held.token if held else None)
+    return ScheduleState(now, nodes(session), datetime.now(UTC), held.token if held else None)
 
 
 def nodes(session: Session) -> dict[str, OnNode]:
@@ -115,7 +115,7 @@ def nodes(session: Session) -> dict[str, OnNode]:
     return session.fleet.each(lambda host: look(session.cluster, host), doing="look at backups")
 
 
-def plan(cluster: ClusterSpec, seen: Seen, wanted: Wanted) -> Plan:
+def plan(cluster: ClusterSpec, seen: ScheduleState, wanted: ScheduleRequest) -> Plan:
     """Install what is not there as it is wanted; take a backup where none is as young as it should be."""
     able = {name: host for name, host in seen.now.hosts.items() if _has_member(cluster, host, seen)}
     if not able:
@@ -143,11 +143,11 @@ def plan(cluster: ClusterSpec, seen: Seen, wanted: Wanted) -> Plan:
     )
 
 
-def _has_member(cluster: ClusterSpec, host: HostState, seen: Seen) -> bool:
+def _has_member(cluster: ClusterSpec, host: HostState, seen: ScheduleState) -> bool:
     return host.told is not None and ours(cluster, host, seen.token)
 
 
-def _had(seen: Seen, able: Mapping[str, HostState]) -> Schedule:
+def _had(seen: ScheduleState, able: Mapping[str, HostState]) -> Schedule:
     """Return the schedule that most nodes have, else the default one, with those who can take turns.
 
     A node that was out of reach for a while may have an old one. One that is now takes its turns on as it did; one
@@ -196,11 +196,11 @@ def told(wish: Schedule) -> str:
     return f"one every {duration(wish.every)}; each node keeps {kept}"
 
 
-def plan_removal(cluster: ClusterSpec, seen: Seen) -> Plan:
+def plan_removal(cluster: ClusterSpec, seen: ScheduleState) -> Plan:
     """End the timers and remove what was installed, where anything of it is left."""
     steps = tuple(
         step for host in seen.now.hosts.values() if host.told is None or ours(cluster, host, seen.token)
-        for step in leaving(cluster, host)
+        for step in unschedule_steps(cluster, host)
     )  # fmt: skip
     lost = tuple(name for node in cluster.nodes if (name := node.name) in seen.now.unreachable)
     return Plan(
@@ -219,7 +219,7 @@ def unscheduled(now: ClusterState, names: Collection[str]) -> Iterator[str]:
 
 
 @dataclass(frozen=True)
-class Shown:
+class ScheduleReport:
     """How the schedule does."""
 
     cluster: str
@@ -245,7 +245,7 @@ class Shown:
         return self.schedule is None or is_late(self.kept, self.schedule, self.at)
 
 
-def show(session: Session, program: Path) -> Shown:
+def show(session: Session, program: Path) -> ScheduleReport:
     """Look at what each node has, what it did last, and when it looks again whose turn it is."""
     cluster = session.cluster
 
@@ -259,7 +259,7 @@ def show(session: Session, program: Path) -> Shown:
     kept = {name: node for name, node in found.items() if isinstance(node, OnNode)}
     lost = {name: bare(name, problem) for name, problem in session.unreachable.items()}
     lost |= {name: why for name, why in found.items() if isinstance(why, str)}
-    return Shown(cluster.name, kept, lost, datetime.now(UTC), cron(cluster, program))
+    return ScheduleReport(cluster.name, kept, lost, datetime.now(UTC), cron(cluster, program))
 
 
 def cron(cluster: ClusterSpec, program: Path) -> str:

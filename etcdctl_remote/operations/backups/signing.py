@@ -23,13 +23,13 @@ def sign_and_record(session: Session, found: Manifest) -> Manifest:
         new = not key.exists()
         found = signed(found, store.signer())
         if new:
-            session.ways.tell(
+            session.ui.tell(
                 f"{key} was made, and signs backups from now on: wherever else you have a copy of {store.root}, put it "
                 "there, too"
             )
     except Problem as problem:
         way = f": {problem.hint}" if problem.hint else ""
-        session.ways.tell(
+        session.ui.tell(
             f"{found.name} is not signed, and others cannot tell who made it: {problem.message}{way}"
         )
         found = replace(found, pki_sha256="", signature="")

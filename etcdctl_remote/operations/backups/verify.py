@@ -22,7 +22,7 @@ from ...desired.inventory.model import Version
 from ...errors import Problem, Refused, UsageError
 from ...observed.state import ClusterState
 from ...plan.steps.snapshot import Damaged
-from ..progress import LAPTOP, Doing
+from ..progress import LAPTOP, StageReporter
 from ..session import Session
 from .copies import some
 from .drill import DrillSite, describe
@@ -75,7 +75,7 @@ def verify(
             f"no store has {name or f'a backup of {session.cluster.name}'}",
             "`backup.list` shows what there is",
         )
-    doing = Doing(session, len(found))
+    doing = StageReporter(session, len(found))
     verified = tuple(run.record(known, store, run.drill(known, store, doing)) for store, known in found)
     return Verification(verified, tuple(problem.message for problem in silent))
 
@@ -102,7 +102,7 @@ class _Run:
         for line in some(
             f"{store.url}: {other} was passed over: {why}" for other, why in listing.unknown.items()
         ):
-            self.session.ways.tell(line)
+            self.session.ui.tell(line)
         if everything:
             return there
         dated = newest_first(
@@ -112,7 +112,7 @@ class _Run:
         )
         return [each for each in dated if each.name not in listing.doubts][:1] or dated[:1] or there[:1]
 
-    def drill(self, known: Manifest, store: Store, doing: Doing) -> Verified:
+    def drill(self, known: Manifest, store: Store, doing: StageReporter) -> Verified:
         """Restore one. What is wrong with it is noted beside it; what is wrong with the way to it is only told."""
         at = datetime.now(UTC).replace(microsecond=0)
         try:
@@ -138,7 +138,7 @@ class _Run:
             known = known if doubt else sign_and_record(self.session, known)
             note(store, known)
         except Problem as error:
-            self.session.ways.tell(
+            self.session.ui.tell(
                 f"{store.url}: what is known of {known.name} stays as it was: {error.message}"
             )
         return replace(found, manifest=known)

@@ -31,7 +31,7 @@ WAITS = "it stops there with exit 4 until these applications are brought along; 
 
 
 @dataclass(frozen=True)
-class Cutoff:
+class Lockout:
     """The applications that the next state would cut off, each with the reason, and what to do first."""
 
     applications: tuple[str, ...]
@@ -74,7 +74,7 @@ class Applications:
         left_behind = tuple(f"left behind: {name}" for name in names)
         return Route(asked, False, left_behind, (*self._notes(asked[0]), *left_behind))
 
-    def cutoff(self, here: Generation) -> Cutoff | None:
+    def cutoff(self, here: Generation) -> Lockout | None:
         """Say what the state after `here` would cut off; None if nothing. A peer CA concerns no application."""
         state = rotation.of(here).state
         if "client" not in rotation.under_way(here) or state is State.TRUST_NEW:
@@ -98,9 +98,9 @@ class Applications:
         if not found:
             return None
         goes_on = f"Then `rotate-certs --ca` goes on; --confirm {self.cluster} does so without them"
-        return Cutoff(tuple(lines), f"{_advice(found, state)}. {goes_on}")
+        return Lockout(tuple(lines), f"{_advice(found, state)}. {goes_on}")
 
-    def refuse_cutoff(self, here: Generation) -> None:
+    def refuse_lockout(self, here: Generation) -> None:
         """Refuse to leave the state `here` while that would cut off an application, unless that is overruled."""
         if not self.overruled and (found := self.cutoff(here)):
             raise Refused(found.message(here), found.hint)
@@ -131,18 +131,18 @@ class Applications:
         if concerned:
             yield f"to be issued anew before that, once members have certificates of the new CA: {', '.join(concerned)}"
 
-    def _unregistered(self, here: Generation) -> Cutoff:
+    def _unregistered(self, here: Generation) -> Lockout:
         """Say what every application needs before the next state, and how to confirm that all have it."""
         old, new = (each.client.common_name for each in rotation.old_and_new(here))
         lost = "the register of applications is lost, so"
         if rotation.of(here).state is State.TRUST_BOTH:
-            return Cutoff(
+            return Lockout(
                 (f"every application without the CA {new!r}",),
                 f"{lost} give every application {self.store / 'current' / CA} in the place of its CA file "
                 f"({'; '.join(READS.values())}). Once all have it, "
                 f"`rotate-certs --ca --pause-before-drop --confirm {self.cluster}`",
             )
-        return Cutoff(
+        return Lockout(
             (f"every application with a certificate of {old!r}",),
             f"{lost} give every application a new certificate (certs.issue --name NAME --out FOLDER). Once all have "
             f"one, `rotate-certs --ca --confirm {self.cluster}`",

@@ -22,7 +22,7 @@ from ...plan.steps.node import RestartEtcd, StartEtcd
 from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply
-from ..rollout.check_certificates import refuse_unfit
+from ..rollout.check_certificates import refuse_invalid_leaves
 from ..rollout.desired_state import DesiredState, stale
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.planner import data_stayed
@@ -44,13 +44,13 @@ def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> 
     refuse_wrong_clock(now)
     todo = with_unsigned(plan(want, now), want)
     if not (consent.dry_run or held.pending):
-        refuse_unfit(want, now)
+        refuse_invalid_leaves(want, now)
     if not todo or not consent.given(todo):
         return todo
     if held.pending:
         want = apply.signed(session, want)
         todo = plan(want, now)
-        refuse_unfit(want, now)
+        refuse_invalid_leaves(want, now)
     apply.execute(session, want, now, todo)
     if left := plan(want, apply.observe(session, want)):
         steps = {step.host: str(step) for stage in left.stages for step in stage.steps}

@@ -64,10 +64,10 @@ def refuse_second(session: Session) -> None:
         raise Refused(
             f"{', '.join(members)} {'is a member' if len(members) == 1 else 'are members'} of {cluster.name}, and no CA "
             "that is made now is trusted there; nothing was changed",
-            lost_certificates.way(cluster),
+            lost_certificates.advise_restore(cluster),
         )
     for name in now.unreachable:
-        session.ways.tell(
+        session.ui.tell(
             f"{name} cannot be reached: if it is a member of {cluster.name}, it will not trust what is made now; "
             f"{lost_certificates.FROM_HOSTS} once it is back"
         )

@@ -30,7 +30,7 @@ from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, planner, switch_certificates
 from ..rollout.canary import with_canary
-from ..rollout.check_links import refuse_cutting_off
+from ..rollout.check_links import refuse_unreachable_peers
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import refuse_lacking, require_certificates
 from ..rollout.plan_notes import with_unsigned
@@ -69,20 +69,20 @@ def replace_ca(session: Session, consent: Consent, task: Task) -> Plan:
     route = applications.route(_up_to(task.pause, _remaining(want, task.which, clock)))
     todo = _plan(cluster, route, now)
     if route.waits and not todo:
-        applications.refuse_cutoff(route.states[-1])
+        applications.refuse_lockout(route.states[-1])
     if consent.dry_run:
         return todo
     if todo:
-        refuse_cutting_off(session, want.generation, now, todo.hosts, leaves=False)
+        refuse_unreachable_peers(session, want.generation, now, todo.hosts, leaves=False)
         _confirm(consent, route, todo)
 
     with with_canary(session, todo, on=now.has_quorum):
         reached = _enter(session, route.states[0], todo)
         for _ in route.states[1:]:
-            applications.refuse_cutoff(reached)  # the register may have changed since the plan was made
+            applications.refuse_lockout(reached)  # the register may have changed since the plan was made
             reached = _enter(session, renewed(rotation.advanced(reached), cluster, clock), todo)
     if route.waits:
-        applications.refuse_cutoff(reached)
+        applications.refuse_lockout(reached)
     _conclude(session, applications, reached)
     return todo
 
@@ -197,10 +197,10 @@ def _conclude(session: Session, applications: Applications, reached: Generation)
     """Record the end of the replacement, or say how it goes on after a pause."""
     if rotation.of(reached).state is State.TRUST_NEW:
         session.save(rotation.advanced(reached))
-        session.ways.tell(
+        session.ui.tell(
             f"copy certs/{session.cluster.name} to a safe place again: older copies are of no use now"
         )
     elif cutoff := applications.cutoff(reached):
-        session.ways.tell(f"{cutoff.message(reached)}. {cutoff.hint}")
+        session.ui.tell(f"{cutoff.message(reached)}. {cutoff.hint}")
     else:
-        session.ways.tell(f"paused after {rotation.reached(reached)}: `rotate-certs --ca` goes on")
+        session.ui.tell(f"paused after {rotation.reached(reached)}: `rotate-certs --ca` goes on")

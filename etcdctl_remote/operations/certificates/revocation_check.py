@@ -41,7 +41,7 @@ def prove(session: Session, held: Generation, targets: Sequence[Target]) -> None
             {name: "; ".join(dict.fromkeys(wrong)) for name, wrong in sorted(found.items())},
         )
     names = ", ".join(node.name for node in session.cluster.nodes)
-    session.ways.tell(
+    session.ui.tell(
         f"proven on {names}: new connections with it are refused, with a good certificate accepted"
     )
 
@@ -85,7 +85,7 @@ def _shown(session: Session, held: Generation, target: Target) -> dict[Port, Cre
             f"the list is on the nodes; that {target} is refused is not proven: neither its key nor the CA's is here",
             "have its holder try: `etcdctl endpoint health` with it has to fail",
         )
-    session.ways.tell(
+    session.ui.tell(
         f"the key of {target} is not here: members are dialled with a twin of the same serial, signed by our CA, "
         "whose key is thrown away"
     )

@@ -22,7 +22,7 @@ from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, planner
 from ..rollout.canary import with_canary
-from ..rollout.check_certificates import refuse_misfit
+from ..rollout.check_certificates import refuse_rejected_leaves
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_unsigned
@@ -48,7 +48,7 @@ def roll_back(session: Session, consent: Consent) -> Plan:
     title = f"go back to the former certificates of {cluster.name}"
     todo = replace(todo, title=title, notes=(*todo.notes, *_trust_changes(held, want.generation)))
     if not consent.dry_run:
-        refuse_misfit(session, want, now, tuple(todo.hosts))
+        refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
     if not todo or not consent.given(todo):
         return todo
 

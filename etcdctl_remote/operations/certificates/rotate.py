@@ -31,12 +31,12 @@ from ..consent import Consent
 from ..laptop_clock import refuse_wrong_clock
 from ..rollout import apply, switch_certificates
 from ..rollout.canary import with_canary
-from ..rollout.check_certificates import refuse_misfit
+from ..rollout.check_certificates import refuse_rejected_leaves
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.planner import data_stayed
-from ..rollout.restart_member import RESTART_DEADLINE, in_turn
+from ..rollout.restart_member import RESTART_DEADLINE, start_steps
 from ..rollout.safety_checks import refuse_non_members
 from ..rollout.verify import paths
 from ..session import Session, resolved
@@ -60,13 +60,13 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
 
     todo = with_unsigned(plan(want, now, clock), want)
     if not (consent.dry_run or want.generation.pending):
-        refuse_misfit(session, want, now, tuple(todo.hosts))
+        refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
     if not todo or not consent.given(todo):
         return todo
     if want.generation.pending:  # the CA's key is opened only now, so the real leaves are tried only now
         want = apply.signed(session, want)
         todo = replace(todo, stages=plan(want, now, clock).stages)
-        refuse_misfit(session, want, now, tuple(todo.hosts))
+        refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
 
     with with_canary(session, todo, on=now.has_quorum):
         apply.execute(session, want, now, todo)
@@ -176,7 +176,7 @@ def _repair(
     )
     start = Stage(
         "Start the members that are down",
-        in_turn(want.cluster, dead, want.generation),
+        start_steps(want.cluster, dead, want.generation),
         gate=data_stayed(want, now, dead),
         until=ready,
         deadline=RESTART_DEADLINE,

@@ -78,8 +78,8 @@ def _refuse_folder(
         raise NotOurs(
             f"the certificates in certs/{cluster.name} are not those with which {cluster.name} was deployed; nothing was "
             "changed",
-            f"{lost_certificates.way(cluster)} (what is there now is moved aside). Are the hosts those of another "
-            "cluster that has the same name? Then name the right ones in `nodes`",
+            f"{lost_certificates.advise_restore(cluster)} (what is there now is moved aside). Are the hosts those of "
+            "another cluster that has the same name? Then name the right ones in `nodes`",
         )
 
 

@@ -8,7 +8,7 @@ from copy import copy
 
 from ...errors import HostKeyRefused, LoginFailed, Problem, Unreachable, gather
 from ...observed.matching import member_of
-from ...observed.replacement import places
+from ...observed.replacement import vacancies
 from ...observed.state import ClusterState
 from ..rollout import lost_certificates
 from ..session import Session
@@ -34,7 +34,7 @@ def _silent(each: Problem) -> bool:
 def _ways(session: Session, now: ClusterState, away: list[str]) -> Iterator[str]:
     cluster = session.cluster
     # without the keys of the CAs nobody new gets certificates, and to have those made takes all hosts
-    found = () if lost_certificates.keyless(session) else places(cluster, now)
+    found = () if lost_certificates.keyless(session) else vacancies(cluster, now)
     instead = {place.lost: place.command for place in found}
     for name in away:
         if name in instead:

@@ -11,7 +11,7 @@ from ...plan.journal import operator
 from ...preflight import checks
 from ...preflight.release import LAPTOP
 from ...remote.lock import beside
-from ..progress import Doing
+from ..progress import StageReporter
 from ..session import Session, cache_dir
 
 PARTS = 4
@@ -30,7 +30,7 @@ def check(session: Session) -> tuple[Finding, ...]:
     known = tuple(node for node in session.cluster.nodes if node.address)
     seen = replace(session, cluster=replace(session.cluster, nodes=known))
     fleet = beside(seen.fleet, f"a check by {operator()}")
-    part = partial(Doing(session, PARTS).stage, things=True)
+    part = partial(StageReporter(session, PARTS).stage, things=True)
     scope = checks.Scope(
         disk=True,
         units=tuple(fleet.hosts),

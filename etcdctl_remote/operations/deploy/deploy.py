@@ -16,14 +16,14 @@ from dataclasses import replace
 
 from ...observed.state import ClusterState
 from ...plan.step import Plan
-from ...preflight.packages import warned
+from ...preflight.packages import with_package_warnings
 from ..consent import Consent
 from ..rollout import apply, planner
 from ..rollout.canary import with_canary
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..session import Session, resolved
-from .former_backups import backed_up
+from .former_backups import backups_note
 
 
 def deploy(session: Session, consent: Consent) -> Plan:
@@ -56,7 +56,7 @@ def deploy(session: Session, consent: Consent) -> Plan:
 
 def _plan(session: Session, want: DesiredState, now: ClusterState) -> Plan:
     """Plan, with notes on distribution packages, unsigned certificates and backups of a former cluster."""
-    todo = with_unsigned(warned(planner.plan(want, now), want.cluster, session.fleet), want)
-    if todo and not now.formed and (backups := backed_up(want.cluster)):
+    todo = with_unsigned(with_package_warnings(planner.plan(want, now), want.cluster, session.fleet), want)
+    if todo and not now.formed and (backups := backups_note(want.cluster)):
         return replace(todo, notes=(*todo.notes, backups))
     return todo

@@ -22,9 +22,9 @@ from ..consent import Consent
 from ..ownership import ours, refuse_other_store
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.misplaced_data import moved
-from ..rollout.restart_member import all_stopping
+from ..rollout.restart_member import stop_all_stages
 from ..rollout.safety_checks import refuse_unreachable
-from ..rollout.uninstall import OURS, installed, logged, uninstall_steps
+from ..rollout.uninstall import OURS, installed, kept_log_files, uninstall_steps
 from ..session import Session
 
 STRANGE = {Data.OTHER: "files that are not etcd"}
@@ -45,7 +45,7 @@ def destroy(session: Session, consent: Consent, *, confirm: str, delete_data: bo
     elif not todo:
         return todo
     cost = f"this stops {cluster.name} for good and removes it from {len(cluster.nodes)} hosts"
-    if not consent.confirmed(todo, confirm, cluster.name, cost):
+    if not consent.given_by_name(todo, confirm, cluster.name, cost):
         return todo
     if todo:
         session.execute(todo)
@@ -82,7 +82,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
     )
     up = [name for name, host in mine.items() if host.unit.active not in ("inactive", "failed")]
     stages = (
-        *all_stopping(cluster, up, now),
+        *stop_all_stages(cluster, up, now),
         Stage("Remove what was installed", take, gate=gates.nobody_runs(tuple(mine))),
     )
     note = (
@@ -93,7 +93,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
     notes = (
         note,
         *(line for host in mine.values() for line in _staying(cluster, host)),
-        *logged(cluster, mine),
+        *kept_log_files(cluster, mine),
     )
     return Plan(
         f"destroy {cluster.name}",

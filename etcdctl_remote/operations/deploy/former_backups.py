@@ -7,7 +7,7 @@ from ...desired.inventory.places import is_address
 from ...errors import Problem
 
 
-def backed_up(cluster: ClusterSpec) -> str:
+def backups_note(cluster: ClusterSpec) -> str:
     """Say that there are backups on this computer of a cluster that is nowhere; empty where there are none."""
     from ...backups.listing import look as list_backups
     from ...backups.open import store_of

@@ -22,7 +22,7 @@ from ...plan.step import Gate, Plan
 from ..consent import Consent
 from ..rollout import apply
 from ..rollout.canary import with_canary
-from ..rollout.check_links import refuse_cutting_off
+from ..rollout.check_links import refuse_unreachable_peers
 from ..rollout.desired_state import DesiredState
 from ..rollout.host_checks import MASKED
 from ..rollout.lost_certificates import require_certificates
@@ -39,7 +39,7 @@ def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     todo = plan(want, now, nodes)
     refuse_hopeless(todo)
     if todo and not consent.dry_run:
-        refuse_cutting_off(session, want.generation, now, todo.hosts)
+        refuse_unreachable_peers(session, want.generation, now, todo.hosts)
     if not todo or not consent.given(todo):
         return todo
     with with_canary(session, todo, on=now.has_quorum):

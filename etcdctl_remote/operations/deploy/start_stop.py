@@ -9,16 +9,16 @@ from ...observed.clusters import another
 from ...observed.data_loss import (
     GUIDE,
     INSTEAD,
-    bare,
+    advise_start,
     gone,
     lacking,
     majority_readdressed,
     moved,
+    never_deployed,
     peer_of,
     runs_without_data,
     silence,
     silent,
-    way_back,
 )
 from ...observed.disk import failing_on_full_disk, unmounted
 from ...observed.state import ClusterState, Data, HostState, quorum
@@ -28,7 +28,7 @@ from ...plan.step import Plan, Stage
 from ..consent import Consent
 from ..ownership import identity_path, ours, refuse_other_store, restore_note_path
 from ..rollout.host_checks import MASKED
-from ..rollout.restart_member import all_stopping, in_turn
+from ..rollout.restart_member import start_steps, stop_all_stages
 from ..rollout.restore_state import ended_by, refuse_half_swapped
 from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.stability import settled
@@ -102,7 +102,7 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
         if runs_without_data(cluster, now.hosts[name]) and ours(cluster, now.hosts[name], token)
     }
     if not able and not voting:
-        fresh = len(bare(now)) == len(now.hosts)
+        fresh = len(never_deployed(now)) == len(now.hosts)
         hint = "`deploy`" if fresh else "each line names what to do"
         raise Refused(f"no node of {cluster.name} has a member to start", hint, left_out)
     count, size = len(able) + len(voting), now.size(len(cluster.nodes))
@@ -118,7 +118,7 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     down = [name for name, host in sorted(able.items()) if not host.unit.running]
     stage = Stage(
         "Start all members",
-        in_turn(cluster, down, held),
+        start_steps(cluster, down, held),
         until=gates.all_serve(tuple(able)),
         deadline=DEADLINE,
     )
@@ -142,7 +142,7 @@ def _refuse_moved(cluster: ClusterSpec, now: ClusterState) -> None:
     ):
         raise Refused(
             f"the members of {cluster.name} run at the addresses that they had, and have no quorum; nothing was changed",
-            way_back(cluster, now),
+            advise_start(cluster, now),
             {name: f"its unit says {peer_of(now.hosts[name])}" for name in moved(cluster, now)},
         )
 
@@ -202,7 +202,7 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
         f"every client of {cluster.name} stops working: a Kubernetes control plane turns read-only "
         "or dead, Patroni demotes its primary; nothing is lost, and `start` brings it back"
     )
-    return Plan(f"stop {cluster.name}", tuple(all_stopping(cluster, up, now)), (note,) if up else ())
+    return Plan(f"stop {cluster.name}", tuple(stop_all_stages(cluster, up, now)), (note,) if up else ())
 
 
 def _refuse_hollow(cluster: ClusterSpec, now: ClusterState) -> None:

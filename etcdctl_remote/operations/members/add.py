@@ -17,10 +17,10 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
 from ...observed.matching import member_of
-from ...observed.replacement import places
+from ...observed.replacement import vacancies
 from ...observed.state import ClusterState, HostState
 from ...plan.step import Plan, Stage
-from ...preflight.packages import warned
+from ...preflight.packages import with_package_warnings
 from ..backups.schedule import unscheduled
 from ..consent import Consent
 from ..rollout import apply, membership, pending_change
@@ -42,10 +42,12 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
     membership.refuse_no_quorum(want.cluster, now)
     refuse_misplaced(want.cluster, now)
     _refuse_instead_of_lost(want, now, names)
-    new_hosts.refuse_unfit(want, now, names)
+    new_hosts.refuse_unfit_nodes(want, now, names)
 
     want = apply.with_archives(session, want, new_hosts.only(now, names), dry_run=consent.dry_run)
-    todo = warned(with_unsigned(plan(want, now, names), want), want.cluster, session.fleet, names)
+    todo = with_package_warnings(
+        with_unsigned(plan(want, now, names), want), want.cluster, session.fleet, names
+    )
     if not named:
         todo = with_unreachable(todo, session.cluster, now)
     if not todo or consent.dry_run:
@@ -80,7 +82,7 @@ def _missing(want: DesiredState, now: ClusterState, node: NodeSpec) -> bool:
 def _refuse_instead_of_lost(want: DesiredState, now: ClusterState, names: Sequence[str]) -> None:
     """Refuse while a lost voter keeps etcd from adding a member, and name the replacement that works."""
     new = [name for name in names if member_of(want.cluster, now, want.cluster.node(name)) is None]
-    commands = [place.command for place in places(want.cluster, now) if place.new in new]
+    commands = [place.command for place in vacancies(want.cluster, now) if place.new in new]
     if commands and (reason := unaddable(want.cluster, want.cluster.node(new[0]), now)):
         raise Refused(
             f"{new[0]} cannot be added: {reason}; nothing was changed",

@@ -14,7 +14,7 @@ from ...desired.inventory.model import ClusterSpec, NodeSpec, Version, url
 from ...observed.matching import at
 from ...observed.state import ClusterState, Data, HostState, Member, quorum
 from ...plan import gates
-from ...plan.board import LAG
+from ...plan.quorum_view import LAG
 from ...plan.step import Gate, Stage
 from ...plan.steps.membership import JoinAsLearner
 from ...plan.steps.node import StartEtcd
@@ -23,7 +23,7 @@ from ..ownership import identity_path
 from ..rollout import membership
 from ..rollout.check_settings import installed
 from ..rollout.desired_state import DesiredState, as_paths
-from ..rollout.first_start import clearing, failing, halting
+from ..rollout.first_start import failing, set_aside_stages, started_without_log
 from ..rollout.planner import installing
 from . import initial_cluster
 from .promote import promoting
@@ -108,8 +108,10 @@ def _set_aside(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
     """
     cluster, name = joiner.want.cluster, joiner.node.name
     alone = replace(now, hosts={name: joiner.host})
-    stopping = failing(alone, [name]) if joiner.member else halting(alone)
-    yield from (stage for stage in clearing(cluster, alone, stopping, _without_log(name)) if stage.steps)
+    stopping = failing(alone, [name]) if joiner.member else started_without_log(alone)
+    yield from (
+        stage for stage in set_aside_stages(cluster, alone, stopping, _without_log(name)) if stage.steps
+    )
 
 
 def _install_and_add(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:

@@ -69,7 +69,7 @@ def from_list(leaver: Leaver, now: ClusterState, gate: Permit) -> Iterator[Stage
     yield Stage(
         f"Remove {target.name} from the member list",
         (RemoveMember(voter, target.name, member.id, etcdctl),),
-        gate=replace(gate, also=None if member.learner else gates.seasoned),
+        gate=replace(gate, also=None if member.learner else gates.up_long_enough),
         until=membership.absent(member, node),
         deadline=membership.CONFIRMED,
     )
@@ -124,7 +124,7 @@ def from_inventory(session: Session, now: ClusterState, node: NodeSpec) -> None:
         reason = f"{name} is no node any more"
         session.save(replace(held, credentials=credentials, leaves=leaves, issued=(reason,)))
     editing.drop_node(source, name)
-    session.ways.tell(f"{name} was taken out of {source.name}")
+    session.ui.tell(f"{name} was taken out of {source.name}")
 
 
 def listed_as(

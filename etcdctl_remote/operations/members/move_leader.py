@@ -6,9 +6,9 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...observed.matching import member_of
 from ...observed.state import ClusterState, Member
-from ...plan.board import board
 from ...plan.may import Act, Intent
 from ...plan.permit import planned
+from ...plan.quorum_view import quorum_view
 from ...plan.step import Fact, Gate, Plan, Stage
 from ...plan.steps.leadership import MoveLeader
 from ..consent import Consent
@@ -92,7 +92,7 @@ def _well(member: Member) -> Gate:
     """A member can be counted on to stay: it answers, is not behind, and its host does not go down."""
 
     def gate(now: ClusterState) -> str | None:
-        found = dict(zip((m.id for m in now.members), board(now).members, strict=True)).get(member.id)
+        found = dict(zip((m.id for m in now.members), quorum_view(now).members, strict=True)).get(member.id)
         if found is None:
             return f"member {member.id:x} is not listed"
         return None if found.steady else found.why or f"{found.name} cannot be counted on"

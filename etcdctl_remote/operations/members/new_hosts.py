@@ -8,7 +8,7 @@ from datetime import timedelta
 
 from ...desired.inventory.model import NodeSpec
 from ...errors import HostKeyRefused, Refused, Unreachable, bare
-from ...observed.matching import at, member_of, way_back
+from ...observed.matching import advise_peer_url, at, member_of
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Due
 from ..rollout import membership
@@ -49,7 +49,7 @@ def desired(session: Session, names: Sequence[str]) -> DesiredState:
     return DesiredState(replace(session.cluster, nodes=nodes), generation)
 
 
-def refuse_unfit(want: DesiredState, now: ClusterState, names: Sequence[str]) -> None:
+def refuse_unfit_nodes(want: DesiredState, now: ClusterState, names: Sequence[str]) -> None:
     """Refuse nodes whose address is another member's, or whose hosts hold data or run an etcd."""
     for name in names:
         _refuse_address(want, now, want.cluster.node(name))
@@ -67,7 +67,7 @@ def _refuse_address(want: DesiredState, now: ClusterState, node: NodeSpec) -> No
             "nothing was changed",
             f"its host has no data of that one: `replace-node --name {node.name}`"
             if host and host.data is not Data.MEMBER
-            else way_back(want.cluster, node, own),
+            else advise_peer_url(want.cluster, node, own),
         )
     if found and found.started and found.name != node.name and found.id not in membership.claimed_ids(host):
         raise Refused(

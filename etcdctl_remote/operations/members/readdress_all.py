@@ -55,7 +55,9 @@ def readdress_all(session: Session, consent: Consent, folder: Path) -> Plan:
     job = Rebuild(MOVE, want, now, folder / SNAPSHOT, command, datetime.now(UTC), earlier)
     todo = plan(job, logs, best, NOTHING_LOST)
 
-    if consent.confirmed(todo, consent.confirm, cluster.name, "its members are made anew at other addresses"):
+    if consent.given_by_name(
+        todo, consent.confirm, cluster.name, "its members are made anew at other addresses"
+    ):
         with hint_next_best(cluster, logs, best):
             execute_and_verify(session, todo, job, best)
     return todo

@@ -23,14 +23,14 @@ from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
 from ...observed.data_loss import majority_readdressed
 from ...observed.matching import at, member_of
-from ...observed.ports import placed
+from ...observed.ports import as_running
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, node_profiles
 from ...plan.may import Risk
 from ...plan.permit import UNNAMED, risks, within
 from ...plan.step import Fact, Plan
-from ...preflight.packages import warned
+from ...preflight.packages import with_package_warnings
 from ...remote.host import Command, Host
 from ..consent import Consent
 from ..rollout import apply, membership, planner
@@ -142,7 +142,7 @@ def _plan(session: Session, want: DesiredState, now: ClusterState, move: Move) -
     if todo:
         todo = membership.with_risks(replace(todo, notes=(*todo.notes, *move.notes)))
     moves = ", ".join(f"{name} to {want.cluster.node(name).advertised}" for name in sorted(move.going))
-    return warned(replace(todo, title=f"move {moves}"), want.cluster, session.fleet)
+    return with_package_warnings(replace(todo, title=f"move {moves}"), want.cluster, session.fleet)
 
 
 def _signed_plan(
@@ -192,7 +192,7 @@ def _misplaced(cluster: ClusterSpec, now: ClusterState) -> set[str]:
     """Name the members that are listed, or run, at another peer URL than the inventory gives them."""
     found = set()
     for node in cluster.nodes:
-        running = placed(cluster, now.hosts[node.name])
+        running = as_running(cluster, now.hosts[node.name])
         url, member = cluster.peer_url(node), member_of(cluster, now, node)
         if (member and url not in member.peer_urls) or url != running.peer_url(running.node(node.name)):
             found.add(node.name)
@@ -235,14 +235,14 @@ def _former_addresses(
     cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None
 ) -> tuple[str, ...]:
     """Return where a member is dialled until it restarts, and would not be found by its new certificates."""
-    there, node = placed(cluster, now.hosts[name]).node(name), cluster.node(name)
+    there, node = as_running(cluster, now.hosts[name]).node(name), cluster.node(name)
     found = {there.bind, there.advertised} & _certified(held, name)
     return tuple(sorted(found - {node.bind, node.advertised, *node.names}))
 
 
 def staying(cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None) -> ClusterSpec:
     """Return the cluster with a member where it runs; Refused where its certificate does not name that."""
-    there = placed(cluster, now.hosts[name])
+    there = as_running(cluster, now.hosts[name])
     node = there.node(name)
     if strange := {node.bind, node.advertised} - _certified(held, name):
         said = untrusted.line(", ".join(sorted(strange)), 200)

@@ -32,7 +32,7 @@ from ..rollout import membership, pending_change
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.observe_members import observe_members
 from ..rollout.pending_change import PendingChange, Task
-from ..rollout.uninstall import logged
+from ..rollout.uninstall import kept_log_files
 from ..session import Session
 from . import initial_cluster, leave
 from .leave import Leaver
@@ -93,7 +93,7 @@ def plan(leaver: Leaver, now: ClusterState) -> Plan:
         *leave.from_host(leaver, now),
         initial_cluster.updating(cluster, now, left, {}),
     )
-    notes = (*_notes(left), *leave.member_notes(target, now), *logged(cluster, [target.name]))
+    notes = (*_notes(left), *leave.member_notes(target, now), *kept_log_files(cluster, [target.name]))
     return Plan(
         f"remove {target.name} from {cluster.name}",
         tuple(stage for stage in stages if stage.steps),

@@ -20,16 +20,16 @@ from datetime import UTC, datetime
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
-from ...observed.data_location import strayed
-from ...observed.data_loss import way_back
+from ...observed.data_location import other_data_dir
+from ...observed.data_loss import advise_start
 from ...observed.diagnosis import has_data_only
 from ...observed.state import ClusterState, Data
-from ...plan.board import Standing, board
 from ...plan.may import Act, judge
-from ...plan.permit import Permit, permit, planned, rested
+from ...plan.permit import Permit, permit, planned, without_recent_boots
+from ...plan.quorum_view import MemberView, quorum_view
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import ForgetUnit, MoveAside, Remove
-from ...preflight.packages import warned
+from ...preflight.packages import with_package_warnings
 from ..backups.schedule import unscheduled
 from ..consent import Consent
 from ..ownership import identity_path, restore_note_path
@@ -70,7 +70,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
 
     want = apply.with_archives(session, want, new_hosts.only(now, [new]), dry_run=consent.dry_run)
     todo = membership.with_risks(with_unsigned(plan(want, now, change), want))
-    todo = warned(todo, want.cluster, session.fleet, [new])
+    todo = with_package_warnings(todo, want.cluster, session.fleet, [new])
     if consent.dry_run:
         return todo
 
@@ -100,7 +100,7 @@ def _joins_first(change: Replacement, now: ClusterState) -> bool:
 def refuse(want: DesiredState, now: ClusterState, change: Replacement) -> None:
     """Refuse a replacement that is not needed, or would end with a voter less."""
     _refuse_intact(change, now)
-    new_hosts.refuse_unfit(want, once_cleared(change, now), [change.new.name])
+    new_hosts.refuse_unfit_nodes(want, once_cleared(change, now), [change.new.name])
     if change.going is None:
         return
     cluster, old, new = want.cluster, change.old.target.name, change.new.name
@@ -139,7 +139,7 @@ def _bring_back(cluster: ClusterSpec, now: ClusterState) -> str:
     if not down:
         return "mend that first"
     away = [name for name in down if name in now.unreachable]
-    back = f"make {' and '.join(away)} reachable" if away else way_back(cluster, now)
+    back = f"make {' and '.join(away)} reachable" if away else advise_start(cluster, now)
     gone = " and ".join(f"`remove-node --name {name}`" for name in down)
     return f"bring {' and '.join(down)} back first: {back}; lost for good? {gone}, then run this again"
 
@@ -171,9 +171,9 @@ def plan(want: DesiredState, now: ClusterState, change: Replacement) -> Plan:
 
 def _permit_after_join(change: Replacement, now: ClusterState) -> Permit:
     """Make the gate for the removal, with the risks that it will have once the new member votes."""
-    before = board(rested(now))
+    before = quorum_view(without_recent_boots(now))
     others = (each for each in before.members if each.name != change.new.name)
-    after = replace(before, members=(*others, Standing(change.new.name)))
+    after = replace(before, members=(*others, MemberView(change.new.name)))
     return permit(change.old.removal, accepted=judge(Act.REMOVE, [change.old.target.name], after).risks)
 
 
@@ -214,7 +214,13 @@ def _notes(change: Replacement, now: ClusterState) -> Iterator[str]:
 def _costs(change: Replacement, now: ClusterState) -> Iterator[str]:
     """Say what takes the cluster's name beyond the gate's risks: a voter that serves from its own data."""
     host = now.hosts[change.new.name]
-    if change.same_host and change.going and host.serving and host.data is Data.MEMBER and not strayed(host):
+    if (
+        change.same_host
+        and change.going
+        and host.serving
+        and host.data is Data.MEMBER
+        and not other_data_dir(host)
+    ):
         yield (
             f"{change.new.name} is a voter that serves: its data would be moved aside, and fetched anew from the others. "
             "Was it replaced by a run before this one? Then nothing is left to do"

@@ -11,7 +11,7 @@ from ...observed.data_loss import data_paths
 from ...observed.matching import member_of
 from ...observed.state import ClusterState, Data, HostState, Member, UnitState
 from ...pki.reading import was_node
-from ...plan.board import board
+from ...plan.quorum_view import quorum_view
 from ..ownership import ours
 from ..rollout import membership, pending_change
 from ..rollout.desired_state import DesiredState
@@ -97,7 +97,7 @@ def _joining(want: DesiredState, now: ClusterState, node: NodeSpec, member: Memb
 
 def _healthy(now: ClusterState, node: NodeSpec) -> bool:
     """Whether the node serves, has its data, and no alarm calls that corrupt."""
-    host, standing = now.hosts.get(node.name), board(now).find(node.name)
+    host, standing = now.hosts.get(node.name), quorum_view(now).find(node.name)
     return bool(host and host.serving and host.data is Data.MEMBER and standing and not standing.corrupt)
 
 

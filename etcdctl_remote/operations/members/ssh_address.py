@@ -32,14 +32,14 @@ def refuse_out_of_reach(session: Session, node: NodeSpec, old: str, new: str) ->
         return
     there = replace(cluster, nodes=(replace(node, host=new),))
     try:
-        fleet, _ = Fleet.connect(there, read_only=True, password=session.ways.password)
+        fleet, _ = Fleet.connect(there, read_only=True, password=session.ui.password)
     except Problem as problem:
         raise Refused(
             f"SSH dials {new} from then on, and does not get in there; nothing was changed: {problem.message}",
             f"{problem.hint}; or give {node.name} a `host` in {cluster.source.name} that SSH keeps dialling",
         ) from problem
     try:
-        refuse_another(session.fleet.hosts[node.name], fleet.hosts[node.name], new)
+        refuse_other_machine(session.fleet.hosts[node.name], fleet.hosts[node.name], new)
     finally:
         fleet.close()
 
@@ -47,7 +47,7 @@ def refuse_out_of_reach(session: Session, node: NodeSpec, old: str, new: str) ->
 _BOOT = Command(scripts.load("observe/boot_id"), about="ask which machine it is", writes=False, root=False)
 
 
-def refuse_another(known: Host, found: Host, address: str) -> None:
+def refuse_other_machine(known: Host, found: Host, address: str) -> None:
     """Refuse where the machine at an address is not the node's: its kernel has another boot."""
     own, there = (untrusted.line(host.run(_BOOT).text, 100) for host in (known, found))
     if own != there:

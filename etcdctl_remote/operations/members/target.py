@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused, UsageError
-from ...observed.matching import member_of, name_back, peer_url
+from ...observed.matching import advise_name, member_of, peer_url
 from ...observed.state import ClusterState, Member
 from ..rollout.membership import claimed_ids, gate_name, nodes_by_id
 
@@ -65,7 +65,7 @@ def _ambiguities(
 ) -> Iterator[str]:
     host = now.hosts.get(node.name)
     if host and host.marker and host.marker.name and host.marker.name != node.name:
-        back = name_back(cluster, node.name, host.marker.name)
+        back = advise_name(cluster, node.name, host.marker.name)
         yield f"its host is marked as the member {host.marker.name}: {back}"
     if member:
         yield from _conflicts(cluster, now, node, member)

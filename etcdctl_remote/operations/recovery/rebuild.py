@@ -25,10 +25,10 @@ from ...plan.steps.node import CreateUser, InstallRelease, InstallUnit, Remove
 from ...plan.steps.restore import Places, PrepareData, SwapData
 from ..deploy.start_stop import DEADLINE
 from ..rollout import pending_change
-from ..rollout.check_settings import rehearsing
+from ..rollout.check_settings import trial_starts
 from ..rollout.desired_state import DesiredState
 from ..rollout.planner import installing
-from ..rollout.restart_member import all_stopping, in_turn
+from ..rollout.restart_member import start_steps, stop_all_stages
 from ..rollout.restore_state import RestoreNote, stamp_of
 from ..session import Session
 
@@ -96,14 +96,14 @@ def prepare(job: Rebuild) -> Stage:
         steps.append(PrepareData(node.name, job.snapshot, cluster.user, *places, command))
         if any(isinstance(step, InstallUnit) for step in install):
             # The old members are about to stop, so the trial does not dial them.
-            steps += [replace(step, peers=()) for step in rehearsing(job.want, job.now, [node.name])]
+            steps += [replace(step, peers=()) for step in trial_starts(job.want, job.now, [node.name])]
     return Stage("Restore on all hosts, beside what is there", tuple(steps))
 
 
 def stop(cluster: ClusterSpec, now: ClusterState) -> Iterator[Stage]:
     """Plan to stop every member that runs."""
     up = [name for name, host in now.hosts.items() if host.unit.active not in ("inactive", "failed")]
-    return all_stopping(cluster, up, now, replaced=True)
+    return stop_all_stages(cluster, up, now, replaced=True)
 
 
 def swap(job: Rebuild, suffix: str = "unused") -> Stage:
@@ -121,11 +121,11 @@ def swap(job: Rebuild, suffix: str = "unused") -> Stage:
 
 def start(job: Rebuild) -> Stage:
     """Plan to start all members, and to wait until each serves in the new cluster."""
-    steps = in_turn(job.cluster, job.note.hosts, job.want.generation)
+    steps = start_steps(job.cluster, job.note.hosts, job.want.generation)
     return Stage("Start all members together", steps, over(steps), _all_serve(job), DEADLINE)
 
 
-def way_back(job: Rebuild) -> str:
+def undo_note(job: Rebuild) -> str:
     """Say what becomes of the present data, and how to get it back."""
     if job.earlier:
         return (

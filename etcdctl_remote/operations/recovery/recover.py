@@ -22,7 +22,7 @@ from pathlib import Path
 from ...backups.spool import refuse_full
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...observed.data_loss import INSTEAD, majority_readdressed, way_back
+from ...observed.data_loss import INSTEAD, advise_start, majority_readdressed
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import gates
 from ...plan.step import Plan, Stage
@@ -32,12 +32,12 @@ from ..rollout import apply
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.quota_checks import refuse_beyond_quota
-from ..rollout.restore_state import ending, noting, unfinished
+from ..rollout.restore_state import mark_done, unfinished, write_note
 from ..rollout.safety_checks import refuse_unrestorable
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions
 from .rebuild import Rebuild
-from .surviving_logs import Survivor, choose, furthest, read_logs, same_cluster, take_out
+from .surviving_logs import Survivor, choose, furthest, read_logs, same_cluster, snapshot_step
 from .verify_members import verify_members
 
 SNAPSHOT = "recovered.db"
@@ -49,7 +49,7 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     want = DesiredState(cluster, session.prepare())
     in_place = apply.observe(session, want)
     if in_place.has_quorum and (note := unfinished(cluster, in_place)):
-        session.ways.tell(f"{note} was cut off, and {cluster.name} serves: this run ends it")
+        session.ui.tell(f"{note} was cut off, and {cluster.name} serves: this run ends it")
         return resume.finish(session, consent)
     # After an interrupted run, `now` shows the data that this `earlier` run has moved aside.
     earlier, now = resume.data_to_recover(session, in_place)
@@ -65,12 +65,12 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     refuse_beyond_quota(cluster, best.node, best.size)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
-    at, cost = datetime.now(UTC), lost(cluster, now, logs, best)
-    command = revisions.raising_command(cluster, now, None, at)
+    at, cost = datetime.now(UTC), loss_note(cluster, now, logs, best)
+    command = revisions.restore_command_with_bump(cluster, now, None, at)
     job = Rebuild("recover", want, now, folder / SNAPSHOT, command, at, earlier)
     todo = plan(job, logs, best, cost)
 
-    if consent.confirmed(todo, consent.confirm, cluster.name, cost):
+    if consent.given_by_name(todo, consent.confirm, cluster.name, cost):
         with hint_next_best(cluster, logs, best):
             execute_and_verify(session, todo, job, best)
     return todo
@@ -84,7 +84,7 @@ def plan(job: Rebuild, logs: Mapping[str, Survivor], best: Survivor, cost: str) 
         cost,
         *other_members.notes(job.cluster, job.now),
         *revisions.implausible_notes(job.now, job.at),
-        rebuild.way_back(job),
+        rebuild.undo_note(job),
     )
     title = f"{job.task} {job.cluster.name} from {best.node}"
     return with_unsigned(Plan(title, _stages(job, best), notes, named=True), job.want)
@@ -94,13 +94,13 @@ def _stages(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
     """Stop the members first, so that the log does not change while it is copied."""
     cluster = job.cluster
     return (
-        replace(noting(cluster, job.note, "Note what is kept"), gate=gates.no_quorum),
+        replace(write_note(cluster, job.note, "Note what is kept"), gate=gates.no_quorum),
         *rebuild.stop(cluster, job.now),
-        Stage(f"Take out what {best.node} holds", (take_out(cluster, job.now, best, job.snapshot),)),
+        Stage(f"Take out what {best.node} holds", (snapshot_step(cluster, job.now, best, job.snapshot),)),
         rebuild.prepare(job),
         rebuild.swap(job),
         rebuild.start(job),
-        ending(cluster, job.note),
+        mark_done(cluster, job.note),
     )
 
 
@@ -170,7 +170,7 @@ def refuse_startable(cluster: ClusterSpec, now: ClusterState, node: str) -> None
         raise Refused(
             f"{len(alive)} of {size} members of {name} have their data: that is a quorum, and nothing is lost; nothing was "
             "changed",
-            way_back(cluster, now)
+            advise_start(cluster, now)
             if majority_readdressed(cluster, now)
             else "`start`. If they do not come up (`logs` says why), `recover --node N` takes the data of one",
         )
@@ -178,7 +178,7 @@ def refuse_startable(cluster: ClusterSpec, now: ClusterState, node: str) -> None
         raise Refused(f"no host has data of {name} any more; nothing was changed", "`restore --from latest`")
 
 
-def lost(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor], best: Survivor) -> str:
+def loss_note(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor], best: Survivor) -> str:
     """Say what is lost, or may be, for the question."""
     after = f"after entry {best.tail.index} of {best.node} ({best.written:%Y-%m-%d %H:%M:%S} UTC)"
     logs = same_cluster(logs, best)

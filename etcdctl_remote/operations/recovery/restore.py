@@ -33,7 +33,7 @@ from ..rollout import apply
 from ..rollout.desired_state import DesiredState
 from ..rollout.plan_notes import with_unsigned
 from ..rollout.quota_checks import refuse_beyond_quota
-from ..rollout.restore_state import ending, noting
+from ..rollout.restore_state import mark_done, write_note
 from ..rollout.safety_checks import refuse_unrestorable
 from ..session import Session, resolved
 from . import backup_checks, other_members, rebuild, revisions
@@ -66,12 +66,12 @@ def restore(session: Session, consent: Consent, backup: FetchedBackup) -> Plan:
     trial = trial_restore(site, backup, dry_run=consent.dry_run)
 
     at, content = datetime.now(UTC), trial.content if trial else backup.content
-    command = revisions.raising_command(cluster, now, content.revision if content else None, at)
+    command = revisions.restore_command_with_bump(cluster, now, content.revision if content else None, at)
     job = Rebuild("restore", want, now, backup.path, command, at, interrupted_run(session, now))
     todo = plan(job, backup, trial)
     todo = with_unsigned(replace(todo, notes=(*todo.notes, *_certificate_notes(session, want))), want)
 
-    if not consent.confirmed(todo, consent.confirm, cluster.name, backup_checks.cost(cluster, backup)):
+    if not consent.given_by_name(todo, consent.confirm, cluster.name, backup_checks.cost(cluster, backup)):
         return todo
 
     prepare, note, *change = plan(rebuild.with_certificates(session, job), backup, trial).stages
@@ -89,15 +89,15 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
     cluster, now = job.cluster, job.now
     stages = (
         rebuild.prepare(job),
-        noting(cluster, job.note, "Note what is kept"),
+        write_note(cluster, job.note, "Note what is kept"),
         *rebuild.stop(cluster, now),
         rebuild.swap(job),
         rebuild.start(job),
-        ending(cluster, job.note),
+        mark_done(cluster, job.note),
     )
     notes = (
         f"every client of {cluster.name} waits while it is down: seconds, as all is prepared before; "
-        f"{rebuild.way_back(job)}",
+        f"{rebuild.undo_note(job)}",
         *other_members.notes(cluster, now),
         *revisions.implausible_notes(now, job.at),
         *backup_checks.notes(cluster, now, backup),

@@ -42,6 +42,6 @@ def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: C
         cost = (
             f"{backup.unproven}, and {store.root} comes from beside it: who made them has the keys of that CA"
         )
-        consent.confirmed(Plan(cost), consent.confirm, cluster.name, cost)
+        consent.given_by_name(Plan(cost), consent.confirm, cluster.name, cost)
     keys = Keyring(CaKeySpec(identity=cluster.backup.identity))
     return certs_backup.restore(cluster, store, backup.pki, keys, datetime.now(UTC), moving=True)

@@ -27,7 +27,7 @@ def restore_command(version: Version) -> tuple[str, ...]:
     return tool, "snapshot", "restore"
 
 
-def raising_command(
+def restore_command_with_bump(
     cluster: ClusterSpec, now: ClusterState, revision: int | None, at: datetime
 ) -> tuple[str, ...]:
     """Spell the command that restores, with revisions above all that anybody can have seen, where the release can.
@@ -52,7 +52,7 @@ def restart_notes(cluster: ClusterSpec) -> Iterator[str]:
 def tell_restarts(session: Session) -> None:
     """Repeat `restart_notes` at the end of a run."""
     for line in restart_notes(session.cluster):
-        session.ways.tell(line)
+        session.ui.tell(line)
 
 
 def implausible_notes(now: ClusterState, at: datetime) -> Iterator[str]:

@@ -14,8 +14,8 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, Refused
 from ...observed.state import ClusterState, Data, HostState
 from ...observed.wal import NAMED, Reading, Tail
-from ...plan.steps.recover import TakeOut
-from ...remote.exchange import Ending
+from ...plan.steps.recover import SnapshotFromData
+from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
 from ...untrusted import digits, line
 from ..rollout.release_checks import version_of
@@ -66,7 +66,7 @@ def read_logs(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
     )
     for name, answer in answers.items():
         if isinstance(answer, Problem):
-            session.ways.tell(f"{name}: where its log ends could not be read: {answer.message}")
+            session.ui.tell(f"{name}: where its log ends could not be read: {answer.message}")
     return {name: answer for name, answer in answers.items() if isinstance(answer, Survivor)}
 
 
@@ -90,14 +90,14 @@ def choose(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]
     return furthest(logs)
 
 
-def take_out(cluster: ClusterSpec, now: ClusterState, best: Survivor, into: Path) -> TakeOut:
+def snapshot_step(cluster: ClusterSpec, now: ClusterState, best: Survivor, into: Path) -> SnapshotFromData:
     """Make the step that brings all that a member holds into a file here."""
     host = now.hosts[best.node]
     version = version_of(f"{cluster.paths.bin}/etcd", host) or cluster.version
     if host.told is None:
         raise Refused(f"{best.node} does not tell how its etcd was started; nothing was changed", "`status`")
     places, pki = (host.told.data, host.told.wal), f"{host.told.config}/pki/current"
-    return TakeOut(best.node, *places, release_dir(version), pki, best.last, best.tail, into)
+    return SnapshotFromData(best.node, *places, release_dir(version), pki, best.last, best.tail, into)
 
 
 def refuse_unread(now: ClusterState, found: Mapping[str, Survivor]) -> None:
@@ -154,7 +154,7 @@ def _read(host: Host, state: HostState) -> Survivor:
 def _file(host: Host, places: tuple[str, str], back: int) -> Survivor | None:
     """Read one file of a log, so many before the last; None if there are not so many."""
     log = f"{places[1] or f'{places[0]}/member'}/wal"
-    head, reading, errors = bytearray(), Reading(), Ending()
+    head, reading, errors = bytearray(), Reading(), ErrorTail()
 
     def take(data: bytes) -> None:
         if head.count(b"\n") < 2:

@@ -9,7 +9,7 @@ from ...backups.drill import NoRoom, Restored
 from ...errors import Refused
 from ..backups.drill import DrillSite, describe
 from ..backups.fetch import FetchedBackup
-from ..progress import Doing
+from ..progress import StageReporter
 
 
 def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> Restored | None:
@@ -19,7 +19,7 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> R
     """
     session, version, known = site.session, site.version, source.manifest
     size = source.path.stat().st_size
-    with Doing(session, 1).stage("restore it once, before anything is changed", size=size) as sent:
+    with StageReporter(session, 1).stage("restore it once, before anything is changed", size=size) as sent:
         try:
             found = site.restore(source.path, sent)
         except (NoRoom, Refused):

@@ -34,19 +34,19 @@ from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import (
     MovedAside,
     RestoreNote,
-    forgetting,
+    delete_notes,
     is_back,
     marked_back,
     moved_aside,
-    noting,
     read_note,
     stamp_of,
+    write_note,
 )
 from ..rollout.safety_checks import refuse_unrestorable
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions
 from .rebuild import Rebuild
-from .surviving_logs import Survivor, furthest, read_logs, take_out
+from .surviving_logs import Survivor, furthest, read_logs, snapshot_step
 from .undo_renames import undo_by_renames
 from .verify_members import verify_members
 
@@ -70,11 +70,11 @@ def undo(session: Session, consent: Consent, folder: Path) -> Plan:
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
     at, note = datetime.now(UTC), replace(note, undone=0)
-    command = revisions.raising_command(cluster, now, None, at)
+    command = revisions.restore_command_with_bump(cluster, now, None, at)
     job = Rebuild(note.task, want, now, folder / "undone.db", command, at, note)
     todo = with_unsigned(plan(job, before, furthest(logs)), want)
 
-    if not consent.confirmed(todo, consent.confirm, cluster.name, _lost(job)):
+    if not consent.given_by_name(todo, consent.confirm, cluster.name, _lost(job)):
         return todo
 
     refuse_full(folder, max(log.size for log in logs.values()))
@@ -121,11 +121,11 @@ def plan(job: Rebuild, before: ClusterState, best: Survivor) -> Plan:
     stages = (
         _take_out(job, before, best),
         rebuild.prepare(job),
-        noting(cluster, note, "Note that it is being undone"),
+        write_note(cluster, note, "Note that it is being undone"),
         *rebuild.stop(cluster, job.now),
         rebuild.swap(job, "undone"),
         rebuild.start(job),
-        forgetting(cluster, note, f"Forget {job.note}"),
+        delete_notes(cluster, note, f"Forget {job.note}"),
     )
     notes = (
         f"every client of {cluster.name} waits while it is down: seconds, as all is prepared before",
@@ -145,7 +145,7 @@ def _lost(job: Rebuild) -> str:
 
 
 def _take_out(job: Rebuild, before: ClusterState, log: Survivor) -> Stage:
-    step = take_out(job.cluster, before, log, job.snapshot)
+    step = snapshot_step(job.cluster, before, log, job.snapshot)
     return Stage(f"Take out what {log.node} keeps from before", (step,))
 
 
@@ -161,7 +161,7 @@ def _take_out_furthest(
         if len(others) < quorum(len(job.cluster.nodes)):
             problem.hint = "`restore` a backup of that time: `backup.list`"
             raise
-        session.ways.tell(f"{problem.message}; that of {furthest(others).node} is taken")
+        session.ui.tell(f"{problem.message}; that of {furthest(others).node} is taken")
         _take_out_furthest(session, job, before, others)
 
 

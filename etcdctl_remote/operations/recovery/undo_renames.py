@@ -22,11 +22,11 @@ from ..rollout.restore_state import (
     MovedAside,
     Observe,
     RestoreNote,
-    forgetting,
+    delete_notes,
     moved_aside,
-    noting,
     read_note,
     stamp_of,
+    write_note,
 )
 from ..session import Session
 from . import rebuild, revisions
@@ -42,7 +42,7 @@ def undo_by_renames(session: Session, consent: Consent, want: DesiredState, why:
     if why:
         notes = (*todo.notes, f"what was kept is put back as it is, not made anew: {why}", WATCHERS)
         todo, cost = replace(todo, title=f"{todo.title} by renames", notes=notes), f"{cost}; {WATCHERS}"
-    if not consent.confirmed(todo, consent.confirm, cluster.name, cost):
+    if not consent.given_by_name(todo, consent.confirm, cluster.name, cost):
         return todo
 
     *back, forget = todo.stages
@@ -55,7 +55,7 @@ def undo_by_renames(session: Session, consent: Consent, want: DesiredState, why:
         session.execute(plan_start(cluster, now, want.generation))
     session.execute(replace(todo, stages=(forget,)))
     if why:
-        session.ways.tell(WATCHERS)
+        session.ui.tell(WATCHERS)
     if not serves:
         raise Failed(
             f"all is as it was before the restore: {_who_had(members)} data of {cluster.name}, and nobody was started",
@@ -80,7 +80,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, observe: Observe, at: datetime
     _refuse_worse(cluster, now, note, kept)
     stages = (
         *(_back(cluster, now, note, at) if kept else ()),
-        forgetting(cluster, note, f"Forget {note} once all serve"),
+        delete_notes(cluster, note, f"Forget {note} once all serve"),
     )
     notes = (
         f"all that was written to {cluster.name} since {note} is lost to it",
@@ -99,7 +99,7 @@ def _back(cluster: ClusterSpec, now: ClusterState, note: RestoreNote, at: dateti
     places = Places(cluster.paths.data, cluster.paths.wal or "", cluster.paths.config, note.stamp, _made(at))
     yield from rebuild.stop(cluster, now)
     if note.done:
-        yield noting(cluster, replace(note, done=False), "Note that it is being undone")
+        yield write_note(cluster, replace(note, done=False), "Note that it is being undone")
     back = tuple(PutBack(name, places) for name in note.hosts)
     yield Stage("Put back what was there", back, gate=gates.nobody_runs(tuple(now.hosts)))
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ...backups.drill import Compacted, held
+from ...backups.drill import Compacted, content_at
 from ...backups.manifest import Content
 from ...errors import Failed
 from ...observed.state import ClusterState
@@ -19,15 +19,17 @@ def verify_members(
     endpoints = {name: host.endpoint for name, host in now.hosts.items() if host.endpoint}
     argv = {name: host.told.argv for name, host in now.hosts.items() if host.told and host.endpoint}
     if not argv:
-        session.ways.tell("etcd's auth denies us what the members hold: it was not compared")
+        session.ui.tell("etcd's auth denies us what the members hold: it was not compared")
         return
     reached = min(endpoint.revision for endpoint in endpoints.values())
     revision = first_revision(backup.revision, command) if backup else reached
     small = max(endpoint.db_size for endpoint in endpoints.values()) <= LARGEST
     try:  # one after the other: a member takes no write while it hashes
-        found = {name: held(session.fleet.hosts[name], argv[name], revision, hashed=small) for name in argv}
+        found = {
+            name: content_at(session.fleet.hosts[name], argv[name], revision, hashed=small) for name in argv
+        }
     except Compacted:
-        session.ways.tell(f"revision {revision} is compacted by now: what the members hold was not compared")
+        session.ui.tell(f"revision {revision} is compacted by now: what the members hold was not compared")
         return
     content, *others = set(found.values())
     if others or (backup and content.keys != backup.keys):
@@ -37,4 +39,4 @@ def verify_members(
             {name: describe(each) for name, each in found.items()},
         )
     why = "; revisions went on, so that whoever watches notices" if "--mark-compacted" in command else ""
-    session.ways.tell(f"every member holds {describe(content)}{why}")
+    session.ui.tell(f"every member holds {describe(content)}{why}")

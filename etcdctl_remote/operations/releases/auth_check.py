@@ -14,7 +14,7 @@ from ...remote.host import Command, Host
 from ..session import Session
 
 
-def refuse_hidden(session: Session, now: ClusterState, stops: Collection[Version]) -> None:
+def refuse_status_denied(session: Session, now: ClusterState, stops: Collection[Version]) -> None:
     """Refuse a release on the way that would deny us the status: its first member would be seen by nobody."""
     hiding = [version for version in stops if advisories.hides_status(version)]
     told = {name: host.told for name, host in now.hosts.items() if host.told}
@@ -30,7 +30,7 @@ def refuse_hidden(session: Session, now: ClusterState, stops: Collection[Version
         raise Refused(
             f"etcd's auth is enabled, and etcd {hiding[0]} would deny `endpoint status` to who is no root user "
             f"({advisories.HIDDEN}): nobody would see how its members fare; nothing was changed",
-            f"{auth.way_out(denied, session.cluster.paths.etcdctl)}{other}",
+            f"{auth.advise_users(denied, session.cluster.paths.etcdctl)}{other}",
             {name: f"{auth.user(name)} is no root user ({why})" for name, why in denied.items()},
         )
 

@@ -11,9 +11,9 @@ from dataclasses import replace
 
 from ...errors import Failed, Interrupted, Locked, Problem, Unreachable
 from ...observed.state import ClusterState
-from ...plan.agreed import agreed_on
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade
+from ...plan.version_gates import agreed_on
 from ..session import Session
 from .steps import GO_ON, ReleaseChange, newest_etcdctl
 

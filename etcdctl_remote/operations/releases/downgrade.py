@@ -20,7 +20,7 @@ from datetime import UTC, datetime
 from ...desired.etcd import advisories, upgrade_path
 from ...desired.inventory.model import Version
 from ...observed.state import ClusterState
-from ...plan import agreed, gates
+from ...plan import gates, version_gates
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import EnableDowngrade
@@ -31,19 +31,19 @@ from ..rollout.canary import with_canary
 from ..rollout.planner import rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session import Session, resolved
-from .auth_check import refuse_hidden
+from .auth_check import refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import put_back_stranded, stranded
 from .restarts import progress_reported, restart_members, verify
 from .steps import (
     ReleaseChange,
+    as_installed,
     certificates,
     newest_etcdctl,
     preparation,
-    refuse_unfit,
     refuse_unready,
+    refuse_unsafe_change,
     running_releases,
-    staged,
 )
 
 
@@ -54,7 +54,7 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
     want = change.desired(newest)
     now = apply.observe(session, want)
 
-    refuse_unfit(want, now)
+    refuse_unsafe_change(want, now)
     refuse_lost_revocations(want, now)
     if fallback := stranded(session, change, now, newest):
         return put_back_stranded(session, consent, change, fallback)
@@ -66,7 +66,7 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
             record_version(session, target)
         return Plan(f"downgrade {cluster.name}")
     refuse_unfit_inventory(cluster.source, (target,))
-    refuse_hidden(session, now, (target,))
+    refuse_status_denied(session, now, (target,))
 
     change = replace(
         change, releases=(target,), archives=all_archives(session, (target,), now, consent.dry_run)
@@ -88,7 +88,7 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
 def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
     """Plan all of it: what comes `first`, then the restarts."""
     (target,) = change.releases
-    restarts = rolling(change.desired(target), staged(now, change.releases))
+    restarts = rolling(change.desired(target), as_installed(now, change.releases))
     highest = max(running_releases(change.cluster, now).values())
     way_back = (
         "until the last member runs the older release this can be taken back: "
@@ -109,14 +109,16 @@ def _preparation(change: ReleaseChange, target: Version, now: ClusterState) -> P
     """
     first = preparation(change, now, datetime.now(UTC))
     running = running_releases(change.cluster, now)
-    if min(running.values()).line == target.line and agreed.no_downgrade(now) is None:
+    if min(running.values()).line == target.line and version_gates.no_downgrade(now) is None:
         return first
     newer = [name for name, version in running.items() if version.line != target.line]
     node, etcdctl = newest_etcdctl(change.cluster, now)
     announce = Stage(
         f"Go back to the format of {target.line}",
         (EnableDowngrade(node, target.line, etcdctl),),
-        until=gates.every(agreed.agreed_on(target.line, change.nodes), agreed.stored_as(target.line, newer)),
+        until=gates.every(
+            version_gates.agreed_on(target.line, change.nodes), version_gates.stored_as(target.line, newer)
+        ),
         dials=change.nodes,
     )
     return replace(first, stages=(*first.stages, announce))

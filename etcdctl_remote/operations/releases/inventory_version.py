@@ -40,4 +40,4 @@ def record_version(session: Session, version: Version) -> None:
             f'write `version: "{version}"`',
         ) from problem
     if changed:
-        session.ways.tell(f"{path} now says {version}")
+        session.ui.tell(f"{path} now says {version}")

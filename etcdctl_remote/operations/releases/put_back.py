@@ -19,12 +19,12 @@ from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ...desired.inventory.model import Version
 from ...errors import Failed, Interrupted, Problem
 from ...observed.state import ClusterState, HostState, UnitState
-from ...plan import agreed, gates
+from ...plan import gates, version_gates
 from ...plan.permit import risks, within
 from ...plan.reconcile import files
 from ...plan.step import Plan
 from ..consent import Consent
-from ..rollout.check_links import refuse_cut_off
+from ..rollout.check_links import refuse_partitioned
 from ..rollout.desired_state import stale, without_bootstrap_flags
 from ..rollout.planner import data_stayed
 from ..rollout.restart_member import restart_stages
@@ -63,7 +63,7 @@ def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: P
         raise problem
     if not _tried(host, back.new, change.spec(back.new, now, back.node)):
         raise problem
-    refuse_cut_off(session, change.generation, now)
+    refuse_partitioned(session, change.generation, now)
     if why := _too_late(now, back):
         raise Failed(
             f"{back.node} does not come back with etcd {back.new}, and cannot be put back on {back.old}: {why}; "
@@ -98,7 +98,7 @@ def _left_down(change: ReleaseChange, now: ClusterState, target: Version) -> Fal
         host = now.hosts[node]
         stopped = (host.unit.active, host.unit.result) == ("inactive", "success")
         failed = not (host.unit.running or stopped)
-        downgrading = target <= has or agreed.going_back(now)
+        downgrading = target <= has or version_gates.going_back(now)
         allowed = old < has or (old > has and downgrading)
         if failed and allowed and str(old) in host.releases:
             return Fallback(has, old, change.spec(old, now, node))
@@ -131,7 +131,7 @@ def _start_old(
 ) -> NoReturn:
     """Restart the member with its former release, and end the run with both results."""
     node, new, old = back.node, back.new, back.old
-    session.ways.tell(f"{node} does not come back with etcd {new}; it is put back on {old}")
+    session.ui.tell(f"{node} does not come back with etcd {new}; it is put back on {old}")
     try:
         session.execute(within(plan(change, back, now), change.agreed))
     except Interrupted:
@@ -157,7 +157,7 @@ def _start_new(session: Session, change: ReleaseChange, back: Fallback) -> bool:
     If the cluster version has risen unseen, the old release never starts again, while the new one does as soon
     as the cause is gone. And with the new one the member is `stranded`: the next run tries again.
     """
-    session.ways.tell(f"{back.node} does not come up with etcd {back.old}; it gets {back.new} again")
+    session.ui.tell(f"{back.node} does not come up with etcd {back.old}; it gets {back.new} again")
     try:
         now = _observe(session, change, back)
         if back.node not in now.hosts:
@@ -189,7 +189,7 @@ def _tried(host: HostState, new: Version, wanted: HostSpec) -> bool:
 
 def _too_late(now: ClusterState, back: Fallback) -> str:
     """Say why the old release would not start any more; empty if it would."""
-    others = [agreed.agreed(now, name) for name in now.hosts if name != back.node]
+    others = [version_gates.agreed(now, name) for name in now.hosts if name != back.node]
     if back.old.line == back.new.line or not others:
         return ""
     if not any(others):

@@ -9,7 +9,7 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, UsageError
 from ...observed.state import ClusterState
-from ...plan import agreed, gates
+from ...plan import gates, version_gates
 from ...plan.permit import within
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd
@@ -19,7 +19,7 @@ from ..rollout.stability import awaited
 from ..rollout.verify import converge, refuse_silent
 from ..session import Session
 from .put_back import fallback, put_back
-from .steps import GO_ON, ReleaseChange, installed, refuse_unfit, running_releases
+from .steps import GO_ON, ReleaseChange, installed, refuse_unsafe_change, running_releases
 
 AGREEMENT = 60.0
 """Seconds for the members to agree on a cluster version: the leader looks every four."""
@@ -37,7 +37,7 @@ def restart_members(session: Session, change: ReleaseChange, version: Version) -
         if not todo:
             return True
         if last and change.pause:
-            session.ways.tell(f"paused after {last.stages[-1].hosts[0]}")
+            session.ui.tell(f"paused after {last.stages[-1].hosts[0]}")
             return False
         _refuse_repeated(todo, last)
         back = fallback(change, version, now, todo.stages[-1].hosts[0])
@@ -54,14 +54,14 @@ def observe_serving(session: Session, change: ReleaseChange, version: Version) -
     """Observe again in the middle of a change; Refused unless all members serve and it is safe to go on."""
     want = change.desired(version)
     now = apply.observe(session, want, links=True)
-    refuse_unfit(want, now)
+    refuse_unsafe_change(want, now)
     running_releases(change.cluster, now)
     return now
 
 
 def await_cluster_version(session: Session, change: ReleaseChange, version: Version) -> None:
     """Wait until the members have agreed on the line of a release, and no downgrade is under way."""
-    gate = gates.every(agreed.agreed_on(version.line, change.nodes), agreed.no_downgrade)
+    gate = gates.every(version_gates.agreed_on(version.line, change.nodes), version_gates.no_downgrade)
     awaited(lambda: session.observe(dials=change.nodes), gate, AGREEMENT, f"all members run {version}")
 
 
@@ -95,8 +95,8 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
         except Problem:
             raise problem from None
         old, new = _releases(cluster, before), _releases(cluster, now)
-        back = agreed.going_back(now)
-        if all(old[name] == new[name] for name in new) and back == agreed.going_back(before):
+        back = version_gates.going_back(now)
+        if all(old[name] == new[name] for name in new) and back == version_gates.going_back(before):
             raise
         kind = Unreachable if isinstance(problem, Unreachable) else Failed
         # Where an error claims that nothing was changed, that is true only of its own step.

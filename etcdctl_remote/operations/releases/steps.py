@@ -16,14 +16,14 @@ from ...errors import Failed, Refused, unchanged
 from ...observed import rows
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
-from ...plan import agreed, gates
+from ...plan import gates, version_gates
 from ...plan.may import Risk
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import InstallRelease, RestartEtcd
 from ...plan.steps.release import CheckV2Store, SaveSnapshot
-from ..rollout.check_links import refuse_cutting_off
-from ..rollout.check_settings import rehearsing
-from ..rollout.data_checks import left_out, refuse_divided, refuse_parted
+from ..rollout.check_links import refuse_unreachable_peers
+from ..rollout.check_settings import trial_starts
+from ..rollout.data_checks import left_out, refuse_hash_mismatch, refuse_list_mismatch
 from ..rollout.desired_state import DesiredState
 from ..rollout.quorum_refusals import denied
 from ..rollout.release_checks import version_of
@@ -120,7 +120,7 @@ def replaceable(cluster: ClusterSpec, now: ClusterState) -> bool:
     Members of 3.5 do not tell of a downgrade: there a line below the inventory's shows it.
     """
     below = any(has.minor < cluster.version.minor for has in installed(cluster, now).values())
-    return now.has_quorum and len(cluster.nodes) > 2 and not (below or agreed.going_back(now))
+    return now.has_quorum and len(cluster.nodes) > 2 and not (below or version_gates.going_back(now))
 
 
 def installed(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
@@ -129,12 +129,12 @@ def installed(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
     return {name: version for name, version in found.items() if version}
 
 
-def refuse_unfit(want: DesiredState, now: ClusterState) -> None:
+def refuse_unsafe_change(want: DesiredState, now: ClusterState) -> None:
     """Refuse what makes any change unsafe, but for the release that is to be changed."""
     refuse_unsafe(want, now, any_release=True)
     if now.denied:
         raise denied(want, now)
-    refuse_divided(want.cluster, now)
+    refuse_list_mismatch(want.cluster, now)
 
 
 def _refuse_alarmed(now: ClusterState) -> None:
@@ -159,16 +159,18 @@ def refuse_unready(session: Session, change: ReleaseChange, now: ClusterState, t
     The data is compared once, before the first member has another release.
     """
     if len(set(running_releases(change.cluster, now).values())) == 1:
-        refuse_parted(session, now)
+        refuse_hash_mismatch(session, now)
     restarts = {step.host for stage in todo.stages for step in stage.steps if isinstance(step, RestartEtcd)}
-    refuse_cutting_off(session, change.generation, now, restarts)
+    refuse_unreachable_peers(session, change.generation, now, restarts)
 
 
 def preparation(change: ReleaseChange, now: ClusterState, clock: datetime) -> Plan:
     """Plan all that comes before the first restart: install and try the releases, save a snapshot."""
     running = running_releases(change.cluster, now)
     trials = [
-        step for release in change.releases for step in rehearsing(change.desired(release), now, change.nodes)
+        step
+        for release in change.releases
+        for step in trial_starts(change.desired(release), now, change.nodes)
     ]
     stages = [
         Stage("Bring the releases to all hosts", tuple(_installs(change, now))),
@@ -233,7 +235,7 @@ def _snapshots(cluster: ClusterSpec) -> Path:
     return cluster.source.absolute().parent / SNAPSHOTS / cluster.name
 
 
-def staged(now: ClusterState, releases: Iterable[Version]) -> ClusterState:
+def as_installed(now: ClusterState, releases: Iterable[Version]) -> ClusterState:
     """Imagine that every host has the releases."""
     there = frozenset(map(str, releases))
     return replace(

@@ -8,7 +8,7 @@ Dangers, and what is done about them:
 - A release does not start on a node: the member is put back on the old one (`put_back`). That is possible
   until all members run the new line.
 - 3.6 reads its members from where older patches kept them badly: all members run 3.5.32 or newer first, and
-  then write them down anew (`ListAnew`).
+  then write them down anew (`RewriteMembers`).
 - 3.6 does not start on data of the v2 API: the preparation looks for it.
 - 3.7 cannot read what 3.5 wrote into the log: the members write a snapshot first (`checkpoint`).
 - With etcd's auth on, some releases deny us the status of their members: refused (`auth_check`).
@@ -25,10 +25,10 @@ from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.inventory.model import Version
 from ...errors import Failed
 from ...observed.state import ClusterState
-from ...plan import agreed
+from ...plan import version_gates
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
-from ...plan.steps.release import CancelDowngrade, ListAnew
+from ...plan.steps.release import CancelDowngrade, RewriteMembers
 from ..consent import Consent
 from ..rollout import apply, membership
 from ..rollout.apply import all_archives
@@ -38,19 +38,19 @@ from ..rollout.planner import as_deployed, rolling
 from ..rollout.switch_certificates import refuse_lost_revocations
 from ..session import Session, resolved
 from . import checkpoint
-from .auth_check import refuse_hidden
+from .auth_check import refuse_status_denied
 from .inventory_version import record_version, refuse_unfit_inventory
 from .put_back import put_back_stranded, stranded
 from .restarts import await_cluster_version, observe_serving, progress_reported, restart_members, verify
 from .steps import (
     ReleaseChange,
+    as_installed,
     certificates,
     newest_etcdctl,
     preparation,
-    refuse_unfit,
     refuse_unready,
+    refuse_unsafe_change,
     running_releases,
-    staged,
 )
 
 
@@ -75,14 +75,14 @@ def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
     want = change.desired(target)
     now = apply.observe(session, want)
 
-    refuse_unfit(want, now)
+    refuse_unsafe_change(want, now)
     refuse_lost_revocations(want, now)
     if fallback := stranded(session, change, now, target):
         return put_back_stranded(session, consent, change, fallback)
     running = running_releases(cluster, now)
     releases = upgrade_path.upward(running, target, back=request.older_patch)
     refuse_unfit_inventory(cluster.source, releases)
-    refuse_hidden(session, now, releases)
+    refuse_status_denied(session, now, releases)
 
     stop_overs = upgrade_path.stop_overs(running, releases)
     archives = all_archives(session, releases, now, consent.dry_run, stop_overs)
@@ -113,7 +113,7 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
     if not releases:
         return replace(first, title=f"upgrade {name}")
     running = sorted(set(running_releases(change.cluster, now).values()))
-    stages, then, before = [*first.stages], staged(now, releases), running
+    stages, then, before = [*first.stages], as_installed(now, releases), running
     for release in releases:
         want = change.desired(release)
         if _enters_3_6(release, before):
@@ -131,13 +131,13 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
 def _preparation(change: ReleaseChange, now: ClusterState) -> Plan:
     """Plan what comes before the first restart; a downgrade under way is cancelled, also if none follows."""
     first = preparation(change, now, datetime.now(UTC)) if change.releases else Plan("nobody stops")
-    if agreed.no_downgrade(now) is None:
+    if version_gates.no_downgrade(now) is None:
         return first
     lowest = min(running_releases(change.cluster, now).values())
     cancel = Stage(
         "Give up the downgrade that is under way",
         (CancelDowngrade(*newest_etcdctl(change.cluster, now)),),
-        until=agreed.agreed_on(lowest.line, change.nodes),
+        until=version_gates.agreed_on(lowest.line, change.nodes),
         dials=change.nodes,
     )
     return replace(first, stages=(*first.stages, cancel))
@@ -182,7 +182,7 @@ def _enters_3_7(release: Version, running: Collection[Version]) -> bool:
 
 def _listing_anew(now: ClusterState) -> Plan:
     """Have the members of 3.5 write their list of members where 3.6 reads it."""
-    step = ListAnew(*membership.voter_to_ask(now))
+    step = RewriteMembers(*membership.voter_to_ask(now))
     return Plan("list the members anew", (Stage("Write down the members for etcd 3.6", (step,)),))
 
 
@@ -191,9 +191,9 @@ def _pass_stop_over(session: Session, change: ReleaseChange, release: Version) -
     try:
         record_version(session, release)
     except Failed as problem:
-        session.ways.tell(str(problem))
+        session.ui.tell(str(problem))
     if change.pause:
-        session.ways.tell(f"paused: all members run {release}")
+        session.ui.tell(f"paused: all members run {release}")
     return not change.pause
 
 

@@ -19,7 +19,7 @@ from ...plan.permit import risks
 from ...plan.step import Plan
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
 from ..session import Session, cache_dir
-from .check_certificates import refuse_misfit
+from .check_certificates import refuse_rejected_leaves
 from .check_settings import refuse_unstartable
 from .desired_state import DesiredState
 from .membership_checks import moving
@@ -64,7 +64,7 @@ def check(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -
 def check_leaves(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
     """Refuse leaves that running members would reject. Stand-ins cannot be tried: call again once signed."""
     if not want.generation.pending:
-        refuse_misfit(session, want, now, switching(todo), restarting(todo))
+        refuse_rejected_leaves(session, want, now, switching(todo), restarting(todo))
 
 
 def signed(session: Session, want: DesiredState) -> DesiredState:
@@ -91,7 +91,7 @@ def verify(session: Session, want: DesiredState, todo: Plan) -> ClusterState:
 def _refuse_unready(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
     """Refuse hosts, units and networks on which the plan would not succeed."""
     from ...preflight import checks, unit
-    from .check_links import refuse_cut_off, refuse_cutting_off
+    from .check_links import refuse_partitioned, refuse_unreachable_peers
 
     written = {step.host for stage in todo.stages for step in stage.steps if isinstance(step, InstallUnit)}
     away = bool(moving(want, now))
@@ -99,9 +99,9 @@ def _refuse_unready(session: Session, want: DesiredState, now: ClusterState, tod
     checks.refuse_failing(want.cluster, want.generation, session.fleet, scope)
     refuse_recorded(session.fleet, todo)
     if now.formed:
-        refuse_cut_off(session, want.generation, now)
+        refuse_partitioned(session, want.generation, now)
         if not away:
-            refuse_cutting_off(session, want.generation, now, restarting(todo), leaves=False)
+            refuse_unreachable_peers(session, want.generation, now, restarting(todo), leaves=False)
         started = {
             s.host for stage in todo.stages for s in stage.steps if isinstance(s, StartEtcd | RestartEtcd)
         }
@@ -136,11 +136,11 @@ def all_archives(
 def _unpublished(session: Session, version: Version, arch: str) -> UsageError | None:
     """Say that a release is not there; one that only cannot be asked for now is told, and the plan stands."""
     try:
-        look(session.cluster.release, version, arch, cache_dir(), session.ways.tell)
+        look(session.cluster.release, version, arch, cache_dir(), session.ui.tell)
     except UsageError as error:
         return error
     except Problem as problem:
-        session.ways.tell(f"whether etcd {version} can be had is not known: {problem.message}")
+        session.ui.tell(f"whether etcd {version} can be had is not known: {problem.message}")
     return None
 
 
@@ -154,7 +154,7 @@ def archives(session: Session, version: Version, now: ClusterState, dry_run: boo
     absent: list[UsageError] = []
     for arch in sorted(lacking):
         try:
-            found[arch] = acquire(session.cluster.release, version, arch, cache_dir(), session.ways.tell)
+            found[arch] = acquire(session.cluster.release, version, arch, cache_dir(), session.ui.tell)
         except UsageError as error:
             absent.append(error)
     refuse_mistakes(absent)

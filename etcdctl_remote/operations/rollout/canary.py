@@ -311,7 +311,7 @@ def with_canary(session: Session, todo: Plan, *, on: bool = True) -> Iterator[Ca
     What it saw goes to the screen and to the journal, however the plan ends.
     """
     canary = Canary(session)
-    if not (on and session.ways.canary and disturbs(todo)):
+    if not (on and session.ui.canary and disturbs(todo)):
         yield canary
         return
     canary.start()

@@ -11,7 +11,7 @@ from datetime import UTC, datetime, timedelta
 
 from ...errors import Refused
 from ...observed.certificates.wire import shown
-from ...observed.ports import placed
+from ...observed.ports import as_running
 from ...observed.state import ClusterState, HostState
 from ...pki import chain
 from ...pki.authority import Credential
@@ -24,7 +24,7 @@ from ..session import Session
 from .desired_state import DesiredState
 
 
-def refuse_misfit(
+def refuse_rejected_leaves(
     session: Session,
     want: DesiredState,
     now: ClusterState,
@@ -36,7 +36,7 @@ def refuse_misfit(
     Who is `restarting` may have to because of what others trust: tried only where its leaves change.
     """
     every = (*nodes, *restarting)
-    refuse_unfit(want, now, every)
+    refuse_invalid_leaves(want, now, every)
     held = session.held()
 
     def tried_on(host: Host) -> list[str]:
@@ -48,7 +48,9 @@ def refuse_misfit(
         _refuse(session.fleet.each(tried_on, hosts=hosts, doing="try the new certificates"))
 
 
-def refuse_unfit(want: DesiredState, now: ClusterState, nodes: Collection[str] | None = None) -> None:
+def refuse_invalid_leaves(
+    want: DesiredState, now: ClusterState, nodes: Collection[str] | None = None
+) -> None:
     """Refuse leaves that are wrong by themselves, or by the clock of their node; dials nobody."""
     hosts = {name: host for name, host in now.hosts.items() if nodes is None or name in nodes}
     if hosts:
@@ -120,7 +122,7 @@ def _tried(want: DesiredState, held: Generation | None, now: ClusterState, host:
 
 def _shown_already(want: DesiredState, now: ClusterState, host: Host) -> bool:
     """Whether a member shows its wanted leaves to new connections, on both ports."""
-    own = placed(want.cluster, now.hosts[host.name])
+    own = as_running(want.cluster, now.hosts[host.name])
     ports = {Kind.SERVER: own.ports.client, Kind.PEER: own.ports.peer}
     bind = own.node(host.name).bind
     return all(
@@ -136,7 +138,7 @@ def _connections(want: DesiredState, now: ClusterState, name: str) -> Iterator[t
         host = now.hosts.get(other)
         if host is None or not host.serving:
             continue
-        there = placed(want.cluster, host)
+        there = as_running(want.cluster, host)
         node, ports = there.node(other), there.ports
         if other == name:
             yield node.bind, ports.client, Kind.SERVER, "its own gateway"

@@ -20,7 +20,7 @@ from ..session import Session
 RENEW = " (`rotate-certs` where certificates have run out)"
 
 
-def refuse_cut_off(session: Session, generation: Generation, now: ClusterState) -> None:
+def refuse_partitioned(session: Session, generation: Generation, now: ClusterState) -> None:
     """Refuse while a silent member and its peers do not reach each other; asks the hosts only if one is.
 
     `now` has settled: a member that was restarted just now serves by then.
@@ -34,7 +34,7 @@ def refuse_cut_off(session: Session, generation: Generation, now: ClusterState) 
         raise refusal
 
 
-def refuse_cutting_off(
+def refuse_unreachable_peers(
     session: Session,
     generation: Generation,
     now: ClusterState,

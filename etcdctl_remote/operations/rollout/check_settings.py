@@ -13,7 +13,7 @@ from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.inventory.model import NodeSpec, Version, url
 from ...observed.ports import ports_of
 from ...observed.state import ClusterState, HostState
-from ...plan.steps.trial_start import PKI, RehearseStart
+from ...plan.steps.trial_start import PKI, TrialStart
 from ...remote.host import Host
 from ...secret import Secret
 from ..session import Session
@@ -35,7 +35,7 @@ UNSEEN = ("peer-skip-client-san-verification", "experimental-peer-skip-client-sa
 
 
 @dataclass(frozen=True)
-class Place:
+class TrialHost:
     """On whose host the settings of a node are tried."""
 
     node: NodeSpec
@@ -45,21 +45,21 @@ class Place:
     """Whether all was just installed there, and no etcd ever ran."""
 
 
-def rehearsing(
+def trial_starts(
     want: DesiredState, now: ClusterState, names: Collection[str], places: Mapping[str, str] | None = None
-) -> Iterator[RehearseStart]:
+) -> Iterator[TrialStart]:
     """Have the wanted release take the settings of these nodes, each on its own host, or in the place named for it."""
     for node in want.cluster.nodes:
         if node.name in names:
             there = want.cluster.node((places or {}).get(node.name, node.name))
             host = now.hosts[there.name]
-            place = Place(there, _lacking(want, there.name, host))
+            place = TrialHost(there, _lacking(want, there.name, host))
             yield _start(want, now, want.spec(node, host, formed=True), place)
 
 
-def installed(want: DesiredState, now: ClusterState, spec: HostSpec) -> RehearseStart:
+def installed(want: DesiredState, now: ClusterState, spec: HostSpec) -> TrialStart:
     """Have etcd take its settings where all of it was just installed, and none ever ran."""
-    return _start(want, now, spec, Place(want.cluster.node(spec.node), first=True))
+    return _start(want, now, spec, TrialHost(want.cluster.node(spec.node), first=True))
 
 
 def refuse_unstartable(
@@ -72,8 +72,8 @@ def refuse_unstartable(
     version = str(want.cluster.version)
     able = [name for name, host in now.hosts.items() if version in host.releases and host.user_exists]
     places = {name: name if name in able else able[0] for name in names if able}
-    asked: dict[str, list[RehearseStart]] = {}
-    for step in rehearsing(want, now, tuple(places), places):
+    asked: dict[str, list[TrialStart]] = {}
+    for step in trial_starts(want, now, tuple(places), places):
         asked.setdefault(step.host, []).append(step)
 
     def ask(host: Host) -> None:
@@ -83,7 +83,7 @@ def refuse_unstartable(
     session.fleet.each(ask, tuple(asked), doing="asking etcd whether it takes its settings")
 
 
-def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: Place) -> RehearseStart:
+def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHost) -> TrialStart:
     cluster, there = want.cluster, place.node
     node = cluster.node(spec.node)
     flags, current = (
@@ -95,7 +95,7 @@ def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: Place) 
     made = (cluster.paths.config, *dirs, *logs.directories(flags))
     given = given_first(spec, now.hosts[there.name])
     yet_to_come = () if place.first else made if own else None
-    return RehearseStart(
+    return TrialStart(
         there.name,
         str(cluster.version),
         cluster.user,

@@ -48,7 +48,7 @@ def left_out(now: ClusterState) -> str:
     )
 
 
-def refuse_parted(session: Session, now: ClusterState) -> None:
+def refuse_hash_mismatch(session: Session, now: ClusterState) -> None:
     """Refuse to go on where members hold different data; what could not be compared is told, and stops nobody."""
     asked = {
         name: host.told for name, host in now.hosts.items() if host.serving and host.told and host.endpoint
@@ -69,22 +69,22 @@ def refuse_parted(session: Session, now: ClusterState) -> None:
             _refuse_different(session.cluster.name, found)
             return
         why = "they are never at one revision"
-    session.ways.tell(f"what the members hold could not be compared: {why}")
+    session.ui.tell(f"what the members hold could not be compared: {why}")
 
 
-def refuse_divided(cluster: ClusterSpec, now: ClusterState) -> None:
+def refuse_list_mismatch(cluster: ClusterSpec, now: ClusterState) -> None:
     """Refuse to go on where members disagree on who is one.
 
     3.6 reads the list from where older patches of 3.5 kept it badly: whom it removed may be back there, and whom it
     promoted a learner again (etcd-io/etcd#19557, #20793).
     """
     lists = {name: _listed(host.members) for name, host in now.hosts.items() if host.serving and host.members}
-    differ = odd(lists)
+    differ = minority(lists)
     if not differ:
         return
     raise Refused(
         f"the members of {cluster.name} do not agree on who is one",
-        f"if that stays so: {anew(differ, lists, cluster.name)}. Then run the task again",
+        f"if that stays so: {advise_resync(differ, lists, cluster.name)}. Then run the task again",
         {name: f"lists {', '.join(sorted(found))}" for name, found in lists.items()},
     )
 
@@ -130,18 +130,18 @@ def _hash(text: str, revision: int) -> Hash:
 
 def _refuse_different(cluster: str, found: Mapping[str, Hash]) -> None:
     hashes = {name: one.value for name, one in found.items()}
-    differ = odd(hashes)
+    differ = minority(hashes)
     if not differ:
         return
     (revision,) = {one.revision for one in found.values()}
     raise Refused(
         f"the members hold different data at revision {revision}; nothing was changed",
-        f"{anew(differ, hashes, cluster)}. Then run the task again",
+        f"{advise_resync(differ, hashes, cluster)}. Then run the task again",
         {name: f"HashKV {value:08x}" for name, value in hashes.items()},
     )
 
 
-def odd(words: Mapping[str, Hashable]) -> list[str]:
+def minority(words: Mapping[str, Hashable]) -> list[str]:
     """Name the members whose word differs from what most say; nobody where all say the same."""
     if not words:
         return []
@@ -149,7 +149,7 @@ def odd(words: Mapping[str, Hashable]) -> list[str]:
     return [name for name, word in words.items() if word != most]
 
 
-def anew(differ: Collection[str], words: Mapping[str, Hashable], cluster: str) -> str:
+def advise_resync(differ: Collection[str], words: Mapping[str, Hashable], cluster: str) -> str:
     """Say how those that differ get what the others have."""
     if 2 * len(differ) >= len(words):
         return (

@@ -24,7 +24,7 @@ def idle(host: HostState) -> bool:
     return host.unit.active in ("inactive", "failed") and not host.unit.running
 
 
-def halting(now: ClusterState) -> tuple[str, ...]:
+def started_without_log(now: ClusterState) -> tuple[str, ...]:
     """Name the hosts of a cluster that never formed where etcd is started and has nothing in its log."""
     return tuple(
         name
@@ -43,7 +43,7 @@ def failing(now: ClusterState, waiting: Collection[str]) -> tuple[str, ...]:
     )
 
 
-def clearing(
+def set_aside_stages(
     cluster: ClusterSpec, now: ClusterState, stopping: Collection[str], may_stop: Gate
 ) -> tuple[Stage, ...]:
     """Stop `stopping`, and move unfinished first starts aside there and on idle hosts."""
@@ -66,7 +66,7 @@ def still_unformed(later: ClusterState) -> str | None:
     return "the members have elected a leader since the plan was made" if later.formed else None
 
 
-def halted(now: ClusterState, nodes: Collection[str]) -> ClusterState:
+def as_stopped(now: ClusterState, nodes: Collection[str]) -> ClusterState:
     """Imagine `nodes` stopped: what the stages after it start from."""
     hosts = {
         name: replace(host, unit=replace(host.unit, active="inactive", sub="dead", pid=0, digest=None))

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from ...observed.clusters import another, others
-from ...observed.data_loss import HOLDS, gone, runs_without_data, runs_without_data_advice, way_back
+from ...observed.data_loss import HOLDS, advise_start, gone, runs_without_data, runs_without_data_advice
 from ...observed.disk import unmounted
 from ...observed.foreign import STAYS
-from ...observed.matching import member_of, name_back
+from ...observed.matching import advise_name, member_of
 from ...observed.state import ClusterState, Data
 from ..ownership import (
     foreign,
@@ -107,7 +107,7 @@ def other_cluster(want: DesiredState, now: ClusterState) -> dict[str, str]:
             seen[name] = other_cluster_reason(want.cluster, host, None)
         elif marker and marker.name != name:
             seen[name] = (
-                f"is the member {marker.name}, not {name}: {name_back(want.cluster, name, marker.name)}"
+                f"is the member {marker.name}, not {name}: {advise_name(want.cluster, name, marker.name)}"
             )
         elif marker and not _known(want, now, name) and [host.cluster_id] != [marker.cluster_id]:
             seen[name] = (
@@ -171,7 +171,7 @@ def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
             what = " and ".join(f"{path} {HOLDS[data]}" for path, data in lost)
             way = f"be replaced, never started (`replace-node --name {name}`)"
             if not (now.has_quorum or now.uncertain):
-                way = f"never be started; get the quorum back first: {way_back(want.cluster, now)}"
+                way = f"never be started; get the quorum back first: {advise_start(want.cluster, now)}"
             seen[name] = (
                 f"was member {id:x}, but {what}: a member without its data must {way}; if its disk is only not mounted, "
                 "mount it"

@@ -30,7 +30,7 @@ NEW_KEYS = (
 )
 
 
-def way(cluster: ClusterSpec) -> str:
+def advise_restore(cluster: ClusterSpec) -> str:
     """Name the copy that is on this computer; where none is, what the hosts hold."""
     if there := _copy(cluster):
         return f"{there} puts the copy back that is there"
@@ -51,7 +51,7 @@ def required(cluster: ClusterSpec, held: Generation | None) -> Generation:
     if held is None:
         raise Refused(
             f"there are no certificates of {cluster.name} here, in certs/{cluster.name}; nothing was changed",
-            f"{way(cluster)}; for a new cluster `certs.init` makes them, or `deploy`",
+            f"{advise_restore(cluster)}; for a new cluster `certs.init` makes them, or `deploy`",
         )
     return held
 
@@ -115,7 +115,7 @@ def refuse_lost(want: DesiredState, now: ClusterState) -> None:
         raise Refused(
             f"{', '.join(members)} {'is a member' if len(members) == 1 else 'are members'} of {cluster.name}, but there is "
             "no CA on this laptop; nothing was changed",
-            way(cluster),
+            advise_restore(cluster),
         )
 
 

@@ -10,8 +10,8 @@ from ...errors import Failed, Refused
 from ...observed import data_loss
 from ...observed.matching import at, member_of
 from ...observed.state import ClusterState, Data, HostState, Member, quorum
-from ...plan.board import board
 from ...plan.permit import refuse_hopeless, risks
+from ...plan.quorum_view import quorum_view
 from ...plan.step import Gate, Plan
 from ..ownership import identity_path
 from ..session import Session
@@ -51,7 +51,7 @@ def nodes_by_id(cluster: ClusterSpec, now: ClusterState) -> dict[int, NodeSpec]:
 
 def gate_name(now: ClusterState, member: Member) -> str:
     """Name a member as the gate does."""
-    return dict(zip((m.id for m in now.members), board(now).members, strict=True))[member.id].name
+    return dict(zip((m.id for m in now.members), quorum_view(now).members, strict=True))[member.id].name
 
 
 def refuse_no_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
@@ -65,7 +65,7 @@ def refuse_no_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
         raise Refused(
             f"{cluster.name}: no member answers a linearizable read, so nobody can tell who is a member; "
             "nothing was changed",
-            f"`status` says what is wrong; get the quorum back first: {data_loss.way_out(cluster, now)}",
+            f"`status` says what is wrong; get the quorum back first: {data_loss.advise_start_or_replace(cluster, now)}",
             why,
         )
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
 from ...observed.data_loss import joining
-from ...observed.matching import at, member_of, name_back, other_port, peer_url, way_back
+from ...observed.matching import advise_name, advise_peer_url, at, member_of, other_port, peer_url
 from ...observed.state import ClusterState, Data, HostState, Member
 from . import pending_change
 from .desired_state import DesiredState
@@ -58,7 +58,9 @@ def refuse_misplaced(cluster: ClusterSpec, now: ClusterState) -> None:
     if away := misplaced_voters(cluster, now):
         raise Refused(
             f"{', '.join(away)}: the inventory has another address; nothing was changed",
-            "; ".join(dict.fromkeys(way_back(cluster, cluster.node(name), away[name]) for name in away)),
+            "; ".join(
+                dict.fromkeys(advise_peer_url(cluster, cluster.node(name), away[name]) for name in away)
+            ),
             {name: f"is at {' '.join(member.peer_urls)}" for name, member in away.items()},
         )
 
@@ -67,7 +69,7 @@ def misnamed(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
     """Find the nodes whose hosts are this cluster's members of other names."""
     marks = {name: host.marker for name, host in now.hosts.items() if host.marker}
     return {
-        name: f"is the member {mark.name}, not {name}: {name_back(cluster, name, mark.name)}"
+        name: f"is the member {mark.name}, not {name}: {advise_name(cluster, name, mark.name)}"
         for name, mark in marks.items()
         if mark.cluster == cluster.name and mark.name not in ("", name)
     }
@@ -87,7 +89,7 @@ def differences(want: DesiredState, now: ClusterState) -> dict[str, str]:
         elif own := displaced.get(name):
             seen[name] = (
                 f"the inventory gives it {peer}, its membership says {' '.join(own.peer_urls)}: "
-                f"{way_back(cluster, node, own)}"
+                f"{advise_peer_url(cluster, node, own)}"
             )
         elif at(now.members, peer) is None:
             seen[name] = f"{peer} is no member of the cluster: `{_task(now, name)} --name {name}`"

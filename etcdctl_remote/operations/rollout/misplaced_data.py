@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from ...desired.host.hostspec import UNIT_PATH
 from ...desired.inventory.model import ClusterSpec
-from ...observed.data_location import strayed
+from ...observed.data_location import other_data_dir
 from ...observed.data_loss import lacking
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.step import Plan
@@ -17,7 +17,7 @@ from .desired_state import DesiredState
 
 def misplaced(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Say of each host what keeps a deploy from its data: at a new place it would be a member without."""
-    later = staying(want, now)
+    later = deferred(want, now)
     return {
         name: what
         for name in now.hosts
@@ -25,7 +25,7 @@ def misplaced(want: DesiredState, now: ClusterState) -> dict[str, str]:
     }
 
 
-def staying(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def deferred(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Say of members that have gone on elsewhere what is to follow, while others are down: etcd adds nobody meanwhile."""
     if not want.defer_replacements:
         return {}
@@ -57,7 +57,7 @@ def _elsewhere(cluster: ClusterSpec, now: ClusterState, host: HostState) -> str:
     """Say of a member that has gone on where it was sent that it has to be replaced."""
     if Data.MEMBER not in (host.data, host.wal) or (host.astray and host.astray.by):
         return ""
-    if host.serving and (place := strayed(host)):
+    if host.serving and (place := other_data_dir(host)):
         return _gone_on(host, place)
     if at_home(cluster, host) or not _some_at_home(cluster, now):
         return ""

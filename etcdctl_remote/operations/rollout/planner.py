@@ -24,7 +24,7 @@ from ...desired.host.hostspec import UNIT_PATH
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import NodeSpec, PkiSpec
 from ...observed.advice import under_way
-from ...observed.data_location import strayed
+from ...observed.data_location import other_data_dir
 from ...observed.data_loss import majority_readdressed
 from ...observed.etcdctl import argv
 from ...observed.state import ClusterState, Data, HostState, Member
@@ -37,12 +37,12 @@ from ...plan.steps.node import CreateUser, InstallRelease, InstallUnit, RestartE
 from . import membership, switch_certificates
 from .check_settings import installed
 from .desired_state import DesiredState, as_paths, stale
-from .first_start import clearing, failing, halted, halting, still_unformed, went_on
+from .first_start import as_stopped, failing, set_aside_stages, started_without_log, still_unformed, went_on
 from .membership_checks import moving
-from .misplaced_data import staying, without
+from .misplaced_data import deferred, without
 from .plan_notes import notes, with_silent
 from .quorum_refusals import denied, lost_quorum
-from .restart_member import RESTART_DEADLINE, in_turn, order, peer_url_stages, restart_stages
+from .restart_member import RESTART_DEADLINE, order, peer_url_stages, restart_stages, start_steps
 from .safety_checks import refuse_unsafe
 
 START_DEADLINE = 60.0
@@ -59,7 +59,7 @@ def plan(want: DesiredState, now: ClusterState) -> Plan:
     if not now.formed:
         return bootstrap(want, now)
     todo = without(
-        rolling(want, now) if now.has_quorum else repair_without_quorum(want, now), staying(want, now)
+        rolling(want, now) if now.has_quorum else repair_without_quorum(want, now), deferred(want, now)
     )
     return replace(todo, notes=(*todo.notes, *under_way(now)))
 
@@ -69,8 +69,8 @@ def bootstrap(want: DesiredState, now: ClusterState) -> Plan:
 
     Members that still wait for their first quorum get a start, too: it does nothing, but they are awaited.
     """
-    stopping, seen = halting(now), now
-    now = halted(now, stopping)
+    stopping, seen = started_without_log(now), now
+    now = as_stopped(now, stopping)
     before = {node.name: want.spec(node, now.hosts[node.name], formed=False) for node in want.cluster.nodes}
     starts = {name: _start(spec, now.hosts[name]) for name, spec in before.items()}
     install = [step for spec in before.values() for step in _install(want, spec, now)]
@@ -80,7 +80,7 @@ def bootstrap(want: DesiredState, now: ClusterState) -> Plan:
     start = [step for name, steps in starts.items() for step in steps or [StartEtcd(name, wait=True)]]
     names = [node.name for node in want.cluster.nodes]
     stages = (
-        *clearing(want.cluster, seen, stopping, still_unformed),
+        *set_aside_stages(want.cluster, seen, stopping, still_unformed),
         Stage("Install on all hosts", tuple(install)),
         Stage(
             "Start all members together",
@@ -116,12 +116,12 @@ def rolling(want: DesiredState, now: ClusterState) -> Plan:
     quiet = [node for node in want.cluster.nodes if node not in restart]
     turning = {node.name: _turn(want, specs[node.name], now) for node in quiet}
     stages = [
-        *clearing(want.cluster, now, stopping, _still_awaited(want, stopping)),
+        *set_aside_stages(want.cluster, now, stopping, _still_awaited(want, stopping)),
         Stage("Write files", tuple(_side_by_side(want, specs, turning, now))),
         *_told_first(want, now, [node.name for node in quiet]),
         Stage(
             "Start the members that are down",
-            in_turn(want.cluster, [node.name for node in down], want.generation),
+            start_steps(want.cluster, [node.name for node in down], want.generation),
             gate=data_stayed(want, now, [node.name for node in down]),
             until=gates.all_serve([node.name for node in down]),
             deadline=RESTART_DEADLINE,
@@ -379,7 +379,7 @@ def _changed(want: DesiredState, name: str, now: ClusterState, later: ClusterSta
     if name not in later.hosts:
         return f"{name}: {later.unreachable.get(name, 'not observed')}"
     before, after = now.hosts[name], later.hosts[name]
-    if after.serving and not before.serving and (place := strayed(after)):
+    if after.serving and not before.serving and (place := other_data_dir(after)):
         return f"{name}: etcd was sent to {place} by its unit, and has begun to serve from there"
     began = went_on(before, after, want.generation.token)
     for was, is_ in ((before.data, after.data), (before.wal, after.wal)):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ...errors import Refused
 from ...observed import auth
-from ...observed.data_loss import majority_readdressed, rescue, way_back
+from ...observed.data_loss import advise_recovery, advise_start, majority_readdressed
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import gates
 from .desired_state import DesiredState
@@ -15,7 +15,7 @@ def denied(want: DesiredState, now: ClusterState) -> Refused:
     return Refused(
         f"{want.cluster.name}: members have to restart, and etcd's auth does not let us see how they fare; "
         "nothing was changed",
-        auth.way_out(now.denied, want.cluster.paths.etcdctl),
+        auth.advise_users(now.denied, want.cluster.paths.etcdctl),
         {name: auth.denial(name, now.hosts[name]) for name in now.denied},
     )
 
@@ -26,18 +26,18 @@ def lost_quorum(want: DesiredState, now: ClusterState) -> Refused:
     if now.uncertain:
         hint = "`health` and `logs` tell more; a client certificate, a permission or time may be missing"
         if now.denied:
-            hint = f"`start` starts who is down; {auth.way_out(now.denied, want.cluster.paths.etcdctl)}"
+            hint = f"`start` starts who is down; {auth.advise_users(now.denied, want.cluster.paths.etcdctl)}"
         return Refused(
             f"{want.cluster.name}: it cannot be told whether there is a quorum; nothing was changed",
             hint,
             reasons,
         )
     if majority_readdressed(want.cluster, now):
-        hint = way_back(want.cluster, now)
+        hint = advise_start(want.cluster, now)
         return Refused(f"{want.cluster.name} has lost its quorum; nothing was changed", hint, reasons)
     alive = sum(host.data is Data.MEMBER for host in now.hosts.values())
     enough = alive >= quorum(now.size(len(want.cluster.nodes)))
-    hint = "`start`" if enough else rescue(want.cluster, now)
+    hint = "`start`" if enough else advise_recovery(want.cluster, now)
     if enough and any(host.data is Data.MEMBER and host.told is None for host in now.hosts.values()):
         gone = " ".join(sorted(name for name, host in now.hosts.items() if host.data is not Data.MEMBER))
         hint = (

@@ -10,7 +10,7 @@ from ...quantities import size
 from .desired_state import DesiredState
 
 
-def outgrown(want: DesiredState, now: ClusterState) -> dict[str, str]:
+def quota_too_small(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A quota that is lowered below what a database has already: no member would take a write any more."""
     seen = {}
     for node in want.cluster.nodes:

@@ -9,7 +9,7 @@ from ...desired.etcd import versions
 from ...desired.inventory.model import Version
 from ...observed.advice import together
 from ...observed.state import ClusterState, Data, HostState
-from ...plan import agreed
+from ...plan import version_gates
 from .desired_state import DesiredState
 
 
@@ -55,7 +55,7 @@ def unlike_others(names: Collection[str], want: DesiredState, now: ClusterState)
 
 def amid_downgrade(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
     """During a downgrade etcd rejects a new member of the newer line, when the old member is removed already."""
-    line = agreed.line_of(agreed.going_back(now))
+    line = version_gates.line_of(version_gates.going_back(now))
     if line in ("", want.cluster.version.line):
         return {}
     seen = (

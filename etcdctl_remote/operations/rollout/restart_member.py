@@ -11,9 +11,9 @@ from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
 from ...plan import gates
-from ...plan.board import board
 from ...plan.may import Act, Intent
 from ...plan.permit import permit, planned, stopping
+from ...plan.quorum_view import quorum_view
 from ...plan.step import Gate, Stage, Step
 from ...plan.steps.leadership import MoveLeader
 from ...plan.steps.membership import MoveMember
@@ -32,7 +32,7 @@ def order(nodes: Iterable[str], now: ClusterState) -> list[str]:
     return sorted(nodes, key=lambda name: (now.hosts[name].serving, name == now.leader, name))
 
 
-def in_turn(
+def start_steps(
     cluster: ClusterSpec, nodes: Collection[str], held: Generation | None = None
 ) -> tuple[StartEtcd, ...]:
     """Start members that have data, each once those before it answer: they are asked with the certificates we `held`."""
@@ -59,7 +59,7 @@ def restart_stages(
     """
     restart = Intent(Act.RESTART, name)
     gate = planned(restart, now=now, mended=mended, also=stayed)
-    move = handing_over(name, now)
+    move = move_leader_steps(name, now)
     moves = [Intent(Act.MOVE_LEADER, name)] if move else []
     return [
         Stage(f"Prepare {name}", tuple(prepare), gate=gate),
@@ -74,7 +74,7 @@ def restart_stages(
     ]
 
 
-def all_stopping(
+def stop_all_stages(
     cluster: ClusterSpec, up: Collection[str], now: ClusterState, *, replaced: bool = False
 ) -> Iterator[Stage]:
     """Stop everybody: the leader after the others, or it waits seconds for one that is about to go to take over.
@@ -88,13 +88,13 @@ def all_stopping(
         yield Stage("Stop all members", steps, gate=stopping(now), until=gates.nobody_runs(tuple(up)))
 
 
-def handing_over(name: str, now: ClusterState, *, stops: bool = True) -> tuple[MoveLeader, ...]:
+def move_leader_steps(name: str, now: ClusterState, *, stops: bool = True) -> tuple[MoveLeader, ...]:
     """Return the step that moves leadership away from a member, if it leads when it comes to that.
 
     `stops`: whether that member stops next, or something else has to succeed first.
     To one that the gate counts on, the furthest ahead of them; else to one that serves at least.
     """
-    steady = {member.name for member in board(now).voters if member.steady}
+    steady = {member.name for member in quorum_view(now).voters if member.steady}
     able = [
         voter
         for voter in now.voters
@@ -109,7 +109,7 @@ def handing_over(name: str, now: ClusterState, *, stops: bool = True) -> tuple[M
 
 def led_by_another(name: str, now: ClusterState, happens: str) -> Iterator[Stage]:
     """Hand leadership over before a member `happens` to go, or to move; nothing where it cannot lead."""
-    if hand := handing_over(name, now, stops=False) if now.hosts[name].serving else ():
+    if hand := move_leader_steps(name, now, stops=False) if now.hosts[name].serving else ():
         yield Stage(
             f"Hand leadership over before {name} {happens}",
             hand,

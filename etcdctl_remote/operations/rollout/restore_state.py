@@ -123,17 +123,17 @@ def _write_note(cluster: ClusterSpec, node: str, note: RestoreNote) -> WriteFile
     return WriteFiles(node, title, (FileSpec(path, text.encode()),))
 
 
-def noting(cluster: ClusterSpec, note: RestoreNote, title: str) -> Stage:
+def write_note(cluster: ClusterSpec, note: RestoreNote, title: str) -> Stage:
     """Note the same on all its hosts."""
     return Stage(title, tuple(_write_note(cluster, name, note) for name in note.hosts))
 
 
-def ending(cluster: ClusterSpec, note: RestoreNote) -> Stage:
+def mark_done(cluster: ClusterSpec, note: RestoreNote) -> Stage:
     """Note that it is done: its members serve."""
-    return noting(cluster, replace(note, done=True), "Note that it is done")
+    return write_note(cluster, replace(note, done=True), "Note that it is done")
 
 
-def forgetting(cluster: ClusterSpec, note: RestoreNote, title: str) -> Stage:
+def delete_notes(cluster: ClusterSpec, note: RestoreNote, title: str) -> Stage:
     """Remove the notes: there is nothing to go back to."""
     path = restore_note_path(cluster)
     return Stage(title, tuple(Remove(name, f"remove {path}", (path,)) for name in note.hosts))
@@ -260,9 +260,9 @@ def ended_by(session: Session, now: ClusterState, start: Plan) -> Plan:
     swapped = moved_aside(cluster, note, session.observe)
     in_use = {host.marker.cluster_id for host in now.hosts.values() if host.serving and host.marker}
     if swapped and not (marked_back(note, now) or note.undone in in_use):
-        end, told = ending(cluster, began), f"the data on {', '.join(swapped)} is from {began}"
+        end, told = mark_done(cluster, began), f"the data on {', '.join(swapped)} is from {began}"
     else:
-        end, told = forgetting(cluster, note, f"Forget {began}"), f"the data is from before {began}"
+        end, told = delete_notes(cluster, note, f"Forget {began}"), f"the data is from before {began}"
     others = [name for name, id in mixed(cluster, now).items() if id not in in_use]
     joining = [
         f"{name} is not in the cluster that serves: `sudo systemctl stop etcd` there, then `replace-node --name {name}`"

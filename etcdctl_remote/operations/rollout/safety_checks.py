@@ -24,7 +24,7 @@ from .identity_checks import (
 )
 from .membership_checks import differences, interrupted, unexplained
 from .misplaced_data import misplaced
-from .quota_checks import outgrown
+from .quota_checks import quota_too_small
 from .release_checks import amid_downgrade, other_release, unlike_others, unreleased
 from .restore_state import read_note, refuse_unfinished
 
@@ -52,7 +52,7 @@ def refuse_unsafe(want: DesiredState, now: ClusterState, *, any_release: bool = 
         misplaced,
         *host_checks.SETUP,
         host_checks.user_missing,
-        outgrown,
+        quota_too_small,
         unreleased,
         *(() if any_release else (other_release,)),
         differences if any_release else unexplained,

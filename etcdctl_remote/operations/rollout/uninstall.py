@@ -40,7 +40,7 @@ def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
 
 def uninstall_steps(cluster: ClusterSpec, host: HostState, stamp: str, delete_data: bool) -> list[Step]:
     """Return the steps that clear one host. Data goes first and the unit last: a killed run can go on."""
-    steps: list[Step] = [*leaving(cluster, host)]
+    steps: list[Step] = [*unschedule_steps(cluster, host)]
     for path, data in data_paths(cluster, host):
         if data in OURS:
             aside = MoveAside(host.node, path, stamp, identity_path(cluster))
@@ -58,14 +58,14 @@ def uninstall_steps(cluster: ClusterSpec, host: HostState, stamp: str, delete_da
     return steps
 
 
-def leaving(cluster: ClusterSpec, host: HostState) -> Iterator[ForgetTimer]:
+def unschedule_steps(cluster: ClusterSpec, host: HostState) -> Iterator[ForgetTimer]:
     """Return the step that takes the schedule off a host; none if it has none."""
     files = schedule.installed(cluster)
     if any(path in host.paths for path in files):
         yield ForgetTimer(host.node, files, schedule.folder(cluster))
 
 
-def logged(cluster: ClusterSpec, names: Collection[str]) -> Iterator[str]:
+def kept_log_files(cluster: ClusterSpec, names: Collection[str]) -> Iterator[str]:
     """Name the log files that stay: they tell what was, and the next cluster writes on in them."""
     found = dict.fromkeys(
         path for node in cluster.nodes if node.name in names for path in logs.files(node.settings)

@@ -54,7 +54,7 @@ def converge(want: DesiredState, session: Session, agreed: Collection[Risk] = ()
         now, left = _left(want, session)
         if not left:
             return now
-        session.ways.tell(f"hosts changed meanwhile: {left.changes} more steps")
+        session.ui.tell(f"hosts changed meanwhile: {left.changes} more steps")
         session.execute(within(left, taken))
     now, left = _left(want, session)
     if left:

@@ -9,20 +9,20 @@ from pathlib import Path
 from ...desired.inventory import reader
 from ...errors import UsageError, none_reached, refuse_mistakes
 from ...plan import may as gate
-from ...plan.board import Board, Standing, board
 from ...plan.may import Act, Intent, Verdict
+from ...plan.quorum_view import MemberView, QuorumView, quorum_view
 from ..rollout.stability import settled
 from ..session import Session
 
 
 @dataclass(frozen=True)
-class Asked:
+class GateAnswer:
     """What was asked of the gate, what it saw, and what it said."""
 
     cluster: str
     act: Act
     nodes: tuple[str, ...]
-    members: tuple[Standing, ...]
+    members: tuple[MemberView, ...]
     verdict: Verdict
 
     @property
@@ -46,7 +46,7 @@ def refuse_bad(path: Path, act: str, nodes: Sequence[str]) -> None:
     refuse_mistakes(wrong)
 
 
-def may(session: Session, act: str, nodes: Sequence[str]) -> Asked:
+def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     """Look at everybody, links included, and ask.
 
     During an election nobody answers, so it would look as if nothing could be interrupted.
@@ -55,13 +55,13 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> Asked:
         raise none_reached(session.unreachable)
     everybody = tuple(session.fleet.hosts)
     now = settled(lambda: session.observe(dials=everybody), len(session.cluster.nodes))
-    wanted, on = Act(act), board(now)
+    wanted, on = Act(act), quorum_view(now)
     _refuse_strangers(session, on, nodes)
     verdict = gate.may([Intent(wanted, node) for node in nodes], now)
-    return Asked(session.cluster.name, wanted, tuple(nodes), on.members, verdict)
+    return GateAnswer(session.cluster.name, wanted, tuple(nodes), on.members, verdict)
 
 
-def _refuse_strangers(session: Session, on: Board, nodes: Sequence[str]) -> None:
+def _refuse_strangers(session: Session, on: QuorumView, nodes: Sequence[str]) -> None:
     """Refuse names that are neither a node's nor a member's: of those any answer would mislead."""
     known = {node.name for node in session.cluster.nodes} | {member.name for member in on.members}
     refuse_mistakes(

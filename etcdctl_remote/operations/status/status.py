@@ -9,17 +9,17 @@ from datetime import UTC, datetime
 from ...errors import NotOurs, Problem, none_reached
 from ...observed.certificates.fitness import bundle
 from ...observed.certificates.on_node import read
-from ...observed.data_loss import bare
+from ...observed.data_loss import never_deployed
 from ...observed.report import Status
 from ...observed.report import status as report
 from ...observed.state import ClusterState
 from ...pki.generation import Generation, State
 from ...pki.profiles import Kind
 from ...pki.rotation import waits
-from ...plan import bearing
+from ...plan import fault_tolerance
 from ...preflight import checks
 from ...remote.host import Host
-from ..deploy.former_backups import backed_up
+from ..deploy.former_backups import backups_note
 from ..ownership import restore_note_path
 from ..rollout import lost_certificates, pending_change, restore_state
 from ..rollout.membership_checks import misnamed
@@ -42,7 +42,7 @@ def status(session: Session) -> Status:
     pending = pending_change.advice(cluster, now)
     found = report(cluster, now, days, _served(held, now), pending)
     if found.tolerates is not None:
-        found = replace(found, tolerates=bearing.bears(now))
+        found = replace(found, tolerates=fault_tolerance.tolerates(now))
     advice = () if restore_state.unfinished(cluster, now) else found.advice
     if theirs := [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]:
         # with nothing of ours there yet, what brings a cluster up would come in the place of theirs
@@ -58,10 +58,15 @@ def _waiting(held: Generation | None) -> tuple[str, ...]:
 
 def _apart(session: Session, now: ClusterState) -> Iterator[str]:
     """Say which members that serve do not reach each other, and what opens the port between them: tried now."""
-    said, held = bearing.told(now), session.held() if bearing.cuts(now) else None
+    said, held = fault_tolerance.describe(now), session.held() if fault_tolerance.broken_links(now) else None
     if not said or held is None:
         return
-    nodes = {name for cut in bearing.cuts(now) for name in (cut.one, cut.other) if name in now.hosts}
+    nodes = {
+        name
+        for cut in fault_tolerance.broken_links(now)
+        for name in (cut.one, cut.other)
+        if name in now.hosts
+    }
     serving = [name for name, host in now.hosts.items() if host.serving]
     found = checks.cut_off(session.cluster, held, session.fleet, nodes, serving, leaves=True)
     yield f"{said}: {'open it' if found else f'see `logs --node {min(nodes)}`'}"
@@ -74,11 +79,15 @@ def _first(session: Session, now: ClusterState) -> Iterator[str]:
         yield f"{note} has not finished: {restore_state.advice(session.cluster, note)}"
     yield from (f"{name} {what}" for name, what in misnamed(session.cluster, now).items())
     if now.formed and lost_certificates.gone(session):
-        way = lost_certificates.way(session.cluster)
+        way = lost_certificates.advise_restore(session.cluster)
         yield f"the certificates of {session.cluster.name} are gone from this computer: {way}"
     if now.has_quorum and lost_certificates.keyless(session):
         yield f"nothing can be signed, for the keys of the CAs are lost: {lost_certificates.NEW_KEYS}"
-    if now.hosts and len(bare(now)) == len(now.hosts) and (backups := backed_up(session.cluster)):
+    if (
+        now.hosts
+        and len(never_deployed(now)) == len(now.hosts)
+        and (backups := backups_note(session.cluster))
+    ):
         yield backups
 
 

@@ -72,7 +72,7 @@ def looked_up(session: Session) -> Versions:
         cluster.version,
         tuple(nodes),
         newest,
-        advisories.hitting(concerned),
+        advisories.affecting(concerned),
         tuple(f"{name} {unreleased_advice(link, release)}" for name, release in odd.items())
         or _ways(running, now, cluster),
     )
@@ -112,10 +112,12 @@ def _way(running: dict[str, Version], wanted: Version) -> tuple[str, ...]:
 
 def _clean(low: Version, high: Version) -> Version | None:
     """Name the next release that no advisory concerns; None if that is what runs, or there is none."""
-    if low == high and not advisories.hitting({"": low}):
+    if low == high and not advisories.affecting({"": low}):
         return None
     newest = (versions.newest(line) for line in versions.lines())
-    return min((each for each in newest if each >= high and not advisories.hitting({"": each})), default=None)
+    return min(
+        (each for each in newest if each >= high and not advisories.affecting({"": each})), default=None
+    )
 
 
 def _to(running: dict[str, Version], target: Version) -> str:

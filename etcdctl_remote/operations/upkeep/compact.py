@@ -39,14 +39,14 @@ GONE = "required revision has been compacted"
 
 
 @dataclass(frozen=True)
-class Wanted:
+class CompactRequest:
     """How far: a revision, or an age."""
 
     revision: int = 0
     older_than: timedelta | None = None
 
 
-def compact(session: Session, consent: Consent, wanted: Wanted) -> Plan:
+def compact(session: Session, consent: Consent, wanted: CompactRequest) -> Plan:
     """Compact to a revision, or to what was current at an age; return what was planned."""
     held = require_certificates(session)
     now = observe_members(session, held)
@@ -68,7 +68,7 @@ def compact(session: Session, consent: Consent, wanted: Wanted) -> Plan:
     return todo
 
 
-def _revision(session: Session, now: ClusterState, wanted: Wanted) -> tuple[int, int, str]:
+def _revision(session: Session, now: ClusterState, wanted: CompactRequest) -> tuple[int, int, str]:
     """Say where the cluster is, how far to go, and by whom that is known; note the first for later runs."""
     current, cluster_id = reached(now)
     if wanted.older_than is not None:

@@ -13,7 +13,7 @@ from ...errors import Refused
 from ...observed.rows import raised
 from ...observed.state import CORRUPT, NOBODY, ClusterState
 from ...plan.step import Plan, Stage
-from ...plan.steps.upkeep import AccuseMember
+from ...plan.steps.upkeep import RaiseCorruptAlarm
 from ..consent import Consent
 from ..rollout import data_checks, membership
 from ..rollout.canary import connect
@@ -35,9 +35,9 @@ def refuse_different(session: Session, consent: Consent, now: ClusterState) -> s
                 _again(f"`{_replace(session, name)}`: it takes what the others hold"),
             )
     found = data_checks.held(session, now)
-    if differ := data_checks.odd(found):
+    if differ := data_checks.minority(found):
         _refuse(session, consent, now, differ, found)
-    session.ways.tell(f"{', '.join(sorted(found))} hold the same: one HashKV, at one revision")
+    session.ui.tell(f"{', '.join(sorted(found))} hold the same: one HashKV, at one revision")
     if not silent:
         return ""
     return (
@@ -56,23 +56,24 @@ def _refuse(
     """Name who differs, to etcd as well, and refuse."""
     differ = sorted(differ, key=lambda name: name != now.leader)  # whoever joins copies what the leader holds
     known, first = 2 * len(differ) < len(found), ""
-    if known and (todo := accusing(session, now, differ[0])):
+    if known and (todo := plan_named_alarm(session, now, differ[0])):
         if consent.given(todo):
             session.execute(todo)
         else:
             first = "without --dry-run this says to etcd whose data it is; then "
     raise Refused(
         "the members hold different data; no alarm was disarmed",
-        first + _again(data_checks.anew(differ[:1] if known else differ, found, session.cluster.name)),
+        first
+        + _again(data_checks.advise_resync(differ[:1] if known else differ, found, session.cluster.name)),
         {name: f"HashKV {one.value:08x} at revision {one.revision}" for name, one in found.items()},
     )
 
 
-def accusing(session: Session, now: ClusterState, name: str) -> Plan:
+def plan_named_alarm(session: Session, now: ClusterState, name: str) -> Plan:
     """Plan an alarm that names a member, where there is only one that names nobody; asked of another member."""
     id, stands = now.hosts[name].member_id or NOBODY, raised(now)
     via, _ = membership.voter_to_ask(now, but=[name])
-    step = AccuseMember(via, name, id, partial(connect, session, via))
+    step = RaiseCorruptAlarm(via, name, id, partial(connect, session, via))
     needed = NOBODY in stands and CORRUPT not in stands.get(id, ())
     stages = (Stage("Say whose data is wrong", (step,)),) if needed else ()
     return Plan(f"resolve {CORRUPT} of {session.cluster.name}", stages)

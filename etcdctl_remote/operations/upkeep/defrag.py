@@ -28,21 +28,21 @@ from ..rollout.observe_members import observe_members
 from ..session import Session
 from . import defrag_time
 from .defrag_steps import (
-    Known,
-    Sight,
+    DefragLimits,
+    DefragState,
+    observe_databases,
     one_by_one,
-    refuse_crowded,
     refuse_long,
-    refuse_parting,
-    sight,
+    refuse_no_room,
+    refuse_risky_release,
+    remove_leftover_copies,
     steps,
-    tidying,
     turns,
 )
 
 
 @dataclass(frozen=True)
-class Worth:
+class Thresholds:
     """From when on a database is worth a silence of its member. The defaults are those of OpenShift's operator."""
 
     free: int = 45
@@ -63,36 +63,36 @@ class Worth:
 
 
 def defrag(
-    session: Session, consent: Consent, worth: Worth, budget: float, nodes: Collection[str] = ()
+    session: Session, consent: Consent, worth: Thresholds, budget: float, nodes: Collection[str] = ()
 ) -> Plan:
     """Defragment who is worth it, of all members or of those named; return what was planned."""
     held = require_certificates(session)
     now = observe_members(session, held)
     asked = nodes or [node.name for node in session.cluster.nodes]
-    at = sight(session, now, asked, Known.of(session, budget))
+    at = observe_databases(session, now, asked, DefragLimits.of(session, budget))
     todo = membership.with_risks(plan(session.cluster, at, worth, asked))
     if due := steps(todo):
-        refuse_parting(now)
-        refuse_crowded(at, todo)
+        refuse_risky_release(now)
+        refuse_no_room(at, todo)
         refuse_long(due, at.known)
     if not todo or not consent.given(todo):
         return todo
     with with_canary(session, todo):
-        if tidy := Plan(todo.title, tuple(tidying(at))):
+        if tidy := Plan(todo.title, tuple(remove_leftover_copies(at))):
             session.execute(tidy)
         names = [each.host for each in due]
         one_by_one(session, lambda: observe_members(session, held), names, at.known, risks(todo))
     return todo
 
 
-def plan(cluster: ClusterSpec, at: Sight, worth: Worth, asked: Collection[str]) -> Plan:
+def plan(cluster: ClusterSpec, at: DefragState, worth: Thresholds, asked: Collection[str]) -> Plan:
     """Plan a turn for each member that is worth it; say of the others why they are not."""
     due = _due(cluster, at, worth)
     by = dict.fromkeys(defrag_time.estimate(name, 0, at.known.seen).by for name in due)
     silent = {name: why for name in asked if (why := _silent(at.now, name))}
     return Plan(
         f"defragment {', '.join(due) or 'nobody'} of {cluster.name}",
-        (*tidying(at), *turns(at.now, due, at.known)),
+        (*remove_leftover_copies(at), *turns(at.now, due, at.known)),
         (
             *(f"how long a member answers nobody is estimated by {each}" for each in by),
             *_left_alone(at, [name for name in asked if name not in (*due, *silent)], worth),
@@ -111,7 +111,7 @@ def _silent(now: ClusterState, name: str) -> str:
     return gates.silence(now, name)
 
 
-def _due(cluster: ClusterSpec, at: Sight, worth: Worth) -> list[str]:
+def _due(cluster: ClusterSpec, at: DefragState, worth: Thresholds) -> list[str]:
     """Name who is to be defragmented: much of it is free, or it is nearly full by free pages alone."""
     hosts = {name: at.now.hosts[name] for name in sorted(at.beside)}
     return [
@@ -121,7 +121,7 @@ def _due(cluster: ClusterSpec, at: Sight, worth: Worth) -> list[str]:
     ]
 
 
-def _left_alone(at: Sight, nodes: Iterable[str], worth: Worth) -> Iterator[str]:
+def _left_alone(at: DefragState, nodes: Iterable[str], worth: Thresholds) -> Iterator[str]:
     for name in nodes:
         if found := at.now.hosts[name].endpoint:
             free = 100 * (found.db_size - found.db_in_use) // max(found.db_size, 1)

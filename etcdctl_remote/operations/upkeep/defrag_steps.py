@@ -14,7 +14,7 @@ from ...desired.etcd import advisories
 from ...desired.inventory.model import Version
 from ...errors import Failed, Problem, Refused, gather
 from ...observed.data_loss import gone, runs_without_data, runs_without_data_advice
-from ...observed.database_copies import Beside, look
+from ...observed.database_copies import DatabaseCopies, look
 from ...observed.state import ClusterState, HostState
 from ...plan import gates
 from ...plan.events import Defragmented, Event, StepDone, broadcast
@@ -27,36 +27,38 @@ from ..rollout import membership
 from ..rollout.restart_member import led_by_another, order
 from ..session import Session
 from . import defrag_time
-from .defrag_time import Took
+from .defrag_time import Measurement
 
 CAUGHT_UP = 120.0
 """Seconds for a member to have done what it missed."""
 
 
 @dataclass(frozen=True)
-class Known:
+class DefragLimits:
     """What an estimate is made of, and what it is held against."""
 
-    seen: tuple[Took, ...]
+    seen: tuple[Measurement, ...]
     budget: float | None = None
     """Seconds that one member may answer nobody; None: however long it takes."""
 
     @classmethod
-    def of(cls, session: Session, budget: float | None = None) -> Known:
+    def of(cls, session: Session, budget: float | None = None) -> DefragLimits:
         """Read what former runs have seen."""
         return cls(defrag_time.seen(session.past()), budget)
 
 
 @dataclass(frozen=True)
-class Sight:
+class DefragState:
     """What a plan is made of: the cluster, what lies beside the databases that are asked about, former runs."""
 
     now: ClusterState
-    beside: Mapping[str, Beside]
-    known: Known
+    beside: Mapping[str, DatabaseCopies]
+    known: DefragLimits
 
 
-def sight(session: Session, now: ClusterState, nodes: Collection[str], known: Known) -> Sight:
+def observe_databases(
+    session: Session, now: ClusterState, nodes: Collection[str], known: DefragLimits
+) -> DefragState:
     """Look at what lies beside the databases of these nodes, where one is in use.
 
     Refused where a member runs on without its data: there is no place for a copy, and it has to be replaced.
@@ -78,10 +80,10 @@ def sight(session: Session, now: ClusterState, nodes: Collection[str], known: Kn
     found = session.fleet.each(
         lambda host: look(host, told[host.name]), tuple(told), doing="looking for room"
     )
-    return Sight(now, found, known)
+    return DefragState(now, found, known)
 
 
-def tidying(at: Sight) -> Iterator[Stage]:
+def remove_leftover_copies(at: DefragState) -> Iterator[Stage]:
     """Remove copies that were left: etcd 3.7 never does."""
     steps = tuple(
         RemoveCopies(name, told.data, each.left)
@@ -92,13 +94,13 @@ def tidying(at: Sight) -> Iterator[Stage]:
         yield Stage("Remove copies that nobody works on any more", steps)
 
 
-def turns(now: ClusterState, nodes: Collection[str], known: Known) -> Iterator[Stage]:
+def turns(now: ClusterState, nodes: Collection[str], known: DefragLimits) -> Iterator[Stage]:
     """Plan a turn for each of these nodes, as they lead and follow now."""
     for name in order(nodes, now):
         yield from turn(name, now, known)
 
 
-def turn(name: str, now: ClusterState, known: Known) -> Iterator[Stage]:
+def turn(name: str, now: ClusterState, known: DefragLimits) -> Iterator[Stage]:
     """Hand leadership over, defragment, and wait until the member has caught up and has its links."""
     if name == now.leader:
         yield from led_by_another(name, now, "is defragmented")
@@ -114,7 +116,7 @@ def turn(name: str, now: ClusterState, known: Known) -> Iterator[Stage]:
     )
 
 
-def step(host: HostState, known: Known) -> Defragment:
+def step(host: HostState, known: DefragLimits) -> Defragment:
     """Make the step for one member, with how long it may answer nobody."""
     if host.endpoint is None or host.told is None:
         raise Failed(f"{host.node} does not tell how big its database is", "`status`")
@@ -128,7 +130,7 @@ def steps(todo: Plan) -> list[Defragment]:
     return [each for stage in todo.stages for each in stage.steps if isinstance(each, Defragment)]
 
 
-def refuse_crowded(at: Sight, todo: Plan) -> None:
+def refuse_no_room(at: DefragState, todo: Plan) -> None:
     """Refuse before the first one where somebody has no room for a copy."""
     wrong: dict[str, Exception] = {}
     for each in steps(todo):
@@ -140,11 +142,11 @@ def refuse_crowded(at: Sight, todo: Plan) -> None:
         raise gather(wrong, "looking for room for a copy")
 
 
-def refuse_parting(now: ClusterState) -> None:
+def refuse_risky_release(now: ClusterState) -> None:
     """Refuse releases whose data can part from the others' when they are killed in it."""
     told = {name: host.endpoint.version for name, host in now.hosts.items() if host.endpoint}
     running = {name: Version.leading(version) for name, version in told.items() if version}
-    bad = [name for name, version in running.items() if advisories.parts_when_killed(version)]
+    bad = [name for name, version in running.items() if advisories.diverges_when_killed(version)]
     if bad:
         raise Refused(
             "a member of this release that is killed while it is defragmented may part from the others "
@@ -154,7 +156,7 @@ def refuse_parting(now: ClusterState) -> None:
         )
 
 
-def refuse_long(steps: Sequence[Defragment], known: Known) -> None:
+def refuse_long(steps: Sequence[Defragment], known: DefragLimits) -> None:
     """Refuse where a member would answer nobody for longer than was allowed."""
     budget = known.budget
     long = [each for each in steps if budget is not None and each.stall > budget]
@@ -173,7 +175,7 @@ def one_by_one(
     session: Session,
     observe: Callable[[], ClusterState],
     nodes: Collection[str],
-    known: Known,
+    known: DefragLimits,
     taken: Collection[Risk],
 ) -> None:
     """Take the turns, each planned on a fresh look; no other risks are taken than the operator saw."""
@@ -192,7 +194,7 @@ def one_by_one(
         known = replace(known, seen=(*known.seen, _taken(session, within(todo, taken), now, name)))
 
 
-def _taken(session: Session, todo: Plan, now: ClusterState, name: str) -> Took:
+def _taken(session: Session, todo: Plan, now: ClusterState, name: str) -> Measurement:
     """Carry one turn out; tell what was won, and note it for later runs."""
     lasted: list[float] = []
 
@@ -200,13 +202,13 @@ def _taken(session: Session, todo: Plan, now: ClusterState, name: str) -> Took:
         if isinstance(event, StepDone):
             lasted.append(event.seconds)
 
-    ways = replace(session.ways, listen=broadcast(session.ways.listen, measure))
-    after = replace(session, ways=ways).execute(todo, now) or session.observe()
+    ui = replace(session.ui, listen=broadcast(session.ui.listen, measure))
+    after = replace(session, ui=ui).execute(todo, now) or session.observe()
     before, then = now.hosts[name].endpoint, after.hosts[name].endpoint
     if before is None or then is None:
         raise Failed(f"{name} was defragmented, and does not tell what came of it", "`status`")
     session.announce(Defragmented(name, before.db_size, then.db_size, round(lasted[-1], 3)))
-    session.ways.tell(
+    session.ui.tell(
         f"{name}: {size(before.db_size)} → {size(then.db_size)}; it answered nobody for {seconds(lasted[-1])}"
     )
-    return Took(name, then.db_size, lasted[-1])
+    return Measurement(name, then.db_size, lasted[-1])

@@ -26,7 +26,7 @@ ENOUGH = 32 << 20
 
 
 @dataclass(frozen=True)
-class Took:
+class Measurement:
     """One defragmentation that was seen: from the request to the answer."""
 
     node: str
@@ -47,7 +47,7 @@ class Estimate:
     by: str
 
 
-def estimate(node: str, used: int, seen: Sequence[Took]) -> Estimate:
+def estimate(node: str, used: int, seen: Sequence[Measurement]) -> Estimate:
     """Estimate it by the last one of this node, else by the slowest last one of another, else by the slowest we know."""
     last = {took.node: took for took in seen if took.copied >= ENOUGH}
     if not last:
@@ -58,10 +58,10 @@ def estimate(node: str, used: int, seen: Sequence[Took]) -> Estimate:
     return Estimate(START + MARGIN * used / took.speed, by)
 
 
-def seen(past: Iterable[Entry]) -> tuple[Took, ...]:
+def seen(past: Iterable[Entry]) -> tuple[Measurement, ...]:
     """Read from a journal what was seen, oldest first."""
     return tuple(
-        Took(str(entry["host"]), int(entry["after"]), float(entry["seconds"]))
+        Measurement(str(entry["host"]), int(entry["after"]), float(entry["seconds"]))
         for entry in past
         if entry.get("event") == "defragmented"
     )

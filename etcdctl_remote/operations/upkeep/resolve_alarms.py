@@ -22,11 +22,11 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.alarms import NOSPACE
 from ...observed.quota import NEARLY, filled, full, quota_of
-from ...observed.replacement import places
+from ...observed.replacement import vacancies
 from ...observed.rows import raised
 from ...observed.state import CORRUPT, ClusterState, Data
-from ...plan.board import board
 from ...plan.permit import Permit, risks
+from ...plan.quorum_view import quorum_view
 from ...plan.step import Fact, Plan, Stage
 from ...plan.steps.upkeep import DisarmAlarms, ProveWrites
 from ...quantities import size
@@ -38,7 +38,15 @@ from ..rollout.restart_member import order
 from ..session import Session
 from . import compact
 from .corrupt_data import refuse_different
-from .defrag_steps import Known, Sight, one_by_one, refuse_parting, sight, tidying, turns
+from .defrag_steps import (
+    DefragLimits,
+    DefragState,
+    observe_databases,
+    one_by_one,
+    refuse_risky_release,
+    remove_leftover_copies,
+    turns,
+)
 
 SILENT = 10.0
 """Seconds for all members to know that no alarm stands."""
@@ -61,13 +69,13 @@ def resolve(session: Session, consent: Consent) -> Plan:
     if not case.kinds:
         return Plan(_title(session.cluster, case), notes=(Fact("no alarm stands"),))
     doubt = refuse_different(session, consent, now) if CORRUPT in case.kinds else ""
-    at = sight(session, _disarmed(now), case.full, Known.of(session))
+    at = observe_databases(session, _disarmed(now), case.full, DefragLimits.of(session))
     owner = compact.apiserver(session, now) if case.full else ""
     todo = plan(session.cluster, at, case, doubt, owner)
     refuse_short(session.cluster, now, todo)
     todo = membership.with_risks(todo)
     if case.full:
-        refuse_parting(now)
+        refuse_risky_release(now)
     if consent.insisting(doubt, owner).given(todo):
         if first := Plan(todo.title, tuple(_first(at, case))):
             session.execute(first)
@@ -76,9 +84,9 @@ def resolve(session: Session, consent: Consent) -> Plan:
         for some in filter(None, (nodes[:1], nodes[1:])):
             one_by_one(session, observe, some, at.known, risks(todo))
             refuse_full(session.cluster, observe(), some)
-        session.execute(Plan(todo.title, tuple(freeing(observe(), case))))
+        session.execute(Plan(todo.title, tuple(disarm_stage(observe(), case))))
         if doubt:
-            session.ways.tell(doubt)
+            session.ui.tell(doubt)
     return todo
 
 
@@ -102,11 +110,11 @@ def _disarmed(now: ClusterState) -> ClusterState:
     return replace(now, hosts=hosts)
 
 
-def plan(cluster: ClusterSpec, at: Sight, case: Case, *doubts: str) -> Plan:
+def plan(cluster: ClusterSpec, at: DefragState, case: Case, *doubts: str) -> Plan:
     """Plan all of it: as if the members were as big after the compaction as they are now."""
     current, _ = compact.reached(at.now)
     notes = [*filter(None, doubts), *([compact.lost(current, current)] if case.full else [])]
-    stages = (*_first(at, case), *turns(at.now, case.full, at.known), *freeing(at.now, case))
+    stages = (*_first(at, case), *turns(at.now, case.full, at.known), *disarm_stage(at.now, case))
     return Plan(_title(cluster, case), stages, tuple(notes))
 
 
@@ -114,16 +122,16 @@ def _title(cluster: ClusterSpec, case: Case) -> str:
     return f"resolve {' and '.join(sorted(case.kinds)) or 'no alarm'} of {cluster.name}"
 
 
-def _first(at: Sight, case: Case) -> Iterator[Stage]:
+def _first(at: DefragState, case: Case) -> Iterator[Stage]:
     """Plan what comes before members are defragmented; etcd compacts nothing while it takes data for corrupt."""
     if case.full and CORRUPT in case.kinds:
         yield _disarming(at.now, agreed=True)
-    yield from tidying(at)
+    yield from remove_leftover_copies(at)
     if case.full:
         yield compact.stage(at.now, compact.reached(at.now)[0])
 
 
-def freeing(now: ClusterState, case: Case) -> Iterator[Stage]:
+def disarm_stage(now: ClusterState, case: Case) -> Iterator[Stage]:
     """Disarm, and see that every voter takes writes: one that is too big still would raise the alarm again."""
     yield _disarming(now, agreed=CORRUPT in case.kinds and not case.full)
     steps = tuple(
@@ -147,14 +155,14 @@ def _silent(now: ClusterState) -> str | None:
 def refuse_short(cluster: ClusterSpec, now: ClusterState, todo: Plan) -> None:
     """Refuse where a voter is away, and so no other can be defragmented; say whom to bring back, or to take off the list."""
     hopeless = any(isinstance(stage.gate, Permit) and stage.gate.hopeless for stage in todo.stages)
-    away = [voter.name for voter in board(now).voters if not voter.live]
+    away = [voter.name for voter in quorum_view(now).voters if not voter.live]
     if not hopeless or not away:
         return
     down = [name for name in away if name in now.hosts and now.hosts[name].data is Data.MEMBER]
     lost = [name for name in away if name not in down]
     ways = ["`start`"] if down else []
     if lost:
-        instead = {place.lost: place.command for place in places(cluster, now)}
+        instead = {place.lost: place.command for place in vacancies(cluster, now)}
         removing = ", ".join(instead.get(name) or f"`remove-node --name {name}`" for name in lost)
         ways.append(f"bring back {' and '.join(lost)}, or if that is lost for good {removing}")
     raise Refused(

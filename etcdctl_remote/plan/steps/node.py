@@ -13,7 +13,7 @@ from ...desired.host import service
 from ...desired.host.hostspec import UNIT_PATH
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
 from ...errors import CommandFailed, Refused
-from ...observed.data_directory import holding
+from ...observed.data_directory import read_contents
 from ...observed.state import Data
 from ...remote import files, units
 from ...remote.host import Command, Host
@@ -258,7 +258,7 @@ class SetAside:
         seen = host.run(
             Command(scripts.load("data/holds"), (self.data, self.wal), about="look at the data", writes=False)
         )
-        if Data.NO_LOG in holding(seen.text.splitlines()):
+        if Data.NO_LOG in read_contents(seen.text.splitlines()):
             places = (self.data, self.wal) if self.wal else (self.data,)
             try:
                 host.run(Command(scripts.load("data/set_aside"), places, about=str(self)))

@@ -24,7 +24,7 @@ class Unreadable(Failed):
 
 
 @dataclass(frozen=True)
-class TakeOut:
+class SnapshotFromData:
     """Start a copy of a member's data alone, all of its log committed, and bring its snapshot to this computer."""
 
     host: str

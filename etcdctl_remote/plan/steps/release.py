@@ -134,7 +134,7 @@ class CancelDowngrade:
 
 
 @dataclass(frozen=True)
-class ListAnew:
+class RewriteMembers:
     """Have every member write into its database who is a member, as all know it: nothing changes, and nobody restarts.
 
     3.6 starts from what stands there. Before 3.5.20 etcd kept a learner there as one for good, and a member that

@@ -34,7 +34,7 @@ IDENTITY = "etcdctl-remote.identity"
 """The name, beside what was moved aside, of what says whose it was."""
 
 
-def patience(size: int) -> float:
+def restore_timeout(size: int) -> float:
     """Return the seconds for sending so many bytes and restoring them: at 100 kB a second; a dead link is noticed before."""
     return 3600.0 + size / 100e3
 
@@ -68,7 +68,12 @@ class PrepareData:
         with self.snapshot.open("rb") as file:
             try:
                 host.run(
-                    Command(scripts.load("restore/prepare"), values, about=str(self), timeout=patience(size)),
+                    Command(
+                        scripts.load("restore/prepare"),
+                        values,
+                        about=str(self),
+                        timeout=restore_timeout(size),
+                    ),
                     file,
                     sent=sent,
                 )

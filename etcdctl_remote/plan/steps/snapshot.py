@@ -22,7 +22,7 @@ from pathlib import Path
 from ... import scripts
 from ...errors import Failed, Refused, unchanged
 from ...quantities import size
-from ...remote.exchange import Ending
+from ...remote.exchange import ErrorTail
 from ...remote.host import Command, Host
 
 _LONGEST = 1000
@@ -35,7 +35,7 @@ TRAILER = 32
 
 
 @dataclass
-class Trailed:
+class TrailerCheck:
     """Hash all but the last 32 bytes of what comes, and hold it against those."""
 
     total: hashlib._Hash = field(default_factory=hashlib.sha256)
@@ -108,7 +108,7 @@ def received(
 
 
 def _received(host: Host, command: Command, into: Path, sent: Callable[[int], None], most: int) -> Sums:
-    trailed, errors = Trailed(), Ending()
+    trailed, errors = TrailerCheck(), ErrorTail()
     with os.fdopen(os.open(into, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
 
         def take(data: bytes) -> None:
@@ -147,7 +147,7 @@ class Damaged(Refused):
 
 def read(path: Path, sent: Callable[[int], None] = lambda size: None) -> Sums:
     """Sum up a snapshot that lies here; Damaged unless it is whole."""
-    trailed = Trailed()
+    trailed = TrailerCheck()
     try:
         with path.open("rb") as file:
             while piece := file.read(1 << 20):

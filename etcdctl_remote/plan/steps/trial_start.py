@@ -75,7 +75,7 @@ _OURS = {"listen-metrics-urls", "listen-client-http-urls", "log-output", "log-ou
 
 
 @dataclass(frozen=True)
-class RehearseStart:
+class TrialStart:
     """Have etcd start on its host as its unit will have it, for an instant and beside what runs there."""
 
     host: str

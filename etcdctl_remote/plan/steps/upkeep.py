@@ -73,7 +73,7 @@ class Defragment:
         command = Command(scripts.load("etcdctl/change"), words, about="defragment", timeout=PATIENT + 30.0)
         asked(host, command, "`health` and `logs` say more; then run it again")
 
-    def refuse_full(self, found: database_copies.Beside) -> None:
+    def refuse_full(self, found: database_copies.DatabaseCopies) -> None:
         """Refuse where the copy has no room: etcd 3.4 ends in that, and all leave half a copy on the full disk."""
         if found.free + found.left < self.used + LOG:
             raise Refused(
@@ -133,7 +133,7 @@ class DisarmAlarms:
 
 
 @dataclass(frozen=True)
-class AccuseMember:
+class RaiseCorruptAlarm:
     """Have an alarm about data that differs name whose it is: while they name nobody, no gate opens for anybody.
 
     etcdctl has no word for that, so the member on this host is asked itself.
@@ -187,5 +187,5 @@ def asked(host: Host, command: Command, hint: str = "see `alarms`") -> Result:
     except CommandFailed as error:
         said = etcdctl.error_line(error.stderr) or error.stderr
         program = next((arg for arg in command.args if arg.endswith("/etcdctl")), "")
-        way = auth.way_out([host.name], program) if program and DENIAL.search(said) else hint
+        way = auth.advise_users([host.name], program) if program and DENIAL.search(said) else hint
         raise CommandFailed(error.host, error.about, error.exit_status, said, way) from error

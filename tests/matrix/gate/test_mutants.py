@@ -16,7 +16,7 @@ KNOWN = Path(__file__).with_name("noticed.sha256")
 """As sha256sum writes and checks it."""
 FILES = (
     *(f"etcdctl_remote/{name}.py" for name in ("observed/auth", "observed/state")),
-    *(f"etcdctl_remote/plan/{name}.py" for name in ("board", "may", "permit")),
+    *(f"etcdctl_remote/plan/{name}.py" for name in ("quorum_view", "may", "permit")),
     *(f"tests/unit/plan/{name}.py" for name in ("clusters", "gate", "gate_told", "mutants", "test_may")),
     "tests/matrix/gate/test_mutants.py",
 )

@@ -20,8 +20,8 @@ from etcdctl_remote.backups.drill import (
     NoRoom,
     Restored,
     Unrestorable,
-    held,
-    there,
+    content_at,
+    drill_on_node,
 )
 from etcdctl_remote.backups.manifest import Content
 from etcdctl_remote.desired.host.hostspec import OWN
@@ -40,7 +40,7 @@ def drilled(tmp_path: Path, text: str = "", errors: str = "", exit: int = 0) -> 
     """Restore on a node where the script ends so."""
     (tmp_path / "x.db").touch()
     host: Any = Canned("n1", {"restore the snapshot": said(text, errors, exit)})
-    return there(host, "/opt/etcd/v3.6.14", "/etc/etcd/pki/current", tmp_path / "x.db")
+    return drill_on_node(host, "/opt/etcd/v3.6.14", "/etc/etcd/pki/current", tmp_path / "x.db")
 
 
 def test_what_it_holds_at_its_own_revision(tmp_path: Path) -> None:
@@ -63,7 +63,7 @@ def test_what_is_no_answer(tmp_path: Path, text: str) -> None:
     """Failed, which a backup outlives; and never a number that is none."""
     host: Any = Canned("n1", {"ask what": said(text)})
     with pytest.raises(Failed, match="n1: etcd was asked what it holds, and said: "):
-        held(host, ("etcdctl",), 6, hashed=True)
+        content_at(host, ("etcdctl",), 6, hashed=True)
     for first in ("6\n", "", "six\n", "-1\n"):
         with pytest.raises(Failed, match="n1: etcd was asked what it holds, and said: "):
             drilled(tmp_path, first + text)
@@ -89,7 +89,7 @@ def on_node(tmp_path: Path) -> Restored:
     (tmp_path / "x.db").write_text("a snapshot")
     host: Any = Local("n1", path=f"{tmp_path}/bin:{Local.path}", rename=lambda arg: places.get(arg, arg))
     places = {OWN: str(tmp_path / "drills"), FORMER: str(tmp_path / "former")}
-    return there(host, str(tmp_path / "bin"), "/etc/etcd/pki/current", tmp_path / "x.db")
+    return drill_on_node(host, str(tmp_path / "bin"), "/etc/etcd/pki/current", tmp_path / "x.db")
 
 
 def test_what_the_first_release_left(tmp_path: Path) -> None:
@@ -116,7 +116,7 @@ def test_drills_at_the_same_time(tmp_path: Path) -> None:
         on_node(tmp_path)
     asked: Any = Canned("n1")
     with suppress(Failed):
-        there(asked, str(tmp_path / "bin"), "/etc/etcd/pki/current", tmp_path / "x.db")
+        drill_on_node(asked, str(tmp_path / "bin"), "/etc/etcd/pki/current", tmp_path / "x.db")
     (tmp_path / "drill").write_text(asked.asked[0].script)
     words = shlex.join([*asked.asked[0].args[:4], str(tmp_path / "drills"), "0", ""])
     again = f'[ -n "$AGAIN" ] || AGAIN=1 sh {tmp_path}/drill {words} </dev/null >>{tmp_path}/others 2>&1'
@@ -149,7 +149,7 @@ def test_a_node_keeps_room_for_its_member(tmp_path: Path) -> None:
     """One disk may have both, and etcd ends where it has no room for the next piece of its log."""
     (tmp_path / "x.db").touch()
     host: Any = Canned("n1", {"restore the snapshot": said("6\n" + HASH % 6 + KEYS % 6)})
-    there(host, "/opt/etcd/v3.6.14", "/etc/etcd/pki/current", tmp_path / "x.db")
+    drill_on_node(host, "/opt/etcd/v3.6.14", "/etc/etcd/pki/current", tmp_path / "x.db")
     assert int(host.asked[0].args[3]) == ROOM + MARGIN
 
 
@@ -195,7 +195,7 @@ esac
     )
     tool.chmod(0o755)
     host: Any = Local("n1")
-    assert held(host, (str(tool),), 6, hashed=True).hash == 7
+    assert content_at(host, (str(tool),), 6, hashed=True).hash == 7
     assert host.asked[0].timeout > 600
 
 

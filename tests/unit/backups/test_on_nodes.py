@@ -20,7 +20,7 @@ from etcdctl_remote.backups.on_nodes import OnNode, look, parse
 from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.operations.backups.schedule import Shown, newest, show
+from etcdctl_remote.operations.backups.schedule import ScheduleReport, newest, show
 from tests.shells import runs
 from tests.unit.operations.here import Canned, Local, cluster, said, session
 
@@ -113,7 +113,7 @@ def test_a_node_that_says_nothing_sensible_hides_no_other() -> None:
         Canned("n2", {"look": Failed("n2: timed out")}),
         Canned("n3", {"look": said(answer(manifest()))}),
     )
-    found: Shown = show(session(*hosts), Path("etcdctl-remote"))
+    found: ScheduleReport = show(session(*hosts), Path("etcdctl-remote"))
     assert found.kept.keys() == {"n3"}
     assert found.unreachable == {"n1": "the answer was cut off", "n2": "timed out"}
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from invoke.exceptions import Exit
 
-from etcdctl_remote.console.canary import document, told
+from etcdctl_remote.console.canary import document, summary
 from etcdctl_remote.console.output import Output
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.plan.canary import Report
@@ -20,7 +20,7 @@ from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.membership import MoveMember
 from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd, StopEtcd
-from etcdctl_remote.tasks.running import finish, heard
+from etcdctl_remote.tasks.running import canary_listener, finish
 
 QUIET = Report(412, 0, 0, 0.214, 1.0, 0, {"n1": 0.0, "n2": None})
 ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "n2": 0.0, "n3": 2.1})
@@ -54,15 +54,15 @@ ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "
 )
 def test_one_line(report: Report, line: str) -> None:
     """Each figure with its unit; what is bad in capitals."""
-    assert told(report, ("n1", "n2", "n3")) == line
+    assert summary(report, ("n1", "n2", "n3")) == line
 
 
 def test_who_was_not_stopped_is_left_out() -> None:
     """What a busy computer adds is no stop; what is as long as a crash is told, and as what it is."""
     busy = replace(ROLLED, stops={"n1": 1.94, "n2": 0.84, "n3": 7.1})
-    end = told(busy, ("n1",)).partition("1 leader change")[2]
+    end = summary(busy, ("n1",)).partition("1 leader change")[2]
     assert end == "; longest stop: n1 1.94 s; n3 silent for 7.10 s, and no step stopped it"
-    assert told(ROLLED, ()).endswith("1 leader change")
+    assert summary(ROLLED, ()).endswith("1 leader change")
     found: Any = document(busy)["canary"]
     assert found["stops"] == {"n1": 1.94, "n2": 0.84, "n3": 7.1}
 
@@ -87,7 +87,7 @@ def test_whom_a_step_stops_is_heard() -> None:
         MoveMember("n5", "n1", 1, "https://10.0.0.9:2380", ()),
     )
     assert [step.host for step in steps if stops(step)] == ["n1", "n2"]
-    with heard(Output("json")) as seen:
+    with canary_listener(Output("json")) as seen:
         for step in steps:
             seen(StepStarted(step.host, str(step), stops(step)))
     assert seen.stopped == {"n1", "n2"}
@@ -96,7 +96,7 @@ def test_whom_a_step_stops_is_heard() -> None:
 def test_it_stands_at_the_end_of_a_task(capsys: pytest.CaptureFixture[str]) -> None:
     """Below the closing line; in JSON beside the plan."""
     finish(Output("text"), Plan("restart demo"), "done", ROLLED, ("n1",))
-    assert capsys.readouterr().out.splitlines()[1] == told(ROLLED, ("n1",))
+    assert capsys.readouterr().out.splitlines()[1] == summary(ROLLED, ("n1",))
     finish(Output("json"), Plan("restart demo"), "done", ROLLED)
     found = json.loads(capsys.readouterr().out)["canary"]
     assert found == json.loads(json.dumps(document(ROLLED)["canary"]))
@@ -107,7 +107,7 @@ def test_a_task_that_fails_tells_it_too(capsys: pytest.CaptureFixture[str]) -> N
     """Before the error; nothing where there was no canary."""
 
     def fail(report: Report | None) -> None:
-        with heard(Output("json")) as seen:
+        with canary_listener(Output("json")) as seen:
             if report:
                 seen(Watched(report))
             raise Failed("the step")
@@ -115,7 +115,7 @@ def test_a_task_that_fails_tells_it_too(capsys: pytest.CaptureFixture[str]) -> N
     with pytest.raises(Failed):
         fail(QUIET)
     said = capsys.readouterr()
-    assert (said.out, said.err) == ("", told(QUIET, ()) + "\n")
+    assert (said.out, said.err) == ("", summary(QUIET, ()) + "\n")
     with pytest.raises(Failed):
         fail(None)
     assert capsys.readouterr().err == ""

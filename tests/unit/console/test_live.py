@@ -18,12 +18,12 @@ import pytest
 from rich.console import Console
 
 from etcdctl_remote.console import live as module
-from etcdctl_remote.console.arriving import arriving
 from etcdctl_remote.console.ask import Asker
 from etcdctl_remote.console.clean import clean
 from etcdctl_remote.console.live import Live
 from etcdctl_remote.console.output import Output
 from etcdctl_remote.console.progress import Lines, progress
+from etcdctl_remote.console.transfer_progress import transfer_progress
 from etcdctl_remote.plan.events import (
     Said,
     StageStarted,
@@ -110,11 +110,11 @@ def test_a_file_that_comes(monkeypatch: pytest.MonkeyPatch) -> None:
     """Its size may not be known: what came is told, and how fast; whoever is no person is told nothing."""
     monkeypatch.setattr(module, "LONG", 0.0)
     output, _, err = terminals(environ={"NO_COLOR": "1"})
-    with arriving(output, "fetch the backup") as sent:
+    with transfer_progress(output, "fetch the backup") as sent:
         sent(3 << 20)
         until(lambda: re.search(r"laptop fetch the backup .*3 MiB, \S+ [KM]iB/s", clean(err.getvalue())))
     output, _, err = files()
-    with arriving(output, "fetch the backup") as sent:
+    with transfer_progress(output, "fetch the backup") as sent:
         sent(3 << 20)
     assert err.getvalue() == ""
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from etcdctl_remote import scripts
-from etcdctl_remote.observed.data_directory import holding
+from etcdctl_remote.observed.data_directory import read_contents
 from etcdctl_remote.observed.state import Data
 from tests.shells import runs, sh
 
@@ -32,7 +32,7 @@ def holds(data: Path, wal: Path | None = None, **who: Any) -> tuple[Data, Data]:
     words = sh(scripts.load("data/holds"), data, wal or "")
     done = subprocess.run(words, capture_output=True, text=True, check=True, **who)
     assert done.stderr == ""
-    return holding(done.stdout.splitlines())
+    return read_contents(done.stdout.splitlines())
 
 
 @pytest.fixture
@@ -139,8 +139,8 @@ def test_a_log_elsewhere_that_cannot_be_read_leaves_both_unknown(open_folder: Pa
 
 def test_an_answer_that_is_cut_off_proves_nothing() -> None:
     """Only the script's own word makes a log bare, and a database empty."""
-    assert holding([]) == (Data.UNKNOWN, Data.ABSENT)
-    assert holding(["odd"]) == (Data.UNKNOWN, Data.ABSENT)
-    assert holding(["empty", "db "]) == (Data.NO_LOG, Data.ABSENT)
-    assert holding(["empty", "unread /d/member", "db 0"]) == (Data.UNKNOWN, Data.ABSENT)
-    assert holding(["empty", "log "]) == (Data.MEMBER, Data.ABSENT)
+    assert read_contents([]) == (Data.UNKNOWN, Data.ABSENT)
+    assert read_contents(["odd"]) == (Data.UNKNOWN, Data.ABSENT)
+    assert read_contents(["empty", "db "]) == (Data.NO_LOG, Data.ABSENT)
+    assert read_contents(["empty", "unread /d/member", "db 0"]) == (Data.UNKNOWN, Data.ABSENT)
+    assert read_contents(["empty", "log "]) == (Data.MEMBER, Data.ABSENT)

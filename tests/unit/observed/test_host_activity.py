@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdctl_remote import scripts
-from etcdctl_remote.observed.host_activity import Around, around
+from etcdctl_remote.observed.host_activity import HostActivity, read_activity
 from etcdctl_remote.observed.host_answer import parse
 from tests.shells import runs, sh
 
@@ -39,13 +39,13 @@ STARTED = "UserspaceTimestampMonotonic={usec}"
 )
 def test_since_when_a_host_is_up(up: str, ticks: str, usec: str, booted: float | None) -> None:
     """A machine, a container, a soft reboot, a container's own uptime; without PID 1's start it is unknown."""
-    told = around([f"uptime={up}", STAT.format(ticks=ticks or "x"), STARTED.format(usec=usec)])
+    told = read_activity([f"uptime={up}", STAT.format(ticks=ticks or "x"), STARTED.format(usec=usec)])
     assert told.booted == (None if booted is None else pytest.approx(booted))
 
 
 def test_nothing_told_is_unknown() -> None:
     """Not long ago; and nothing pends."""
-    assert around([]) == Around(None, "", "")
+    assert read_activity([]) == HostActivity(None, "", "")
     assert parse("n1", "\n@@end\n").booted is None
 
 
@@ -78,7 +78,7 @@ def test_nothing_told_is_unknown() -> None:
 )
 def test_what_takes_a_host_down(lines: list[str], halting: str) -> None:
     """A job, a schedule with its time, logins that are shut; what says more comes alone."""
-    assert around(lines).halting == halting
+    assert read_activity(lines).halting == halting
 
 
 def test_who_installs_packages() -> None:
@@ -90,12 +90,12 @@ def test_who_installs_packages() -> None:
         f"lock={back}|-1|",
         "pid=/run/dnf.pid|9|sshd",
     ]
-    assert around(lines).packaging == (
+    assert read_activity(lines).packaging == (
         f"apt-get (process 77) holds {front}; dpkg (process 78) holds {back}; a process without a number holds {back}"
     )
-    both = around([f"lock={front}|77|aptitude", f"lock={back}|77|aptitude"])
+    both = read_activity([f"lock={front}|77|aptitude", f"lock={back}|77|aptitude"])
     assert both.packaging == f"aptitude (process 77) holds {front} and {back}"
-    assert around(["pid=/run/dnf.pid|9|dnf"]).packaging == "dnf (process 9) holds /run/dnf.pid"
+    assert read_activity(["pid=/run/dnf.pid|9|dnf"]).packaging == "dnf (process 9) holds /run/dnf.pid"
     assert parse("n1", f"\n@@around\nlock={front}|77|apt-get\n").packaging.startswith("apt-get")
 
 
@@ -105,7 +105,7 @@ def test_who_installs_packages() -> None:
 )
 def test_whatever_is_said_is_read(keys: list[str], value: str) -> None:
     """Never an exception, whatever a host says."""
-    assert isinstance(around([f"{key}={value}" for key in keys]), Around)
+    assert isinstance(read_activity([f"{key}={value}" for key in keys]), HostActivity)
 
 
 # -- the shell -------------------------------------------------------------------------------
@@ -172,6 +172,6 @@ def test_the_shell_tells_since_when_this_machine_is_up() -> None:
         sh(scripts.load("lib/host_activity") + "around"), capture_output=True, text=True, check=False
     )
     up = float(Path("/proc/uptime").read_text(encoding="ascii").split()[0])
-    booted = around(done.stdout.splitlines()).booted
+    booted = read_activity(done.stdout.splitlines()).booted
     assert booted is not None
     assert 0 <= booted <= up

@@ -19,7 +19,7 @@ from etcdctl_remote.observed.certificates import on_node
 from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.on_node import File
 from etcdctl_remote.observed.gateway import Gateway
-from etcdctl_remote.observed.host_activity import around
+from etcdctl_remote.observed.host_activity import read_activity
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.state import Data, Member, PathState, Served, UnitState, Wire
 from etcdctl_remote.pki.profiles import Kind
@@ -194,7 +194,7 @@ def test_what_came_first_counts() -> None:
 )
 def test_what_goes_on_around(lines: list[str]) -> None:
     """Uptimes, shutdowns and locks of package managers."""
-    assert all(map(hostile.one_line, hostile.texts(around(lines))))
+    assert all(map(hostile.one_line, hostile.texts(read_activity(lines))))
 
 
 @hostile.few

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
-from etcdctl_remote.observed.ports import placed
+from etcdctl_remote.observed.ports import as_running
 from etcdctl_remote.observed.state import HostState, UnitState
 
 CLUSTER = ClusterSpec(
@@ -29,7 +29,7 @@ def test_a_process_says_where_it_is(bound: str, dialled: str, url: str) -> None:
         f"--listen-peer-urls=https://{bound}:12380",
         f"--initial-advertise-peer-urls=https://{dialled}:12380",
     )
-    there = placed(CLUSTER, HostState("n1", unit=UnitState(pid=7, flags=flags)))
+    there = as_running(CLUSTER, HostState("n1", unit=UnitState(pid=7, flags=flags)))
     node = there.node("n1")
     assert (there.peer_url(node), node.bind) == (url, bound.strip("[]"))
-    assert placed(CLUSTER, HostState("n1")) == CLUSTER
+    assert as_running(CLUSTER, HostState("n1")) == CLUSTER

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec
-from etcdctl_remote.observed.replacement import places
+from etcdctl_remote.observed.replacement import vacancies
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from tests.unit.observed.test_report import cluster, healthy, seen
 
@@ -49,4 +49,4 @@ def test_where_there_is_nothing_to_swap(
     names: tuple[str, ...], hosts: dict[str, HostState], lost: str
 ) -> None:
     """Then all is said as ever."""
-    assert places(inventory(*names), ClusterState(hosts, dict.fromkeys(lost.split(), "timed out"))) == ()
+    assert vacancies(inventory(*names), ClusterState(hosts, dict.fromkeys(lost.split(), "timed out"))) == ()

@@ -15,16 +15,16 @@ from typing import Any
 
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed.state import ClusterState, Endpoint
-from etcdctl_remote.operations.session import Ways
+from etcdctl_remote.operations.session import UserInterface
 from etcdctl_remote.plan.events import StepDone
 from etcdctl_remote.plan.journal import Journal, beside
 from etcdctl_remote.plan.step import Plan, Step
 from etcdctl_remote.plan.steps.upkeep import (
-    AccuseMember,
     Compact,
     Defragment,
     DisarmAlarms,
     ProveWrites,
+    RaiseCorruptAlarm,
     RemoveCopies,
 )
 from etcdctl_remote.remote.fleet import Fleet
@@ -80,7 +80,7 @@ class Stored(World):
                 self.databases[step.host].history = 0
             case DisarmAlarms():
                 self.alarms.clear()
-            case AccuseMember(member_id=id):
+            case RaiseCorruptAlarm(member_id=id):
                 self.alarms.append((id, "CORRUPT"))
             case ProveWrites():
                 self._write(step.host)
@@ -182,4 +182,4 @@ def session(town: Town, owner: str = "", *, registry: bool = False) -> Keeping:
     world: Any = town.world
     hosts: dict[str, Any] = {name: Telling(name, world, owner, registry) for name in world.machines}
     journal = Journal(beside(town.cluster.source))
-    return Keeping(town.cluster, Fleet(hosts), journal, Ways(tell=town.told.append), world=world)
+    return Keeping(town.cluster, Fleet(hosts), journal, UserInterface(tell=town.told.append), world=world)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version
 from etcdctl_remote.errors import CommandFailed, Problem
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Host, Result
 from tests.shells import sh
@@ -105,4 +105,4 @@ def session(
 ) -> Session:
     """A session with these hosts connected."""
     fleet = Fleet({host.name: host for host in hosts})  # type: ignore[misc]
-    return Session(spec or cluster(), fleet, None, Ways(), unreachable or {})
+    return Session(spec or cluster(), fleet, None, UserInterface(), unreachable or {})

@@ -25,10 +25,10 @@ from etcdctl_remote.plan.steps.release import (
     CancelDowngrade,
     CheckV2Store,
     EnableDowngrade,
-    ListAnew,
+    RewriteMembers,
     SaveSnapshot,
 )
-from etcdctl_remote.plan.steps.trial_start import RehearseStart
+from etcdctl_remote.plan.steps.trial_start import TrialStart
 from tests.unit.operations.machine import Machine
 from tests.unit.operations.rollout.test_planner import bare
 from tests.unit.operations.rotating import INVENTORY, Town
@@ -36,13 +36,13 @@ from tests.unit.operations.world import World, run
 
 LINK = "/usr/local/bin/etcd"
 ASKING = (
-    RehearseStart,
+    TrialStart,
     CheckV2Store,
     SaveSnapshot,
     EnableDowngrade,
     CancelDowngrade,
     AwaitSnapshot,
-    ListAnew,
+    RewriteMembers,
 )
 
 
@@ -139,7 +139,7 @@ class Lineage(World):
     def _ask(self, step: Step) -> None:
         machine = self.machines[step.host]
         match step:
-            case RehearseStart(version=version, words=words):
+            case TrialStart(version=version, words=words):
                 assert version in machine.releases, "asked before it is there"
                 names = {word.removeprefix("--").partition("=")[0] for word in words if word.startswith("--")}
                 if wrong := [n for n in names if not settings.flags()[n].known_to(Version.parse(version))]:
@@ -160,7 +160,7 @@ class Lineage(World):
                 self.unread -= {name for name, runs in self.runs.items() if runs.minor >= 6}
             case CancelDowngrade():
                 self.downgrade = ""
-            case ListAnew():
+            case RewriteMembers():
                 assert all(runs >= Version(3, 5, 20) for runs in self.runs.values()), "it keeps what it has"
                 self.learners.clear()
             case AwaitSnapshot():

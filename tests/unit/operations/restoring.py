@@ -9,7 +9,7 @@ from pathlib import Path
 from etcdctl_remote.observed.state import PathState
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.node import ASIDE
-from etcdctl_remote.plan.steps.recover import TakeOut
+from etcdctl_remote.plan.steps.recover import SnapshotFromData
 from etcdctl_remote.plan.steps.restore import IDENTITY as BESIDE
 from etcdctl_remote.plan.steps.restore import RAISE, PrepareData, PutBack, SwapData
 from tests.unit.operations.machine import DATA, IDENTITY, MARKER, Machine
@@ -56,7 +56,7 @@ class Archive(World):
     def _do(self, step: Step) -> None:
         machine = self.machines[step.host]
         match step:
-            case TakeOut(into=into, data=data):
+            case SnapshotFromData(into=into, data=data):
                 token, log = self.lying(step.host, data)
                 assert log is not None
                 self.snapshots[into] = list(log)

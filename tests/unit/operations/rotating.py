@@ -21,7 +21,7 @@ from etcdctl_remote.operations.certificates.roll_back import roll_back
 from etcdctl_remote.operations.certificates.rotate import rotate
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Due, Generation, State
 from etcdctl_remote.pki.store import Store
@@ -121,9 +121,9 @@ class Town:
             for name in self.world.machines
             if name not in self.lost
         }
-        ways = Ways(tell=self.told.append)
+        ui = UserInterface(tell=self.told.append)
         journal = Journal(beside(self.cluster.source))
-        return Worldly(self.cluster, Fleet(hosts), journal, ways, self.lost, world=self.world)
+        return Worldly(self.cluster, Fleet(hosts), journal, ui, self.lost, world=self.world)
 
     def rotate(self, due: Due = ALL, *, back: bool = False, dry_run: bool = False, confirm: str = "") -> Plan:
         agreed = consent(self.shown, dry_run=dry_run, confirm=confirm)

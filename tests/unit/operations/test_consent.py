@@ -62,7 +62,7 @@ def test_a_dry_run_agrees_to_nothing(yes: bool, confirm: str) -> None:
     somebody = Somebody()
     chosen = consent(somebody, [], yes=yes, dry_run=True)
     assert not chosen.given(PLAN)
-    assert not chosen.confirmed(PLAN, confirm, "demo", "cost")
+    assert not chosen.given_by_name(PLAN, confirm, "demo", "cost")
     assert not somebody.asked
 
 
@@ -70,16 +70,16 @@ def test_yes_alone_never_costs_data() -> None:
     """The name is asked for all the same."""
     somebody = Somebody(answer=False)
     with pytest.raises(Declined):
-        consent(somebody, [], yes=True).confirmed(PLAN, "", "demo", "all is lost")
+        consent(somebody, [], yes=True).given_by_name(PLAN, "", "demo", "all is lost")
     assert somebody.asked == ["demo: all is lost"]
 
 
 def test_the_name_given_or_typed() -> None:
     """Either is enough, without --yes too."""
     somebody = Somebody()
-    assert consent(somebody, []).confirmed(PLAN, "demo", "demo", "cost")
+    assert consent(somebody, []).given_by_name(PLAN, "demo", "demo", "cost")
     assert not somebody.asked
-    assert consent(somebody, []).confirmed(PLAN, "", "demo", "cost")
+    assert consent(somebody, []).given_by_name(PLAN, "", "demo", "cost")
 
 
 @pytest.mark.parametrize("given", ["other", "Demo", "demo ", "yes"])
@@ -87,7 +87,7 @@ def test_another_name_is_wrong_usage(given: str) -> None:
     """The wrong inventory, most likely: not even asked."""
     somebody = Somebody()
     with pytest.raises(UsageError, match="is not the cluster's name"):
-        consent(somebody, [], yes=True).confirmed(PLAN, given, "demo", "cost")
+        consent(somebody, [], yes=True).given_by_name(PLAN, given, "demo", "cost")
     assert not somebody.asked
 
 
@@ -122,7 +122,7 @@ def test_a_yes_to_a_stale_plan_is_refused() -> None:
         asking.given(PLAN)
     assert "run the task again" in caught.value.hint
     with pytest.raises(Refused, match="more than 5 minutes old"):
-        asking.confirmed(PLAN, "", "demo", "all is lost")
+        asking.given_by_name(PLAN, "", "demo", "all is lost")
 
 
 def test_an_inventory_that_was_edited_meanwhile_ends_it() -> None:

@@ -12,7 +12,7 @@ from etcdctl_remote.observed.answers import Answers, MemberConnections
 from etcdctl_remote.observed.observe import Question
 from etcdctl_remote.observed.state import HostState, UnitConfig
 from etcdctl_remote.operations import session as sessions
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Host
 from tests.unit.operations.rollout.test_planner import deployed, wish
@@ -43,13 +43,13 @@ class Looked:
         answers = Answers(self.whole.endpoint, self.whole.members, (1, 2))
         host = type("Named", (), {"name": "n1"})()
         self.session = Session(
-            want.cluster, Fleet({"n1": host}), None, Ways(), lines=Said(answers if says else None)
+            want.cluster, Fleet({"n1": host}), None, UserInterface(), lines=Said(answers if says else None)
         )
-        self.ways: list[bool] = []
+        self.ui: list[bool] = []
         patch.setattr(sessions, "observe", self.observe)
 
     def observe(self, cluster: ClusterSpec, question: Question, host: Host) -> HostState:
-        self.ways.append(question.etcdctl)
+        self.ui.append(question.etcdctl)
         return replace(self.whole, told=self.told) if question.etcdctl else self.seen
 
     def look(self) -> HostState:
@@ -61,7 +61,7 @@ def test_a_member_that_answers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     looked = Looked(tmp_path, monkeypatch)
     assert looked.look() == replace(looked.whole, told=looked.told)
     assert looked.look().serving
-    assert looked.ways == [False, False]
+    assert looked.ui == [False, False]
 
 
 def test_a_member_that_says_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -69,7 +69,7 @@ def test_a_member_that_says_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     looked = Looked(tmp_path, monkeypatch, says=False)
     assert looked.look().serving
     assert looked.look().serving
-    assert looked.ways == [False, True, True]
+    assert looked.ui == [False, True, True]
 
 
 def test_an_answer_from_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -77,7 +77,7 @@ def test_an_answer_from_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     looked = Looked(tmp_path, monkeypatch)
     looked.seen = replace(looked.seen, told=replace(looked.told, endpoint="https://10.9.9.9:2379"))
     looked.look()
-    assert looked.ways == [False, True]
+    assert looked.ui == [False, True]
 
 
 def test_a_member_that_would_not_start_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -85,7 +85,7 @@ def test_a_member_that_would_not_start_again(tmp_path: Path, monkeypatch: pytest
     looked = Looked(tmp_path, monkeypatch)
     looked.seen = replace(looked.seen, missing=("/etc/etcd/pki/current/server.key",))
     looked.look()
-    assert looked.ways == [False, True]
+    assert looked.ui == [False, True]
 
 
 def test_a_member_that_does_not_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -98,4 +98,4 @@ def test_a_member_that_does_not_run(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     assert looked.look().endpoint is None
     looked.seen = running
     assert looked.look().serving
-    assert looked.ways == [False, False]
+    assert looked.ui == [False, False]

@@ -14,14 +14,14 @@ from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.recovery import restore, undo_renames
 from etcdctl_remote.operations.recovery.rebuild import Rebuild
 from etcdctl_remote.operations.recovery.resume import to_continue
-from etcdctl_remote.operations.recovery.revisions import raising_command
+from etcdctl_remote.operations.recovery.revisions import restore_command_with_bump
 from etcdctl_remote.operations.recovery.surviving_logs import Survivor, furthest
 from etcdctl_remote.operations.recovery.undo import old_members, plan
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import ended_by, is_back, moved_aside, read_note
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unrestorable
 from etcdctl_remote.operations.rollout.verify import paths
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.operations.restoring import Archive
@@ -63,7 +63,7 @@ def job(
     want: DesiredState, now: ClusterState, snapshot: Path, at: datetime = AT, task: str = "restore"
 ) -> Rebuild:
     """Set up a rebuild as the operations do, where no log can be read."""
-    command = raising_command(want.cluster, now, None, at)
+    command = restore_command_with_bump(want.cluster, now, None, at)
     return Rebuild(task, want, now, snapshot, command, at, to_continue(want.cluster, now, {}, at))
 
 
@@ -72,7 +72,7 @@ def plan_restore(want: DesiredState, now: ClusterState, backup: FetchedBackup, a
 
 
 def opened(want: DesiredState, world: Archive) -> Session:
-    return Worldly(want.cluster, Fleet({}), None, Ways(), world=world)
+    return Worldly(want.cluster, Fleet({}), None, UserInterface(), world=world)
 
 
 def undoing(want: DesiredState, world: Archive, at: datetime) -> Plan:

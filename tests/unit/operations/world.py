@@ -47,7 +47,7 @@ from etcdctl_remote.plan.steps.node import (
     WriteFiles,
 )
 from etcdctl_remote.plan.steps.timer import ForgetTimer, InstallTimer, TakeBackup
-from etcdctl_remote.plan.steps.trial_start import RehearseStart
+from etcdctl_remote.plan.steps.trial_start import TrialStart
 from tests.unit.operations.carrying import InWorld, WorldFleet, in_world
 from tests.unit.operations.machine import DATA, IDENTITY, MARKER, Machine, can_meet
 
@@ -215,7 +215,7 @@ class World:
                 self._write(machine, units)
             case ForgetTimer(files=files):
                 self._remove(machine, files)
-            case RehearseStart(version=version):
+            case TrialStart(version=version):
                 assert version in machine.releases, "asked before it is there"
                 assert machine.user, "asked before there is its user"
             case LoadUnit() | TakeBackup():

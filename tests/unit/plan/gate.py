@@ -12,7 +12,7 @@ from functools import lru_cache
 from typing import Any
 
 Gate = Any
-"""`etcdctl_remote.plan.may` and `.board`, or a mutant of them."""
+"""`etcdctl_remote.plan.may` and `.quorum_view`, or a mutant of them."""
 
 BEHIND = 5001
 KINDS: dict[str, dict[str, Any]] = {
@@ -45,13 +45,13 @@ class Case:
     cuts: frozenset[frozenset[int]] = frozenset()
     """Pairs of members without a link."""
 
-    def board(self, gate: Gate) -> Any:
+    def view(self, gate: Gate) -> Any:
         """The cluster as the gate sees it."""
-        return _board(gate, self.kinds, self.cuts)
+        return _view(gate, self.kinds, self.cuts)
 
     def asked(self, gate: Gate) -> Any:
         """The gate's verdict."""
-        return gate.judge(gate.Act(self.act), [f"n{target}" for target in self.targets], self.board(gate))
+        return gate.judge(gate.Act(self.act), [f"n{target}" for target in self.targets], self.view(gate))
 
     # -- told once more -------------------------------------------------------------------
 
@@ -91,16 +91,16 @@ def _live(kinds: tuple[str, ...]) -> tuple[int, ...]:
 
 
 @lru_cache(maxsize=4)
-def _board(gate: Gate, kinds: tuple[str, ...], cuts: frozenset[frozenset[int]]) -> Any:
+def _view(gate: Gate, kinds: tuple[str, ...], cuts: frozenset[frozenset[int]]) -> Any:
     members = tuple(
-        gate.Standing(
+        gate.MemberView(
             f"n{number}",
             **KINDS[kind],
             cut=frozenset(f"n{other}" for pair in cuts if number in pair for other in pair - {number}),
         )
         for number, kind in enumerate(kinds)
     )
-    return gate.Board(members, tuple(member.name for member in members if member.known))
+    return gate.QuorumView(members, tuple(member.name for member in members if member.known))
 
 
 def majority(voters: int) -> int:

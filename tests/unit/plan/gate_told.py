@@ -63,15 +63,15 @@ def counts_links(gate: Gate) -> None:
     assert cut.asked(gate).refusals == (f"{ALONE} ({why})",)
     for one, other in (("n1", "n2"), ("n2", "n1")):
         cuts = {one: frozenset({other})}
-        members = tuple(gate.Standing(name, cut=cuts.get(name, frozenset())) for name in ("n0", "n1", "n2"))
-        told = gate.judge(gate.Act.RESTART, ["n0"], gate.Board(members, ("n0", "n1", "n2")))
+        members = tuple(gate.MemberView(name, cut=cuts.get(name, frozenset())) for name in ("n0", "n1", "n2"))
+        told = gate.judge(gate.Act.RESTART, ["n0"], gate.QuorumView(members, ("n0", "n1", "n2")))
         assert said(told) == "no", "one side that says so is enough"
 
 
 def bad_data(gate: Gate) -> None:
     """Corrupt data closes everything but the removal of who has it, and leadership goes first."""
-    first, *rest = (gate.Standing(f"n{n}", corrupt=n == 0) for n in range(5))
-    on = gate.Board((first, *rest), tuple(f"n{n}" for n in range(5)))
+    first, *rest = (gate.MemberView(f"n{n}", corrupt=n == 0) for n in range(5))
+    on = gate.QuorumView((first, *rest), tuple(f"n{n}" for n in range(5)))
     told = "n0 raised the alarm CORRUPT: see `status` first"
     for act in ACTS:
         mine, others = (gate.judge(gate.Act(act), [name], on) for name in ("n0", "n1"))
@@ -85,12 +85,14 @@ def bad_data(gate: Gate) -> None:
 
 def who_is_meant(gate: Gate) -> None:
     """A target that is no member may only be stopped: it was removed before."""
-    on = gate.Board((gate.Standing("n0"), gate.Standing("n1"), gate.Standing("n2")), ("n0", "n1", "n2", "n9"))
+    on = gate.QuorumView(
+        (gate.MemberView("n0"), gate.MemberView("n1"), gate.MemberView("n2")), ("n0", "n1", "n2", "n9")
+    )
     for act in ACTS:
         found = gate.judge(gate.Act(act), ["n9"], on)
         free = act == "stop"
         assert found.refusals == (() if free else ("n9 is no member of the cluster: see `members`",)), act
-    poor = gate.Board((on.members[0], *(gate.Standing(f"n{n}", lag=BEHIND) for n in (1, 2))), on.nodes)
+    poor = gate.QuorumView((on.members[0], *(gate.MemberView(f"n{n}", lag=BEHIND) for n in (1, 2))), on.nodes)
     assert gate.judge(gate.Act.STOP, ["n9"], poor).refusals == (), "it was removed: nobody misses it"
     two = gate.judge(gate.Act.STOP, ["n0", "n1"], on)
     assert two.refusals == ("without n0, n1 only 1 of 3 voters would serve, 2 are needed",)
@@ -98,29 +100,29 @@ def who_is_meant(gate: Gate) -> None:
 
 def untold(gate: Gate) -> None:
     """Where nobody may judge nothing is allowed but an outage that somebody takes."""
-    on = gate.Board((gate.Standing("n0"),), ("n0", "n1"), untold="denied")
+    on = gate.QuorumView((gate.MemberView("n0"),), ("n0", "n1"), untold="denied")
     assert gate.judge(gate.Act.RESTART, ["n0"], on).refusals == ("denied",)
     assert said(gate.judge(gate.Act.STOP, ["n0", "n1"], on)) == "outage"
-    dark = gate.Board((), ("n0", "n1"), uncertain=("n1",))
+    dark = gate.QuorumView((), ("n0", "n1"), uncertain=("n1",))
     why = "n1 runs, and does not tell whether there is a quorum: see `health` and `logs`"
     assert gate.judge(gate.Act.RESTART, ["n0"], dark).refusals == (why,)
     assert said(gate.judge(gate.Act.RESTART, ["n0", "n1"], dark)) == "outage"
-    denied = gate.Board((), ("n0",), untold="denied")
+    denied = gate.QuorumView((), ("n0",), untold="denied")
     assert said(gate.judge(gate.Act.STOP, ["n0"], denied)) == "outage"
-    quiet = gate.Board((), ("n0", "n1"))
+    quiet = gate.QuorumView((), ("n0", "n1"))
     assert said(gate.judge(gate.Act.STOP, ["n0", "n1"], quiet)) == "yes"
-    assert said(gate.judge(gate.Act.STOP, ["n0"], gate.Board((), ()))) == "yes"
+    assert said(gate.judge(gate.Act.STOP, ["n0"], gate.QuorumView((), ()))) == "yes"
 
 
 def half_a_cluster(gate: Gate) -> None:
     """Restarting all hosts that are seen is the whole cluster only if nobody serves elsewhere."""
-    seen = gate.Standing("n0", live=True), gate.Standing("n1", live=True)
+    seen = gate.MemberView("n0", live=True), gate.MemberView("n1", live=True)
     for other, answer in (
-        (gate.Standing("n2", live=False), "outage"),
-        (gate.Standing("n2", live=True), "no"),
-        (gate.Standing("n2", live=False, known=False), "no"),
+        (gate.MemberView("n2", live=False), "outage"),
+        (gate.MemberView("n2", live=True), "no"),
+        (gate.MemberView("n2", live=False, known=False), "no"),
     ):
-        on = gate.Board((*seen, other), ("n0", "n1"))
+        on = gate.QuorumView((*seen, other), ("n0", "n1"))
         assert said(gate.judge(gate.Act.RESTART, ["n0", "n1"], on)) == answer, other
         assert said(gate.judge(gate.Act.STOP, ["n0", "n1"], on)) == "outage"
 
@@ -129,12 +131,14 @@ def edges(gate: Gate) -> None:
     """Figures: from which lag on, and that nothing is behind by default."""
     assert (gate.LAG, gate.JUST_BOOTED) == (5000, 15.0)
     for lag, steady in ((5000, True), (5001, False)):
-        member = gate.Standing("n0", lag=lag)
+        member = gate.MemberView("n0", lag=lag)
         assert member.steady is steady
         assert member.why == ("" if steady else "n0 is 5001 entries behind")
-        on = gate.Board((gate.Standing("n1"), gate.Standing("n0", voter=False, lag=lag)), ("n0", "n1"))
+        on = gate.QuorumView(
+            (gate.MemberView("n1"), gate.MemberView("n0", voter=False, lag=lag)), ("n0", "n1")
+        )
         assert bool(gate.judge(gate.Act.PROMOTE, ["n0"], on).refusals) is not steady
-    assert gate.Standing("n0").lag == 0
+    assert gate.MemberView("n0").lag == 0
     assert gate.Verdict().waits == 0.0
     named = {risk.name for risk in gate.Risk if risk.named}
     assert named == {"THIN", "OUTAGE"}
@@ -144,7 +148,7 @@ def edges(gate: Gate) -> None:
 
 
 def _told(gate: Gate, now: ClusterState) -> dict[str, Any]:
-    return {member.name: member for member in gate.board(now).members}
+    return {member.name: member for member in gate.quorum_view(now).members}
 
 
 def _with(now: ClusterState, node: str, **what: Any) -> ClusterState:
@@ -162,7 +166,7 @@ def sees_members(gate: Gate) -> None:
     assert {name for name, member in seen.items() if not member.known} == {"6", "n7"}
     assert {name for name, member in seen.items() if not member.started} == {"6"}
     assert [name for name, member in seen.items() if not member.live] == ["n3", "n5", "6", "n7"]
-    assert gate.board(now).nodes == tuple(now.hosts)
+    assert gate.quorum_view(now).nodes == tuple(now.hosts)
 
 
 def sees_learners(gate: Gate) -> None:
@@ -324,12 +328,12 @@ def sees_whose(gate: Gate) -> None:
 def sees_who_may_judge(gate: Gate) -> None:
     """Denied by etcd's auth, two clusters, or nobody knows whose data is wrong: what is said stands for every answer."""
     two = observed([Voter(), Voter(), Voter(cluster=0xC2)])
-    assert gate.board(two).untold == "more than one cluster answers: c1 on n1 n2, c2 on n3"
+    assert gate.quorum_view(two).untold == "more than one cluster answers: c1 on n1 n2, c2 on n3"
     one = observed([Voter()] * 3)
-    assert gate.board(one).untold == ""
+    assert gate.quorum_view(one).untold == ""
     denied = _with(one, "n1", endpoint=None, endpoint_error="etcdserver: permission denied")
-    assert "n1" in gate.board(denied).untold
-    assert gate.board(_with(one, "n1", members=None)).uncertain == ("n1",)
+    assert "n1" in gate.quorum_view(denied).untold
+    assert gate.quorum_view(_with(one, "n1", members=None)).uncertain == ("n1",)
     told = one.hosts["n2"].endpoint
     assert told is not None
     for alarms, nobodys in (
@@ -341,7 +345,9 @@ def sees_who_may_judge(gate: Gate) -> None:
         (("alarm:CORRUPT ", "memberID:99 alarm:CORRUPT "), False),
     ):
         seen = _with(one, "n2", endpoint=replace(told, errors=alarms))
-        assert ("not whose is wrong" in gate.board(seen).untold) is nobodys, "one that answers is enough"
+        assert ("not whose is wrong" in gate.quorum_view(seen).untold) is nobodys, (
+            "one that answers is enough"
+        )
 
 
 def waits(gate: Gate) -> None:
@@ -362,11 +368,13 @@ def waits(gate: Gate) -> None:
 
 def doubts(gate: Gate) -> None:
     """Who saw no node stops no whole cluster; a learner that never started is not promoted, whatever answers there."""
-    blind = gate.judge(gate.Act.STOP, ["n0"], gate.Board(tuple(map(gate.Standing, ("n0", "n1", "n2")))))
+    blind = gate.judge(
+        gate.Act.STOP, ["n0"], gate.QuorumView(tuple(map(gate.MemberView, ("n0", "n1", "n2"))))
+    )
     assert blind.risks == (gate.Risk.THIN,)
-    fresh = gate.Standing("n0", voter=False, started=False)
+    fresh = gate.MemberView("n0", voter=False, started=False)
     assert gate.judge(
-        gate.Act.PROMOTE, ["n0"], gate.Board((gate.Standing("n1"), fresh), ("n0", "n1"))
+        gate.Act.PROMOTE, ["n0"], gate.QuorumView((gate.MemberView("n1"), fresh), ("n0", "n1"))
     ).refusals
 
 

@@ -17,7 +17,7 @@ from etcdctl_remote import scripts
 from etcdctl_remote.plan.permit import disturbance
 
 HARMLESS = {
-    "AccuseMember": "there is an alarm already",
+    "RaiseCorruptAlarm": "there is an alarm already",
     "AwaitSnapshot": "reads",
     "CancelDowngrade": "tells etcd which binaries it is to take; nobody restarts for it",
     "CheckV2Store": "reads",
@@ -31,13 +31,13 @@ HARMLESS = {
     "InstallTimer": "of backups: what it starts reads",
     "InstallUnit": "systemd reads it; what runs, runs on",
     "JoinAsLearner": "a learner has no vote, so the quorum stays what it was",
-    "ListAnew": "says what every member knows already",
+    "RewriteMembers": "says what every member knows already",
     "LoadUnit": "systemd reads it; what runs, runs on",
     "MoveAside": "planned behind the stop of who has the data only",
     "PrepareData": "beside the data, which nobody touches",
     "ProveWrites": "writes nothing",
     "PutBack": "looks itself that no etcd has the data",
-    "RehearseStart": "in a unit, a directory and on ports of its own",
+    "TrialStart": "in a unit, a directory and on ports of its own",
     "RemoveCopies": "of files that no process has open",
     "Remove": "planned behind the stop of who has the files only",
     "SaveSnapshot": "reads",
@@ -45,14 +45,14 @@ HARMLESS = {
     "StartEtcd": "restarts only what systemd is about to start again: there is no process",
     "SwapData": "looks itself that no etcd has the data",
     "TakeBackup": "reads, behind all else that the host has to do",
-    "TakeOut": "starts a copy, in its own directory and on sockets there",
+    "SnapshotFromData": "starts a copy, in its own directory and on sockets there",
     "WriteFiles": "what runs has read them",
 }
 """Steps that take no gate, and why nobody notices them."""
 
 ELSEWHERE = {
-    "ListAnew": "tells the members the addresses that they have",
-    "RehearseStart": "stops the unit of its own trial",
+    "RewriteMembers": "tells the members the addresses that they have",
+    "TrialStart": "stops the unit of its own trial",
     "units.end": "the command of StopEtcd where other data takes the place of its own",
     "units.restart": "the command of RestartEtcd",
     "units.stop": "the command of StopEtcd",

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.operations.session import Ways
+from etcdctl_remote.operations.session import UserInterface
 from etcdctl_remote.operations.upkeep import defrag_time, revision_times
 from etcdctl_remote.plan import entries as module
 from etcdctl_remote.plan.entries import Entry, backwards, entries
@@ -69,7 +69,7 @@ def test_damage_is_named_once_a_run(tmp_path: Path, line: str) -> None:
     """Not what a dead laptop has cut off, which is nobody's mistake."""
     told: list[str] = []
     path = tmp_path / "inventory.yaml"
-    opened = replace(session(spec=replace(cluster(), source=path)), ways=Ways(tell=told.append))
+    opened = replace(session(spec=replace(cluster(), source=path)), ui=UserInterface(tell=told.append))
     beside(path).write_text(f"{json.dumps(SOUND[0])}\n{line}\n\n{line}\n" + '{"run": "a", "at": "20')
     assert list(opened.past()) == [SOUND[0]]
     assert told == [f"passed over a damaged line of the journal: {line!r}, and 1 more"]
@@ -80,7 +80,7 @@ def test_a_journal_that_cannot_be_read_ends_no_task(tmp_path: Path) -> None:
     told: list[str] = []
     path = tmp_path / "inventory.yaml"
     beside(path).mkdir()
-    opened = replace(session(spec=replace(cluster(), source=path)), ways=Ways(tell=told.append))
+    opened = replace(session(spec=replace(cluster(), source=path)), ui=UserInterface(tell=told.append))
     assert list(opened.past()) == []
     assert "cannot be read: Is a directory" in told[0]
 

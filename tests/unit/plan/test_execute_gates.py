@@ -19,7 +19,7 @@ from etcdctl_remote.plan.events import (
 from etcdctl_remote.plan.execute import ATTEMPTS, FRESH, LONGEST_PAUSE, PASSING, PATIENCE, Executor
 from etcdctl_remote.plan.may import Act, Intent
 from etcdctl_remote.plan.permit import Permit
-from etcdctl_remote.plan.step import Gate, Passing, Plan, Progress, Stage
+from etcdctl_remote.plan.step import Gate, Plan, Progress, Stage, Transient
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.plan.clusters import Voter, observed
@@ -264,7 +264,7 @@ def passing(scene: Scene, until: float) -> Gate:
 
     def gate(now: ClusterState) -> str | None:
         left = until - scene.time.now
-        return Passing("n1 came up a moment ago", left) if left > 0 else None
+        return Transient("n1 came up a moment ago", left) if left > 0 else None
 
     return gate
 
@@ -282,7 +282,9 @@ def test_a_reason_that_never_passes_is_not_waited_for_for_ever() -> None:
     scene = Scene(takes=1.0)
     with pytest.raises(Refused, match="came up a moment ago"):
         scene.run(
-            Stage("restart", (Do("n1", "restart"),), gate=lambda now: Passing("n1 came up a moment ago", 9.0))
+            Stage(
+                "restart", (Do("n1", "restart"),), gate=lambda now: Transient("n1 came up a moment ago", 9.0)
+            )
         )
     assert 60 < scene.time.now - 1000 < 75
 

@@ -12,7 +12,7 @@ import pytest
 
 from etcdctl_remote.observed.state import ClusterState, HostState, Served, UnitState, Wire
 from etcdctl_remote.plan import gates
-from etcdctl_remote.plan.step import Gate, Passing
+from etcdctl_remote.plan.step import Gate, Transient
 from tests.unit.plan.clusters import Voter, lost, observed
 
 KINDS = (
@@ -60,10 +60,10 @@ def test_a_removal_waits_for_links_to_count() -> None:
         units = {name: replace(host.unit, age=ages.get(name)) for name, host in now.hosts.items()}
         return replace(now, hosts={name: replace(now.hosts[name], unit=unit) for name, unit in units.items()})
 
-    assert gates.seasoned(aged(n1=60.0, n2=gates.SEASONED, n3=1.0)) is None
-    assert gates.seasoned(aged(n1=60.0)) is None
-    reason = gates.seasoned(aged(n1=2.0, n2=4.5, n3=1.0))
-    assert isinstance(reason, Passing)
+    assert gates.up_long_enough(aged(n1=60.0, n2=gates.SEASONED, n3=1.0)) is None
+    assert gates.up_long_enough(aged(n1=60.0)) is None
+    reason = gates.up_long_enough(aged(n1=2.0, n2=4.5, n3=1.0))
+    assert isinstance(reason, Transient)
     assert reason.startswith("n1 started 2 s ago, n2 started 4 s ago: ")
     assert reason.seconds == gates.SEASONED - 2
 

@@ -12,7 +12,7 @@ from tests.unit.plan import gate, gate_told
 from tests.unit.plan.mutants import module
 
 PACKAGE = etcdctl_remote.plan.__name__
-SOURCES = {name: Path(etcdctl_remote.plan.__path__[0], f"{name}.py") for name in ("board", "may")}
+SOURCES = {name: Path(etcdctl_remote.plan.__path__[0], f"{name}.py") for name in ("quorum_view", "may")}
 CODES = {name: compile(source.read_text("utf-8"), f"<{name}>", "exec") for name, source in SOURCES.items()}
 WHOLE = module(CODES, PACKAGE)
 

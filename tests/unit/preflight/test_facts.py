@@ -134,8 +134,8 @@ def test_where_a_unit_has_its_data(tmp_path: Path) -> None:
     unit.write_text(f"ExecStart=/usr/local/bin/etcd \\\n  --data-dir={tmp_path}/there \\\n  --name=n1\n")
     dropin.write_text('ExecStart=/usr/local/bin/etcd "--data-dir=/srv/etcd/" --name=n1\n')
     assert looked(tmp_path).sent == (
-        facts.Sent(str(unit), f"{tmp_path}/there", True),
-        facts.Sent(str(dropin), "/srv/etcd", False),
+        facts.DataDirOverride(str(unit), f"{tmp_path}/there", True),
+        facts.DataDirOverride(str(dropin), "/srv/etcd", False),
     )
 
 

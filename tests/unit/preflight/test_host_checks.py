@@ -13,7 +13,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, PathsSpec, Ports
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.preflight import host_checks
-from etcdctl_remote.preflight.facts import Facts, Occupied, Place, Process, Sent
+from etcdctl_remote.preflight.facts import DataDirOverride, Facts, FileSystem, Occupied, Process
 from etcdctl_remote.preflight.packages import Package
 from etcdctl_remote.preflight.sockets import End, Socket
 from etcdctl_remote.remote.sudo_log import recording
@@ -90,7 +90,7 @@ def test_a_member_whose_certificates_are_not_here() -> None:
     assert "no certs/pre beside the inventory" in lost.message
 
 
-def place(path: str, **changes: object) -> Mapping[str, Place]:
+def place(path: str, **changes: object) -> Mapping[str, FileSystem]:
     """Give the places of a host with one changed."""
     places = fresh().places
     return {**places, path: replace(places[path], **changes)}  # type: ignore[arg-type]
@@ -306,7 +306,7 @@ def test_a_member_that_is_down_is_started_as_start_does(check: str, change: Chan
 )
 def test_a_unit_with_another_data_directory(data: Data, holds: bool, result: Result, says: str) -> None:
     """Neither are the data gone, nor is all well."""
-    sent = (Sent("/etc/systemd/system/etcd.service", "/srv/etcd", holds),)
+    sent = (DataDirOverride("/etc/systemd/system/etcd.service", "/srv/etcd", holds),)
     found = only(replace(deployed(), data=data, sent=sent), "data")
     assert (found.result, says in found.message) == (result, True), found
 

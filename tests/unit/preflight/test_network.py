@@ -12,7 +12,7 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.pki.profiles import Address
 from etcdctl_remote.preflight.bash_dial import judge
-from etcdctl_remote.preflight.connections import Trial, Way, split, ways
+from etcdctl_remote.preflight.connections import Connection, Trial, split, ways
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.network import Probe, probe
 from etcdctl_remote.preflight.network_checks import open_port, reach
@@ -37,7 +37,7 @@ def findings(trials: Sequence[Trial], **more: object) -> list[Finding]:
     return reach(cluster(), certificates(), FACTS, replace(probe, **more))  # type: ignore[arg-type]
 
 
-def way(source: str, target: str, kind: str) -> Way:
+def way(source: str, target: str, kind: str) -> Connection:
     return next(w for w in ALL if (w.source, w.target, w.kind) == (source, target, kind))
 
 
@@ -89,7 +89,7 @@ def test_what_was_not_tried_over_tls_is_not_said_to_be() -> None:
     assert one.message == "reaches both ports of n3"
 
 
-def addresses(one: Way) -> list[Address]:
+def addresses(one: Connection) -> list[Address]:
     found = as_address(one.host)
     return [found] if found else []
 

@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import PathsSpec
-from etcdctl_remote.preflight.packages import Package, beneath
+from etcdctl_remote.preflight.packages import Package, read_packages
 from tests.shells import runs, sh
 
 from .wish import cluster
@@ -44,7 +44,7 @@ def said(folder: Path, **files: str) -> list[str]:
 @runs("preflight/packages")
 def test_debians_package(tmp_path: Path) -> None:
     """An update restarts, a purge deletes; its scripts go first, so that it does neither."""
-    (found,) = beneath(cluster(), said(tmp_path, server_postinst=POSTINST, server_postrm=POSTRM))
+    (found,) = read_packages(cluster(), said(tmp_path, server_postinst=POSTINST, server_postrm=POSTRM))
     assert found == Package("dpkg", "server", restarts=True, deletes=("the user etcd", "/var/lib/etcd"))
     assert "`sudo rm /var/lib/dpkg/info/server.p*`" in found.cure
     assert "`sudo apt-get purge server`" in found.cure
@@ -52,7 +52,7 @@ def test_debians_package(tmp_path: Path) -> None:
 
 def test_one_that_was_removed_and_not_purged(tmp_path: Path) -> None:
     """The purge is still to come: `apt autoremove --purge` may do it any day."""
-    (found,) = beneath(cluster(), said(tmp_path, server_postrm=POSTRM))
+    (found,) = read_packages(cluster(), said(tmp_path, server_postrm=POSTRM))
     assert not found.restarts
     assert str(found).endswith("its purge deletes the user etcd and /var/lib/etcd")
 
@@ -76,7 +76,7 @@ def test_only_what_is_ours_counts(
 ) -> None:
     """By the inventory's own directories and user; what lies deeper goes as well."""
     wish = replace(cluster(), paths=paths, user=user)
-    found = beneath(wish, said(tmp_path, server_postrm=POSTRM))
+    found = read_packages(wish, said(tmp_path, server_postrm=POSTRM))
     assert [package.deletes for package in found] == ([deletes] if deletes else [])
 
 
@@ -84,7 +84,7 @@ def test_an_rpm() -> None:
     """Its scripts as `rpm -q --scripts` shows Fedora's, and older ones; rpm has an option for the cure."""
     helper = "/usr/lib/systemd/systemd-update-helper mark-restart-system-units etcd.service || :"
     for line in (helper, "systemctl try-restart etcd.service >/dev/null 2>&1 || :"):
-        (found,) = beneath(
+        (found,) = read_packages(
             cluster(), [f"rpm etcd {line}", "rpm etcd userdel etcd", "rpm etcd rm -rf /etc/etcd/*"]
         )
         assert found == Package("rpm", "etcd", restarts=True, deletes=("the user etcd", "/etc/etcd"))
@@ -94,7 +94,7 @@ def test_an_rpm() -> None:
 def test_a_name_that_is_none_is_no_command() -> None:
     """What a host says of itself becomes no word of a command that we advise."""
     assert (
-        beneath(
+        read_packages(
             cluster(), ["dpkg x;reboot systemctl restart etcd", "apt etcd systemctl restart etcd", "", "rpm"]
         )
         == ()

@@ -73,7 +73,7 @@ def test_ssh_tries_again_where_it_was_only_dropped(monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(opening, "logged_in", lambda *_: said.pop(0))
     monkeypatch.setattr(opening, "pause", lambda _: None)
     server = Endpoint("10.0.0.1", 22, "ops")
-    assert opening._by_ssh(server, (), opening.Patience(), 5) == "Permission denied (publickey)."
+    assert opening._by_ssh(server, (), opening.Timeouts(), 5) == "Permission denied (publickey)."
 
 
 def test_a_key_in_a_folder_that_is_closed_to_us(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -25,26 +25,26 @@ def test_the_data_is_sound(advisory: Advisory) -> None:
 def test_the_newest_of_living_lines_have_no_hole() -> None:
     """So the way out leads to them."""
     for line in versions.SAFE:
-        hits = advisories.hitting({"n1": versions.newest(line)})
+        hits = advisories.affecting({"n1": versions.newest(line)})
         assert not [hit for hit in hits if hit.advisory.security], line
 
 
 @pytest.mark.parametrize("release", ["3.4.45", "3.5.16", "3.5.30", "3.6.0"])
 def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
     """No member has `listen-client-http-urls` or `force-new-cluster`: what needs one of them concerns nobody."""
-    names = {hit.advisory.name for hit in advisories.hitting({"n1": Version.parse(release)})}
+    names = {hit.advisory.name for hit in advisories.affecting({"n1": Version.parse(release)})}
     assert names
     assert not names & {"GHSA-3wh4-j44w-pg92", "#20071", "#20896"}
 
 
 def test_who_is_hit_and_where_it_is_fixed() -> None:
     """The nearest release of the same line if there is one, else of the next that has it."""
-    hits = advisories.hitting({"n1": Version(3, 5, 16), "n2": Version(3, 5, 33)})
+    hits = advisories.affecting({"n1": Version(3, 5, 16), "n2": Version(3, 5, 33)})
     found = {hit.advisory.name: hit for hit in hits}
     assert found["#20650"].nodes == ("n1",)
     assert found["#20650"].fixed == "3.5.23"
     assert found["#18667"].nodes == ("n1", "n2")
     assert found["#18667"].fixed == "3.7.0"
     assert hits[0].advisory.security, "holes come first"
-    (eol,) = [h for h in advisories.hitting({"n": Version(3, 4, 45)}) if h.advisory.name == "end of life"]
+    (eol,) = [h for h in advisories.affecting({"n": Version(3, 4, 45)}) if h.advisory.name == "end of life"]
     assert eol.fixed == "3.5.33"

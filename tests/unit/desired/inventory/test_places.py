@@ -4,26 +4,26 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.desired.inventory.places import Place, copying, parse, place
+from etcdctl_remote.desired.inventory.places import StoreAddress, copying, parse, place
 
 
 @pytest.mark.parametrize(
     ("text", "found"),
     [
-        ("sftp://nas/srv/etcd", Place("sftp", "nas", "/srv/etcd")),
-        ("sftp://ops@nas.example:2222/~/a%20b", Place("sftp", "nas.example", "/~/a b", "ops", 2222)),
-        ("sftp://[fd00::1]:22/x", Place("sftp", "fd00::1", "/x", None, 22)),
-        ("s3://bucket", Place("s3", "bucket", "")),
-        ("S3://bucket/a/b/", Place("s3", "bucket", "a/b")),
-        ("gs://bucket/a", Place("gs", "bucket", "a")),
-        ("az://container/a", Place("az", "container", "a")),
+        ("sftp://nas/srv/etcd", StoreAddress("sftp", "nas", "/srv/etcd")),
+        ("sftp://ops@nas.example:2222/~/a%20b", StoreAddress("sftp", "nas.example", "/~/a b", "ops", 2222)),
+        ("sftp://[fd00::1]:22/x", StoreAddress("sftp", "fd00::1", "/x", None, 22)),
+        ("s3://bucket", StoreAddress("s3", "bucket", "")),
+        ("S3://bucket/a/b/", StoreAddress("s3", "bucket", "a/b")),
+        ("gs://bucket/a", StoreAddress("gs", "bucket", "a")),
+        ("az://container/a", StoreAddress("az", "container", "a")),
         (
             "s3://b1/p?endpoint=https://minio:9000&region=eu-1",
-            Place("s3", "b1", "p", options={"endpoint": "https://minio:9000", "region": "eu-1"}),
+            StoreAddress("s3", "b1", "p", options={"endpoint": "https://minio:9000", "region": "eu-1"}),
         ),
     ],
 )
-def test_an_address_is_taken_apart(text: str, found: Place) -> None:
+def test_an_address_is_taken_apart(text: str, found: StoreAddress) -> None:
     """Server or bucket, path, and what else is said of the way there."""
     assert parse(text) == found
     assert place(text) == text

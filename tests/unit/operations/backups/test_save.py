@@ -26,8 +26,8 @@ from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups import save as operation
 from etcdctl_remote.operations.backups.save import Saved, backup, choose_member, refuse_locked_out, sealed_pki
-from etcdctl_remote.operations.progress import Doing
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.progress import StageReporter
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.pki.store import Store as PkiStore
 from etcdctl_remote.plan.journal import Journal, beside
@@ -101,9 +101,11 @@ def test_auth_that_denies_us_a_snapshot(tmp_path: Path) -> None:
     denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
     told = said(stderr=f'{{"level":"warn","error":"{denial}"}}\nError: {denial}\n', exit=1)
     host = Canned("n2", {"save a snapshot": told})
-    opened = replace(session(host), ways=Ways())
+    opened = replace(session(host), ui=UserInterface())
     with pytest.raises(Refused, match="users with the role root only; nothing was saved") as caught:
-        operation._save_snapshot(Doing(opened, 1), now.hosts["n2"], tmp_path / "x.db", datetime.now(UTC))
+        operation._save_snapshot(
+            StageReporter(opened, 1), now.hosts["n2"], tmp_path / "x.db", datetime.now(UTC)
+        )
     assert caught.value.hosts == {"n2": "etcdctl-n2 has not that role (permission denied)"}
     assert f"{GRANT.format('n2')}; the same for etcdctl-n1, etcdctl-n3" in caught.value.hint
     silent = {name: replace(host, endpoint=None, endpoint_error=denial) for name, host in now.hosts.items()}
@@ -153,9 +155,9 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
         folder = tmp_path / "run"
         folder.mkdir(exist_ok=True)
         opened = session(*(Local(name) for name in now.hosts))
-        ways = Ways(tell=(told if told is not None else []).append)
+        ui = UserInterface(tell=(told if told is not None else []).append)
         journal = Journal(beside(opened.cluster.source))
-        return backup(replace(opened, ways=ways, journal=journal), stores, folder, pki=pki)
+        return backup(replace(opened, ui=ui, journal=journal), stores, folder, pki=pki)
 
     return run
 

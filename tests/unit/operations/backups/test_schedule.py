@@ -18,8 +18,8 @@ from etcdctl_remote.desired.inventory.model import BackupSpec, CaKeySpec, PkiSpe
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.backups.save import sealed_pki
 from etcdctl_remote.operations.backups.schedule import (
-    Seen,
-    Wanted,
+    ScheduleRequest,
+    ScheduleState,
     asked,
     cron,
     is_late,
@@ -41,7 +41,7 @@ from tests.unit.operations.world import Crash, World, run
 
 AT = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
 HOUR = timedelta(hours=1)
-NOTHING = Wanted()
+NOTHING = ScheduleRequest()
 
 
 def manifest(at: datetime) -> Manifest:
@@ -49,7 +49,7 @@ def manifest(at: datetime) -> Manifest:
     return Manifest(name_of("demo", at), "demo", 1, "n1", 2, "3.6.14", at, 9, "", 9, "")
 
 
-def seen(want: DesiredState, world: World, at: datetime = AT) -> Seen:
+def seen(want: DesiredState, world: World, at: datetime = AT) -> ScheduleState:
     """Look at the world as the operation does; a backup is there once the nodes were told to take one."""
     cluster = want.cluster
     paths = (schedule.folder(cluster), *schedule.installed(cluster))
@@ -63,14 +63,14 @@ def seen(want: DesiredState, world: World, at: datetime = AT) -> Seen:
             name, told, waits, backups=(manifest(AT),) if taken and name == max(world.machines) else ()
         )
     now = world.observe(dict.fromkeys(world.machines, paths))
-    return Seen(now, kept, at, want.generation.token)
+    return ScheduleState(now, kept, at, want.generation.token)
 
 
-def planned(want: DesiredState, world: World, wanted: Wanted = NOTHING) -> Plan:
+def planned(want: DesiredState, world: World, wanted: ScheduleRequest = NOTHING) -> Plan:
     return plan(want.cluster, seen(want, world), wanted)
 
 
-def scheduled(want: DesiredState, wanted: Wanted = NOTHING) -> World:
+def scheduled(want: DesiredState, wanted: ScheduleRequest = NOTHING) -> World:
     """A deployed cluster whose nodes take backups."""
     world = deployed(want)
     run(planned(want, world, wanted), world)
@@ -110,16 +110,16 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
 def test_what_is_not_said_stays_as_it_is(tmp_path: Path) -> None:
     """A run without flags, after another laptop's, changes nothing; one flag changes one thing."""
     want = wish(tmp_path)
-    world = scheduled(want, Wanted(HOUR, 5))
+    world = scheduled(want, ScheduleRequest(HOUR, 5))
     assert not planned(want, world)
-    run(planned(want, world, Wanted(max_size=1 << 30)), world)
+    run(planned(want, world, ScheduleRequest(max_size=1 << 30)), world)
     assert had(want, world) == {Schedule(("n1", "n2", "n3"), HOUR, 5, max_size=1 << 30)}
 
 
 def test_who_was_away_is_brought_up_to_date(tmp_path: Path) -> None:
     """What most nodes have is what was asked for last, whoever comes first by name."""
     want = wish(tmp_path)
-    world = scheduled(want, Wanted(HOUR))
+    world = scheduled(want, ScheduleRequest(HOUR))
     old = schedule.files(want.cluster, Schedule(("n1", "n2", "n3"), 6 * HOUR), "n1")
     world.write_files("n1", old)
     todo = planned(want, world)
@@ -131,7 +131,7 @@ def test_who_was_away_is_brought_up_to_date(tmp_path: Path) -> None:
 def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
     """With the schedule that it had, by one step a host, and no member notices."""
     want = wish(tmp_path)
-    world = scheduled(want, Wanted(HOUR, 5))
+    world = scheduled(want, ScheduleRequest(HOUR, 5))
     for name in world.machines:
         mine = schedule.files(want.cluster, Schedule(("n1", "n2", "n3"), HOUR, 5), name)[0]
         former = mine.data.decode().replace(f"name={name}\n", "")
@@ -146,7 +146,7 @@ def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
 def test_a_new_node_gets_what_the_others_have(tmp_path: Path) -> None:
     """Until then the others let it take no turn, and `add-node` says so."""
     want = wish(tmp_path)
-    world = scheduled(want, Wanted(HOUR))
+    world = scheduled(want, ScheduleRequest(HOUR))
     for path in schedule.installed(want.cluster):
         del world.machines["n3"].paths[path]
     (said,) = unscheduled(world.observe(), ["n3"])
@@ -167,7 +167,7 @@ def test_who_is_out_of_reach_keeps_its_turn_if_it_has_one(tmp_path: Path) -> Non
         hosts = {name: host for name, host in found.now.hosts.items() if name != "n3"}
         now = replace(found.now, hosts=hosts, unreachable={"n3": "timed out"})
         kept = {name: each for name, each in found.kept.items() if name != "n3"}
-        return plan(want.cluster, replace(found, now=now, kept=kept), Wanted())
+        return plan(want.cluster, replace(found, now=now, kept=kept), ScheduleRequest())
 
     assert not without_n3(scheduled(want))
     world = deployed(want)
@@ -194,18 +194,18 @@ def test_a_timer_that_was_switched_off_is_started(tmp_path: Path) -> None:
     want = wish(tmp_path)
     found = seen(want, scheduled(want))
     kept = {**found.kept, "n2": replace(found.kept["n2"], waits=False)}
-    todo = plan(want.cluster, replace(found, kept=kept), Wanted())
+    todo = plan(want.cluster, replace(found, kept=kept), ScheduleRequest())
     assert [(step.host, step.diff) for stage in todo.stages for step in stage.steps] == [("n2", "")]
 
 
 def test_no_backup_for_two_intervals_is_late(tmp_path: Path) -> None:
     """Then a run has the nodes take one; a single turn that failed is made up for by the next."""
     want = wish(tmp_path)
-    world = scheduled(want, Wanted(HOUR))
+    world = scheduled(want, ScheduleRequest(HOUR))
     kept = seen(want, world).kept
     assert [is_late(kept, Schedule((), HOUR), AT + age * HOUR) for age in (0, 2, 2.1)] == [False, False, True]
     assert is_late({}, Schedule(()), AT)
-    todo = plan(want.cluster, seen(want, world, AT + 3 * HOUR), Wanted())
+    todo = plan(want.cluster, seen(want, world, AT + 3 * HOUR), ScheduleRequest())
     assert {type(step) for stage in todo.stages for step in stage.steps} == {TakeBackup}
 
 
@@ -245,7 +245,7 @@ def test_flags_that_say_two_things_are_refused() -> None:
         {"show": False, "remove": True},
         {"show": True, "remove": False},
     ):
-        wanted = Wanted() if all(given.values()) else asked("1h", 0, 0, "")
+        wanted = ScheduleRequest() if all(given.values()) else asked("1h", 0, 0, "")
         with pytest.raises(UsageError, match="one at a time"):
             refuse_mixed(wanted, **given)
     refuse_mixed(asked("1d", 1, 2, "3G"), show=False, remove=False)

@@ -18,7 +18,7 @@ from etcdctl_remote.operations.backups.fetch import Fetcher
 from etcdctl_remote.operations.backups.list import listed
 from etcdctl_remote.operations.backups.prune import prune, staying
 from etcdctl_remote.operations.backups.verify import verify
-from etcdctl_remote.operations.session import Ways
+from etcdctl_remote.operations.session import UserInterface
 from tests.unit.backups.stored import NOW, manifest, store
 from tests.unit.operations.backups.test_fetch import put
 from tests.unit.operations.backups.test_list_and_prune import ONE
@@ -66,7 +66,7 @@ def test_it_is_named_and_passed_over(damaged: tuple[Folder, Manifest], tmp_path:
     assert [bad.name in passed for passed in found.passed] == [True]
 
     said: list[str] = []
-    verified = verify(replace(session(), ways=Ways(tell=said.append)), [folder], tmp_path)
+    verified = verify(replace(session(), ui=UserInterface(tell=said.append)), [folder], tmp_path)
     assert [each.manifest.taken_at for each in verified.backups] == [NOW - timedelta(hours=1)]
     assert any(f"{bad.name} was passed over" in line for line in said)
     with pytest.raises(Refused, match=f"{bad.name} is no backup: {bad.name}.json"):

@@ -298,7 +298,7 @@ def test_nobody_is_cut_off_by_a_new_ca(found: Found, monkeypatch: pytest.MonkeyP
         assert (set(nodes), leaves) == ({"n1", "n2", "n3"}, False)  # type: ignore[call-overload]
         raise Refused("a restart would cut them off")
 
-    monkeypatch.setattr(operation, "refuse_cutting_off", cut_off)
+    monkeypatch.setattr(operation, "refuse_unreachable_peers", cut_off)
     town = found()
     before = town.held
     with pytest.raises(Refused):

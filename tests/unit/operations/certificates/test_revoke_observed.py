@@ -114,7 +114,7 @@ def test_the_list_of_a_node_leads_out(tmp_path: Path) -> None:
 def unchecked(monkeypatch: pytest.MonkeyPatch) -> None:
     """Leave out what is looked at on real hosts before a plan is carried out."""
     monkeypatch.setattr(apply, "_refuse_unready", lambda *_: None)
-    monkeypatch.setattr(apply, "refuse_misfit", lambda *_: None)
+    monkeypatch.setattr(apply, "refuse_rejected_leaves", lambda *_: None)
 
 
 def refusing(monkeypatch: pytest.MonkeyPatch, found: Town) -> set[int]:

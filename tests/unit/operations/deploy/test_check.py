@@ -8,7 +8,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.observed.findings import Result
 from etcdctl_remote.operations.deploy.check import check
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 
 
@@ -17,7 +17,7 @@ def test_what_is_unwise_in_the_inventory_is_told(tmp_path: Path) -> None:
     text = "cluster: demo\nversion: 3.5.0\nnodes: {n1: 10.0.0.1}\n"
     cluster = reader.parse(text, tmp_path / "i.yaml")
     lost = {"n1": Unreachable("n1: no route to host")}
-    found = check(Session(cluster, Fleet({}), None, Ways(lambda line: None), lost))
+    found = check(Session(cluster, Fleet({}), None, UserInterface(lambda line: None), lost))
     told = [each for each in found if each.check == "inventory"]
     assert "data can become inconsistent in a crash" in told[0].message
     assert {(each.node, each.result) for each in told} == {("laptop", Result.WARN)}

@@ -15,7 +15,7 @@ from etcdctl_remote.operations.deploy.start_stop import plan_start, plan_stop, s
 from etcdctl_remote.operations.ownership import identity_path
 from etcdctl_remote.operations.rollout import planner as converge
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import StartEtcd
 from etcdctl_remote.remote.fleet import Fleet
@@ -94,7 +94,7 @@ class Seeing(Session):
 
 
 def seeing(want: DesiredState, *states: ClusterState) -> Seeing:
-    return Seeing(want.cluster, Fleet({}), None, Ways(), states=iter(states))
+    return Seeing(want.cluster, Fleet({}), None, UserInterface(), states=iter(states))
 
 
 @pytest.mark.parametrize("answers", [True, False])

@@ -11,7 +11,7 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.members import arguments
 from etcdctl_remote.operations.members.add import missing, plan, with_unreachable
 from etcdctl_remote.operations.members.join import CatchUp
-from etcdctl_remote.operations.members.new_hosts import refuse_unfit
+from etcdctl_remote.operations.members.new_hosts import refuse_unfit_nodes
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
@@ -144,7 +144,7 @@ def test_the_address_of_another_member_is_refused(tmp_path: Path) -> None:
     id = 0x77
     world.roster[id] = Entry(id, "old", want.cluster.peer_url(want.cluster.node("n4")))
     with pytest.raises(Refused, match=r"is the address of member 77 \(old\)"):
-        refuse_unfit(want, world.observe(), ["n4"])
+        refuse_unfit_nodes(want, world.observe(), ["n4"])
 
 
 def test_data_that_comes_meanwhile_is_not_begun_beside(tmp_path: Path) -> None:

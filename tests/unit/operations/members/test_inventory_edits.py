@@ -18,7 +18,7 @@ from etcdctl_remote.operations.members.readdress import readdress
 from etcdctl_remote.operations.members.remove import remove_node
 from etcdctl_remote.operations.members.replace import replace_node
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.session import Ways
+from etcdctl_remote.operations.session import UserInterface
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
@@ -73,7 +73,7 @@ class Answers:
 
 def opened(want: DesiredState, world: Peopled, *lost: str) -> Held:
     hosts: dict[str, Any] = {name: Deleting(name, world) for name in world.machines if name not in lost}
-    return Held(want.cluster, Fleet(hosts), None, Ways(), world=world, generation=want.generation)
+    return Held(want.cluster, Fleet(hosts), None, UserInterface(), world=world, generation=want.generation)
 
 
 TASKS: list[tuple[str, Callable[..., Plan], tuple[str, ...]]] = [

@@ -18,7 +18,7 @@ from etcdctl_remote.operations.recovery.recover import refuse_startable
 from etcdctl_remote.operations.rollout import apply, stability
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan
-from etcdctl_remote.operations.session import Ways
+from etcdctl_remote.operations.session import UserInterface
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
@@ -192,7 +192,7 @@ def test_a_move_names_who_has_to_be_replaced(
     shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
     lose(world, "n3", all_of_it=True)
     fleet = Fleet({name: Name(name) for name in world.machines})  # type: ignore[misc]
-    session = Worldly(want.cluster, fleet, None, Ways(), proven=True, world=world)
+    session = Worldly(want.cluster, fleet, None, UserInterface(), proven=True, world=world)
     with pytest.raises(Refused) as caught:
         relocate.relocate(session, consent([]), tmp_path, name)
     assert "`replace-node --name n3`" in str(caught.value), str(caught.value)
@@ -202,15 +202,19 @@ def test_certificates_name_the_old_address_until_all_is_done(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Whoever dials a member before it restarts finds it by them; at the end they name the new one only."""
-    for place, name in ((apply, "_refuse_unready"), (apply, "refuse_misfit"), (relocate, "source_addresses")):
+    for place, name in (
+        (apply, "_refuse_unready"),
+        (apply, "refuse_rejected_leaves"),
+        (relocate, "source_addresses"),
+    ):
         monkeypatch.setattr(place, name, lambda *given, **more: {})
-    monkeypatch.setattr(relocate, "warned", lambda todo, *given: todo)
+    monkeypatch.setattr(relocate, "with_package_warnings", lambda todo, *given: todo)
     want, world = begun(tmp_path, n2="10.1.0.2")
     shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
     shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
     shown: list[Plan] = []
     fleet = Fleet({name: Name(name) for name in world.machines})  # type: ignore[misc]
-    session = Worldly(want.cluster, fleet, None, Ways(), proven=True, world=world)
+    session = Worldly(want.cluster, fleet, None, UserInterface(), proven=True, world=world)
     todo = relocate.relocate(session, consent(shown), tmp_path, "")
     assert [todo.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
     assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
@@ -231,13 +235,13 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
     """Not in a dry run. Killed after any step, `readdress` without arguments finishes the move."""
     for place, name in (
         (apply, "_refuse_unready"),
-        (apply, "refuse_misfit"),
+        (apply, "refuse_rejected_leaves"),
         (relocate, "source_addresses"),
         (readdress, "_refuse_absent"),
         (ssh_address, "refuse_out_of_reach"),
     ):
         monkeypatch.setattr(place, name, lambda *given, **more: {})
-    monkeypatch.setattr(relocate, "warned", lambda todo, *given: todo)
+    monkeypatch.setattr(relocate, "with_package_warnings", lambda todo, *given: todo)
     monkeypatch.setattr(stability, "SETTLE", 0.0)
     for cut in itertools.count():
         (tmp_path / str(cut)).mkdir()
@@ -269,12 +273,12 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
         (ssh_address, "refuse_out_of_reach"),
     ):
         monkeypatch.setattr(place, name, lambda *given, **more: {})
-    monkeypatch.setattr(relocate, "warned", lambda todo, *given: todo)
+    monkeypatch.setattr(relocate, "with_package_warnings", lambda todo, *given: todo)
 
     def refuse(*given: object) -> None:
         raise Refused("no certificates; nothing was changed")
 
-    monkeypatch.setattr(apply, "refuse_misfit", lambda *given: None)
+    monkeypatch.setattr(apply, "refuse_rejected_leaves", lambda *given: None)
     monkeypatch.setattr(apply, "signed", refuse)
     session, _ = deployed_on_disk(tmp_path)
     with pytest.raises(Refused, match="no certificates"):
@@ -290,4 +294,4 @@ def deployed_on_disk(folder: Path) -> tuple[Worldly, Peopled]:
     shutil.copytree(folder / "kept", Store.beside(want.cluster).root, symlinks=True)
     world = founded(want)
     fleet = Fleet({name: Name(name) for name in world.machines})
-    return Worldly(want.cluster, fleet, None, Ways(), proven=True, world=world), world
+    return Worldly(want.cluster, fleet, None, UserInterface(), proven=True, world=world), world

@@ -14,7 +14,7 @@ from etcdctl_remote.observed.matching import member_of
 from etcdctl_remote.observed.state import Marker
 from etcdctl_remote.operations.members.add import missing
 from etcdctl_remote.operations.members.leave import listed_as
-from etcdctl_remote.operations.members.new_hosts import refuse_unfit
+from etcdctl_remote.operations.members.new_hosts import refuse_unfit_nodes
 from etcdctl_remote.operations.members.target import find
 from etcdctl_remote.operations.rollout import membership
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
@@ -72,7 +72,7 @@ def test_a_host_made_anew_elsewhere_is_not_added(tmp_path: Path) -> None:
     now = world.observe()
     assert missing(want, now) == []
     with pytest.raises(Refused, match="n5 is member") as caught:
-        refuse_unfit(want, now, ["n5"])
+        refuse_unfit_nodes(want, now, ["n5"])
     assert "replace-node --name n5" in (caught.value.hint or "")
 
 

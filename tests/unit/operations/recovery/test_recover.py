@@ -20,7 +20,7 @@ from etcdctl_remote.operations.recovery import recover as module
 from etcdctl_remote.operations.recovery.rebuild import hint_on_failure, undo_hint
 from etcdctl_remote.operations.recovery.recover import (
     hint_next_best,
-    lost,
+    loss_note,
     plan,
     refuse_quorum,
     refuse_startable,
@@ -30,10 +30,10 @@ from etcdctl_remote.operations.recovery.surviving_logs import Survivor, choose, 
 from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import MovedAside, RestoreNote, moved_aside
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.plan.steps.recover import TakeOut, Unreadable
+from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.plan.steps.snapshot import Incomplete
 from etcdctl_remote.remote.host import Command, Host
 from etcdctl_remote.tasks.flags import reported
@@ -69,7 +69,7 @@ def refuse_alive(want: DesiredState, now: ClusterState, node: str) -> None:
 def planned(want: DesiredState, now: ClusterState, found: Mapping[str, Survivor], at: datetime = AT) -> Plan:
     best = furthest(found)
     recovery = job(want, now, Path("recovered.db"), at, "recover")
-    return plan(recovery, found, best, lost(want.cluster, now, found, best))
+    return plan(recovery, found, best, loss_note(want.cluster, now, found, best))
 
 
 def recovering(want: DesiredState, world: Archive, at: datetime = AT) -> Plan:
@@ -274,7 +274,7 @@ def test_the_furthest_is_taken() -> None:
 def test_a_survivor_whose_data_is_damaged(tmp_path: Path, why: str, kind: type[Failed]) -> None:
     """It is told as such, with etcd's reason; nothing else is taken for that."""
     places = ("/var/lib/etcd", "", "/opt/etcd/v3.6.14", "/etc/etcd/pki/current")
-    step = TakeOut("n1", *places, "0.wal", left("n1", 9).tail, tmp_path / "recovered.db")
+    step = SnapshotFromData("n1", *places, "0.wal", left("n1", 9).tail, tmp_path / "recovered.db")
     with pytest.raises(Failed) as caught:
         step.run(Canned("n1", {"copy": ended(stderr=why, exit=1)}), lambda done, total: None)  # type: ignore[arg-type]
     assert type(caught.value) is kind
@@ -304,7 +304,7 @@ def test_what_may_be_lost_is_said(tmp_path: Path) -> None:
     """What the others knew beyond the last entry of the one that is taken; and members that nobody names any more."""
     want = wish(tmp_path)
     now = seen(want, struck(want))
-    assert lost(want.cluster, now, {"n1": left("n1", 9)}, left("n1", 9)) == (
+    assert loss_note(want.cluster, now, {"n1": left("n1", 9)}, left("n1", 9)) == (
         "what the other 2 members acknowledged after entry 9 of n1 (2026-11-21 05:00:00 UTC) is lost, if there was anything"
     )
     fewer = replace(want, cluster=replace(want.cluster, nodes=want.cluster.nodes[:1]))
@@ -319,13 +319,13 @@ def test_what_others_still_have_is_lost_for_certain(tmp_path: Path) -> None:
     want = wish(tmp_path)
     now = seen(want, struck(want))
     found = {one.node: one for one in (left("n1", 9), left("n2", 30), left("n3", 30))}
-    assert lost(want.cluster, now, found, found["n1"]) == (
+    assert loss_note(want.cluster, now, found, found["n1"]) == (
         "what n2 or n3 still has after entry 9 of n1 (2026-11-21 05:00:00 UTC) is lost (log entries: 21); "
         "`recover --node n3` keeps it"
     )
-    assert "if there was anything" in lost(want.cluster, now, found, found["n2"])
+    assert "if there was anything" in loss_note(want.cluster, now, found, found["n2"])
     found["n3"] = left("n3", 8, term=3)
-    assert "is lost (log entries of the later term 3)" in lost(want.cluster, now, found, found["n1"])
+    assert "is lost (log entries of the later term 3)" in loss_note(want.cluster, now, found, found["n1"])
 
 
 def test_the_plan_says_what_is_lost(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -395,7 +395,7 @@ def test_logs_are_read_where_they_are(tmp_path: Path, apart: bool) -> None:
         }
     )
     said: list[str] = []
-    opened = replace(session(Local("n1"), Local("n2"), Local("n3")), ways=Ways(tell=said.append))
+    opened = replace(session(Local("n1"), Local("n2"), Local("n3")), ui=UserInterface(tell=said.append))
     found = read_logs(opened, now)
     assert {name: (one.tail.index, one.last) for name, one in found.items()} == {"n1": (2, "1.wal")}
     assert len(said) == 1
@@ -415,7 +415,7 @@ def test_a_host_whose_log_has_no_end(tmp_path: Path, answers: str) -> None:
 
     told = UnitConfig(str(tmp_path), "", "", "", "")
     said: list[str] = []
-    opened = replace(session(Endless("n1")), ways=Ways(tell=said.append))
+    opened = replace(session(Endless("n1")), ui=UserInterface(tell=said.append))
     tracemalloc.start()
     assert not read_logs(opened, ClusterState({"n1": HostState("n1", told=told, data=Data.MEMBER)}))
     most = tracemalloc.get_traced_memory()[1]

@@ -19,7 +19,7 @@ from etcdctl_remote.operations.recovery.backup_checks import refuse_newer, refus
 from etcdctl_remote.operations.recovery.rebuild import cleanup_on_failure
 from etcdctl_remote.operations.recovery.restore import restore
 from etcdctl_remote.operations.recovery.resume import to_continue
-from etcdctl_remote.operations.recovery.revisions import JUMP, raising_command
+from etcdctl_remote.operations.recovery.revisions import JUMP, restore_command_with_bump
 from etcdctl_remote.operations.recovery.undo import old_members
 from etcdctl_remote.operations.recovery.verify_members import verify_members
 from etcdctl_remote.operations.rollout import apply, pending_change
@@ -32,7 +32,7 @@ from etcdctl_remote.operations.rollout.restore_state import (
     unfinished,
 )
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unrestorable
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import Remove
 from tests.unit.backups.stored import manifest
@@ -327,7 +327,7 @@ def test_hosts_of_others_are_left_alone(tmp_path: Path) -> None:
 
 def raised(want: DesiredState, now: ClusterState, revision: int | None, at: datetime) -> int:
     """Return the revision at which a restored cluster begins."""
-    words = raising_command(want.cluster, now, revision, at)
+    words = restore_command_with_bump(want.cluster, now, revision, at)
     assert words[-1] == "--mark-compacted"
     return begins(words, revision or 0)
 
@@ -379,7 +379,7 @@ def test_where_a_release_cannot_raise_them_it_is_said(
     """Then whatever watches has to be restarted."""
     want = wish(tmp_path)
     old = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
-    words = raising_command(old.cluster, ClusterState({}), 1, AT)
+    words = restore_command_with_bump(old.cluster, ClusterState({}), 1, AT)
     assert words[0] == f"/opt/etcd/v{version}/{tool}"
     assert ("--mark-compacted" in words) == can
     todo = plan_restore(old, archive(want).observe(), BACKUP)
@@ -397,7 +397,9 @@ def test_auth_that_came_along_denies_the_comparison(tmp_path: Path) -> None:
         for name, host in now.hosts.items()
     }
     said: list[str] = []
-    verify_members(replace(session(), ways=Ways(tell=said.append)), replace(now, hosts=denied), None, ())
+    verify_members(
+        replace(session(), ui=UserInterface(tell=said.append)), replace(now, hosts=denied), None, ()
+    )
     assert said == ["etcd's auth denies us what the members hold: it was not compared"]
 
 
@@ -473,7 +475,7 @@ def test_clients_that_compact_at_once(tmp_path: Path) -> None:
     gone = ended(stderr="Error: etcdserver: mvcc: required revision has been compacted", exit=1)
     hosts = [Canned(name, {"ask what it holds": gone}) for name in now.hosts]
     said: list[str] = []
-    verify_members(replace(session(*hosts), ways=Ways(tell=said.append)), now, None, ())
+    verify_members(replace(session(*hosts), ui=UserInterface(tell=said.append)), now, None, ())
     assert said == ["revision 1 is compacted by now: what the members hold was not compared"]
     for host in hosts:
         host.answers = {"ask what it holds": ended(stderr="context deadline exceeded", exit=1)}

@@ -17,7 +17,7 @@ from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import ended_by, read_note
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.plan.step import Plan, Step
-from etcdctl_remote.plan.steps.recover import TakeOut, Unreadable
+from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.plan.steps.restore import PrepareData, SwapData
 from etcdctl_remote.plan.steps.snapshot import Incomplete
 from tests.unit.operations.certificates.test_store import consent
@@ -38,7 +38,7 @@ class Damaged(Archive):
     """Where the tool is killed in a swap: the host is marked, and its data does not come."""
 
     def _do(self, step: Step) -> None:
-        if isinstance(step, TakeOut) and step.host in self.damaged:
+        if isinstance(step, SnapshotFromData) and step.host in self.damaged:
             raise Unreadable(f"{step.host}: its data is damaged")
         if type(step) in self.fails:
             raise self.fails[type(step)]
@@ -176,7 +176,7 @@ def test_killed_before_anything_was_swapped(tmp_path: Path, monkeypatch: pytest.
             PrepareData,
             Refused("n1: it cannot be restored there: /var/lib/etcd has 9 KiB free, 99 KiB are needed"),
         ),
-        (TakeOut, Incomplete("n3", "save all it holds", "etcdserver: user name not found", 0)),
+        (SnapshotFromData, Incomplete("n3", "save all it holds", "etcdserver: user name not found", 0)),
     ],
     ids=["no room", "no root of etcd's auth"],
 )

@@ -373,7 +373,7 @@ def test_what_ends_before_anything_was_changed_is_told_as_it_is(at: Found) -> No
 def test_taking_a_downgrade_back_restarts_nobody(at: Found, monkeypatch: pytest.MonkeyPatch) -> None:
     """So nobody is refused for links that a restart would cut."""
     asked: list[frozenset[str]] = []
-    monkeypatch.setattr(road, "refuse_cutting_off", lambda *given: asked.append(frozenset(given[-1])))
+    monkeypatch.setattr(road, "refuse_unreachable_peers", lambda *given: asked.append(frozenset(given[-1])))
     town = at("3.6.14")
     cut_off(town, "n1", lambda: upgrade(town), EnableDowngrade)
     upgrade(town, NEW)

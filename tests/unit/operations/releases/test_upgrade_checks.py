@@ -15,7 +15,7 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.releases.steps import snapshot
-from etcdctl_remote.operations.rollout.data_checks import refuse_divided
+from etcdctl_remote.operations.rollout.data_checks import refuse_list_mismatch
 from tests.unit.operations.certificates.test_store import consent
 from tests.unit.operations.releases.test_interrupted import cut_off
 from tests.unit.operations.releases.test_upgrade import NEWEST, Found, downgrade, upgrade, whole, world
@@ -131,9 +131,9 @@ def test_members_that_disagree_on_who_is_one_end_an_upgrade(at: Found) -> None:
     again = (replace(listed[0], learner=True), *listed[1:])
     odd = replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], members=again)})
     assert odd.members == listed, "what most say, whoever is asked first"
-    refuse_divided(town.cluster, now)
+    refuse_list_mismatch(town.cluster, now)
     with pytest.raises(Refused, match="do not agree on who is one") as caught:
-        refuse_divided(town.cluster, odd)
+        refuse_list_mismatch(town.cluster, odd)
     assert "`replace-node --name n1 --confirm demo`: it takes what the others hold" in caught.value.hint
     assert {name for name, why in caught.value.hosts.items() if "(learner)" in why} == {"n1"}
 

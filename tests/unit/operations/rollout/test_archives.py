@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Releas
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.rollout.apply import all_archives, archives
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 
 NEW = Version(3, 6, 99)
@@ -20,7 +20,7 @@ NOW = ClusterState({"n1": HostState("n1", arch="amd64")})
 
 def session(release: ReleaseSpec, told: list[str]) -> Session:
     cluster = ClusterSpec("demo", NEW, (NodeSpec("n1", "h1"),), Path("i.yaml"), release=release)
-    return Session(cluster, Fleet({}), None, Ways(told.append))
+    return Session(cluster, Fleet({}), None, UserInterface(told.append))
 
 
 def test_a_release_that_is_not_there_is_refused_in_a_dry_run(tmp_path: Path) -> None:

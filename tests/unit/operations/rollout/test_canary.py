@@ -16,7 +16,7 @@ from etcdctl_remote.errors import ConnectionLost, Failed
 from etcdctl_remote.observed.gateway import STATUS, Gateway, decoded
 from etcdctl_remote.operations.rollout import canary as operation
 from etcdctl_remote.operations.rollout.canary import EXPIRED, Canary, election_timeout, with_canary
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import LoadUnit, RestartEtcd
@@ -136,8 +136,8 @@ def session(tmp_path: Path) -> Callable[..., Session]:
 
     def make(heard: list[Event], *, canary: bool = True, settings: str = "") -> Session:
         hosts: dict[str, Any] = {f"n{number}": Name(f"n{number}") for number in (1, 2, 3)}
-        ways = Ways(listen=heard.append, canary=canary)
-        return Session(spec(tmp_path, settings=settings), Fleet(hosts), None, ways)
+        ui = UserInterface(listen=heard.append, canary=canary)
+        return Session(spec(tmp_path, settings=settings), Fleet(hosts), None, ui)
 
     return make
 
@@ -381,5 +381,5 @@ def test_a_member_is_seen_wherever_it_moves(monkeypatch: pytest.MonkeyPatch, tmp
 
     monkeypatch.setattr(Gateway, "to", to)
     cluster = spec(tmp_path)
-    operation.connect(Session(cluster, Fleet({"n1": Name("n1")}), None, Ways()), "n1")  # type: ignore[dict-item]
+    operation.connect(Session(cluster, Fleet({"n1": Name("n1")}), None, UserInterface()), "n1")  # type: ignore[dict-item]
     assert dialled == [("127.0.0.1", 2379)]

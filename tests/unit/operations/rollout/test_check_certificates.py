@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import PkiSpec
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.rollout.check_certificates import refuse_unfit
+from etcdctl_remote.operations.rollout.check_certificates import refuse_invalid_leaves
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
@@ -26,7 +26,7 @@ def misfits(town: Town, generation: Generation, now: ClusterState | None = None)
     """What is wrong with these certificates, by node; nothing if they are fine."""
     want = DesiredState(town.cluster, generation, {})
     try:
-        refuse_unfit(want, now or town.world.observe({}))
+        refuse_invalid_leaves(want, now or town.world.observe({}))
     except Refused as refused:
         return dict(refused.hosts)
     return {}
@@ -113,8 +113,8 @@ def test_all_that_is_wrong_is_said_at_once(found: Found) -> None:
     wrong = swapped(town.held, "n1", Kind.CLIENT, other.held.client("n1"))
     wrong = swapped(wrong, "n3", Kind.PEER, wrong.credential("n2", Kind.PEER))
     with pytest.raises(Refused, match="nothing was installed") as caught:
-        refuse_unfit(DesiredState(town.cluster, wrong, {}), town.world.observe({}))
+        refuse_invalid_leaves(DesiredState(town.cluster, wrong, {}), town.world.observe({}))
     assert set(caught.value.hosts) == {"n1", "n3"}
     with pytest.raises(Refused) as caught:
-        refuse_unfit(DesiredState(town.cluster, wrong, {}), town.world.observe({}), ("n1", "n2"))
+        refuse_invalid_leaves(DesiredState(town.cluster, wrong, {}), town.world.observe({}), ("n1", "n2"))
     assert set(caught.value.hosts) == {"n1"}

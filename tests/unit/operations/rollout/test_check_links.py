@@ -6,7 +6,7 @@ import pytest
 
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.observed.state import ClusterState, Endpoint, HostState, Member, UnitState
-from etcdctl_remote.operations.rollout.check_links import judge, refuse_cut_off
+from etcdctl_remote.operations.rollout.check_links import judge, refuse_partitioned
 from tests.unit.operations.here import Canned, session
 from tests.unit.preflight.wish import certificates
 
@@ -58,5 +58,5 @@ def test_nobody_is_asked_while_all_running_members_serve() -> None:
     """A deploy of a healthy cluster, or of one with a member down, costs no probe."""
     host = Canned("n1")
     for state in (cluster(), cluster(running(pid=0)), cluster(running("deactivating"))):
-        refuse_cut_off(session(host), certificates(), state)
+        refuse_partitioned(session(host), certificates(), state)
     assert host.asked == []

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from etcdctl_remote.observed.state import PathState
-from etcdctl_remote.operations.rollout.check_settings import refuse_unstartable, rehearsing
+from etcdctl_remote.operations.rollout.check_settings import refuse_unstartable, trial_starts
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from tests.unit.operations.here import Canned, session
 from tests.unit.operations.rotating import Town
@@ -31,7 +31,7 @@ def test_what_a_blank_host_is_yet_to_get(found: Callable[..., Town]) -> None:
     town = found()
     cluster = replace(town.cluster, service={"ReadOnlyPaths": ("/etc/etcd /srv/mistyped",)})
     want, now = DesiredState(cluster, town.session().prepare(), {}), town.world.observe({})
-    step = next(rehearsing(want, now, ["n1"]))
+    step = next(trial_starts(want, now, ["n1"]))
     assert "\nReadWritePaths=-/var/lib/etcd\n" in step.unit
     assert "\nReadOnlyPaths=-/etc/etcd /srv/mistyped\n" in step.unit
 
@@ -40,7 +40,7 @@ def test_a_new_disk_is_given_to_etcd_first(found: Callable[..., Town]) -> None:
     """Its root directory is root's: a trial before that would find nothing to write to, and refuse."""
     town = found()
     want, now = DesiredState(town.cluster, town.session().prepare(), {}), town.world.observe({})
-    assert "/var/lib/etcd/." in next(rehearsing(want, now, ["n1"])).writes
+    assert "/var/lib/etcd/." in next(trial_starts(want, now, ["n1"])).writes
     paths = {**now.hosts["n1"].paths, "/var/lib/etcd": PathState("directory", 0o755, "root", "root")}
     now = replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], paths=paths)})
-    assert next(rehearsing(want, now, ["n1"])).writes == ()
+    assert next(trial_starts(want, now, ["n1"])).writes == ()

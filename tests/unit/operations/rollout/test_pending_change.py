@@ -16,7 +16,7 @@ from etcdctl_remote.operations.members.remove import remove_node
 from etcdctl_remote.operations.members.replace import replace_node
 from etcdctl_remote.operations.rollout import lost_certificates, pending_change
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.session import Session, Ways
+from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.operations.status.members import members
 from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.pki.store import Store
@@ -55,7 +55,7 @@ def opened(want: DesiredState, world: Peopled) -> Worldly:
     """Open a session on the inventory as it is now, without a journal."""
     cluster = reader.load(want.cluster.source)
     fleet = Fleet({node.name: Deleting(node.name, world) for node in cluster.nodes})
-    return Worldly(cluster, fleet, None, Ways(), world=world)
+    return Worldly(cluster, fleet, None, UserInterface(), world=world)
 
 
 def remove(want: DesiredState, world: Peopled, name: str) -> Plan:

@@ -22,7 +22,7 @@ from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
-from etcdctl_remote.plan.steps.trial_start import RehearseStart
+from etcdctl_remote.plan.steps.trial_start import TrialStart
 from tests.unit.operations.world import MARKER, Crash, Machine, World, run
 
 INVENTORY = """
@@ -88,7 +88,7 @@ def test_only_a_customised_unit_is_linted_and_tried(
     now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], dropins_hash=dropins)})
     steps = plan(want, now).stages[0].steps
     assert [step.host for step in steps if isinstance(step, InstallUnit) and step.lint] == tried
-    assert [step.host for step in steps if isinstance(step, RehearseStart)] == tried
+    assert [step.host for step in steps if isinstance(step, TrialStart)] == tried
 
 
 def test_after_a_first_deploy_no_unit_can_start_a_cluster(tmp_path: Path) -> None:

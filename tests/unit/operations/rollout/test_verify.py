@@ -37,7 +37,7 @@ def test_what_is_left_takes_no_risk_of_its_own(found: Callable[..., Town], agree
         for node in town.cluster.nodes
     )
     cluster = replace(town.cluster, nodes=nodes)
-    later = Changing(cluster, before.fleet, None, before.ways, world=town.world)
+    later = Changing(cluster, before.fleet, None, before.ui, world=town.world)
     want = DesiredState(cluster, later.prepare(), {})
     if agreed:
         converge(want, later, agreed)

@@ -12,7 +12,7 @@ from etcdctl_remote.backups.manifest import Content, Manifest
 from etcdctl_remote.backups.provenance import signed
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.upkeep import revision_times
-from etcdctl_remote.operations.upkeep.compact import Wanted, compact
+from etcdctl_remote.operations.upkeep.compact import CompactRequest, compact
 from etcdctl_remote.operations.upkeep.revision_times import Mark
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.journal import beside
@@ -30,7 +30,7 @@ def grown(town: Town) -> Stored:
     return stored(town, **{name: Database(50, 10, 40) for name in town.world.machines})
 
 
-def run(town: Town, wanted: Wanted, *, owner: str = "", confirm: str = "") -> Plan:
+def run(town: Town, wanted: CompactRequest, *, owner: str = "", confirm: str = "") -> Plan:
     return compact(session(town, owner), consent(town.shown, confirm=confirm), wanted)
 
 
@@ -38,12 +38,12 @@ def test_to_a_revision(found: Found) -> None:
     """Every member has removed it by then; a second run does nothing; keys and files stay as they are."""
     town = found()
     world = grown(town)
-    todo = run(town, Wanted(900))
+    todo = run(town, CompactRequest(900))
     assert [step.host for stage in todo.stages for step in stage.steps] == ["n1", "n2", "n3"]
     assert world.compacted == 900
     assert [(each.file, each.keys, each.history) for each in world.databases.values()] == [(50, 10, 0)] * 3
-    assert run(town, Wanted(900)).notes == ("the history before revision 900 is gone already",)
-    assert not run(town, Wanted(1))
+    assert run(town, CompactRequest(900)).notes == ("the history before revision 900 is gone already",)
+    assert not run(town, CompactRequest(1))
 
 
 def test_not_beyond_where_the_cluster_is(found: Found) -> None:
@@ -51,7 +51,7 @@ def test_not_beyond_where_the_cluster_is(found: Found) -> None:
     town = found()
     world = grown(town)
     with pytest.raises(UsageError, match=f"the cluster is at {REVISION} only"):
-        run(town, Wanted(REVISION + 1))
+        run(town, CompactRequest(REVISION + 1))
     assert world.compacted == 0
 
 
@@ -60,9 +60,9 @@ def test_whose_owner_compacts_is_asked_for(found: Found) -> None:
     town = found()
     world = grown(town)
     with pytest.raises(UsageError, match="nobody to ask"):
-        run(town, Wanted(900), owner="850")
+        run(town, CompactRequest(900), owner="850")
     assert world.compacted == 0
-    notes = run(town, Wanted(900), owner="850", confirm="demo").notes
+    notes = run(town, CompactRequest(900), owner="850", confirm="demo").notes
     assert "a kube-apiserver uses this cluster (compact_rev_key is there)" in notes[0]
     assert world.compacted == 900
 
@@ -73,9 +73,9 @@ def test_a_kube_apiserver_that_has_not_compacted_yet_is_seen(found: Found) -> No
     world = grown(town)
     young = session(town, registry=True)
     with pytest.raises(UsageError, match="nobody to ask"):
-        compact(young, consent(town.shown), Wanted(900))
+        compact(young, consent(town.shown), CompactRequest(900))
     assert world.compacted == 0
-    notes = compact(young, consent(town.shown, confirm="demo"), Wanted(900)).notes
+    notes = compact(young, consent(town.shown, confirm="demo"), CompactRequest(900)).notes
     assert "a kube-apiserver uses this cluster (/registry/ is there)" in notes[0]
 
 
@@ -84,7 +84,7 @@ def test_an_age_has_to_have_been_seen(found: Found) -> None:
     town = found()
     world = grown(town)
     with pytest.raises(Refused, match="nobody noted which revision was current 1d ago") as caught:
-        run(town, Wanted(older_than=DAY))
+        run(town, CompactRequest(older_than=DAY))
     assert "backups note it, too" in caught.value.hint
     journal = beside(town.cluster.source)
     lines = [json.loads(line) for line in journal.read_text().splitlines()]
@@ -92,7 +92,7 @@ def test_an_age_has_to_have_been_seen(found: Found) -> None:
     journal.write_text(
         "".join(f"{json.dumps({**line, 'at': yesterday, 'revision': 700})}\n" for line in lines)
     )
-    todo = run(town, Wanted(older_than=DAY))
+    todo = run(town, CompactRequest(older_than=DAY))
     assert todo.title.startswith("compact demo to revision 700, current on ")
     assert world.compacted == 700
 
@@ -101,13 +101,13 @@ def test_an_age_by_a_wrong_clock(found: Found, monkeypatch: pytest.MonkeyPatch) 
     """Years ahead all is old enough: refused. To a revision it goes, and notes no time for later runs."""
     town = found()
     world = grown(town)
-    run(town, Wanted(1))
+    run(town, CompactRequest(1))
     noted = beside(town.cluster.source).read_text().count('"event": "revision"')
     told(town, monkeypatch, *(-9e7,) * 3)
     with pytest.raises(Refused, match="by it is told what is old enough; nothing was discarded"):
-        run(town, Wanted(older_than=DAY))
+        run(town, CompactRequest(older_than=DAY))
     assert world.compacted == 0
-    run(town, Wanted(900))
+    run(town, CompactRequest(900))
     assert world.compacted == 900
     assert beside(town.cluster.source).read_text().count('"event": "revision"') == noted
 

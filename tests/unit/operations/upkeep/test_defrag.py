@@ -8,8 +8,8 @@ import pytest
 
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import Data
-from etcdctl_remote.operations.upkeep.defrag import Worth, defrag
-from etcdctl_remote.operations.upkeep.defrag_steps import Known, sight
+from etcdctl_remote.operations.upkeep.defrag import Thresholds, defrag
+from etcdctl_remote.operations.upkeep.defrag_steps import DefragLimits, observe_databases
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.upkeep import Defragment, RemoveCopies
 from tests.unit.operations.certificates.test_store import consent
@@ -25,7 +25,7 @@ def ragged(**more: int) -> Database:
 
 def run(town: Town, *nodes: str, budget: float = 10, confirm: str = "", dry_run: bool = False) -> Plan:
     agreed = consent(town.shown, confirm=confirm, dry_run=dry_run)
-    return defrag(session(town), agreed, Worth(), budget, nodes)
+    return defrag(session(town), agreed, Thresholds(), budget, nodes)
 
 
 def turns(todo: Plan) -> list[str]:
@@ -84,10 +84,10 @@ def test_data_that_was_removed_under_a_member(found: Found) -> None:
     now = world.observe()
     now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], data=Data.ABSENT)})
     with pytest.raises(Refused, match="the data of n2 was removed while etcd runs") as caught:
-        sight(opened, now, ["n1", "n2"], Known(()))
+        observe_databases(opened, now, ["n1", "n2"], DefragLimits(()))
     assert "/var/lib/etcd is absent: it will not come back after a restart" in caught.value.hosts["n2"]
     assert "`replace-node --name n2`" in caught.value.hint
-    assert list(sight(opened, now, ["n1"], Known(())).beside) == ["n1"]
+    assert list(observe_databases(opened, now, ["n1"], DefragLimits(())).beside) == ["n1"]
 
 
 def test_above_the_budget_nobody_is_touched(found: Found) -> None:

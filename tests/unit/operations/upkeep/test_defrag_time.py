@@ -6,7 +6,15 @@ import json
 
 import pytest
 
-from etcdctl_remote.operations.upkeep.defrag_time import ENOUGH, MARGIN, SLOWEST, START, Took, estimate, seen
+from etcdctl_remote.operations.upkeep.defrag_time import (
+    ENOUGH,
+    MARGIN,
+    SLOWEST,
+    START,
+    Measurement,
+    estimate,
+    seen,
+)
 from etcdctl_remote.plan.entries import entries
 
 MEASURED = (
@@ -31,10 +39,10 @@ def test_without_a_measure_it_is_careful(who: str, used: float, took: float) -> 
 def test_the_last_one_of_the_same_node_says_more() -> None:
     """Else the slowest of the others; what copied next to nothing says nothing of the speed."""
     known = (
-        Took("n1", ENOUGH * 10, 100.0),
-        Took("n1", ENOUGH * 10, 2.0),
-        Took("n2", ENOUGH * 10, 4.0),
-        Took("n1", 1000, 5.0),
+        Measurement("n1", ENOUGH * 10, 100.0),
+        Measurement("n1", ENOUGH * 10, 2.0),
+        Measurement("n2", ENOUGH * 10, 4.0),
+        Measurement("n1", 1000, 5.0),
     )
     assert estimate("n1", ENOUGH * 20, known).seconds == pytest.approx(START + MARGIN * 4)
     assert estimate("n2", ENOUGH * 20, known).seconds == pytest.approx(START + MARGIN * 8)
@@ -52,4 +60,4 @@ def test_it_is_read_from_the_journal() -> None:
         ),
         '{"run": "a", "event": "defragm',
     ]
-    assert seen(entries(lines)) == (Took("n2", 4, 1.5),)
+    assert seen(entries(lines)) == (Measurement("n2", 4, 1.5),)

@@ -8,9 +8,9 @@ import pytest
 
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.operations.status.alarms import alarms
-from etcdctl_remote.operations.upkeep.defrag_steps import Known, Sight
+from etcdctl_remote.operations.upkeep.defrag_steps import DefragLimits, DefragState
 from etcdctl_remote.operations.upkeep.resolve_alarms import judged, plan, refuse_short, resolve
-from etcdctl_remote.plan.board import board
+from etcdctl_remote.plan.quorum_view import quorum_view
 from etcdctl_remote.plan.step import Plan
 from tests.unit.operations.certificates.test_store import consent
 from tests.unit.operations.databases import Database, Stored, session, stored
@@ -142,7 +142,7 @@ def test_nobodys_alarm_is_given_to_who_differs(found: Found) -> None:
     )
     assert world.alarms == [(0, "CORRUPT"), (world.id("n3"), "CORRUPT")]
     assert world.done == [("n1", "raise the alarm CORRUPT for n3, whose data differs")]
-    assert board(world.observe({})).untold == ""
+    assert quorum_view(world.observe({})).untold == ""
 
 
 def test_a_leader_whose_data_differs_goes_first(found: Found) -> None:
@@ -205,7 +205,7 @@ def test_one_that_is_away_keeps_the_others_from_shrinking(found: Found) -> None:
     assert caught.value.hint == "`start`; then `alarms.resolve`"
     now = world.observe({})
     gone = replace(now, hosts={n: h for n, h in now.hosts.items() if n != "n3"}, unreachable={"n3": "late"})
-    at = Sight(gone, {}, Known(()))
+    at = DefragState(gone, {}, DefragLimits(()))
     with pytest.raises(Refused, match="n3 does not answer") as caught:
         refuse_short(town.cluster, gone, plan(town.cluster, at, judged(town.cluster, gone)))
     assert caught.value.hint.endswith("`remove-node --name n3`; then `alarms.resolve`")

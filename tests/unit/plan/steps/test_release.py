@@ -22,7 +22,7 @@ from etcdctl_remote.plan.steps.release import (
     EnableDowngrade,
     SaveSnapshot,
 )
-from etcdctl_remote.plan.steps.snapshot import Trailed, said
+from etcdctl_remote.plan.steps.snapshot import TrailerCheck, said
 from etcdctl_remote.remote.host import Command
 from tests.shells import runs
 from tests.unit.operations.here import Canned, Local
@@ -200,7 +200,7 @@ def test_a_folder_that_takes_nothing_is_named(tmp_path: Path) -> None:
 
 
 def test_trailer() -> None:
-    assert not Trailed().sound
+    assert not TrailerCheck().sound
 
 
 def test_v2_data_is_refused() -> None:

@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.backups.drill import there
+from etcdctl_remote.backups.drill import drill_on_node
 from etcdctl_remote.errors import CommandFailed, Failed, Refused
 from etcdctl_remote.plan.steps.restore import Places, PrepareData, PutBack, SwapData
 from etcdctl_remote.remote.host import Command
@@ -357,7 +357,7 @@ def test_a_large_snapshot_over_a_slow_line(tmp_path: Path) -> None:
 def drill_there(host: Any, snapshot: Path) -> None:
     """Send it for a drill; the answer does not matter."""
     with suppress(Failed):
-        there(host, "/opt/etcd", "/etc/etcd/pki", snapshot)
+        drill_on_node(host, "/opt/etcd", "/etc/etcd/pki", snapshot)
 
 
 def test_under_an_etcd_nothing_moves(make: Make) -> None:

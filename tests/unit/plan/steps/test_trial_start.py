@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.plan.steps.trial_start import CLIENTS, MEMBERS, OTHERS, RehearseStart
+from etcdctl_remote.plan.steps.trial_start import CLIENTS, MEMBERS, OTHERS, TrialStart
 from tests.unit.operations.here import Canned, said
 
-STEP = RehearseStart("n1", "3.7.1", "etcd", "[Service]\n", "/opt/etcd/v3.7.1", "n1", "10.0.0.1", ("--x=1",))
+STEP = TrialStart("n1", "3.7.1", "etcd", "[Service]\n", "/opt/etcd/v3.7.1", "n1", "10.0.0.1", ("--x=1",))
 REFUSED = '{"level":"warn","msg":"rejected connection","error":"tls: no cipher suite supported by both"}\n'
 
 

@@ -15,11 +15,11 @@ from etcdctl_remote.errors import CommandFailed, Failed, Refused
 from etcdctl_remote.observed import database_copies
 from etcdctl_remote.plan.steps.upkeep import (
     LOG,
-    AccuseMember,
     Compact,
     Defragment,
     DisarmAlarms,
     ProveWrites,
+    RaiseCorruptAlarm,
     RemoveCopies,
 )
 from tests.shells import runs
@@ -119,9 +119,9 @@ def test_a_defragmentation_looks_for_room_first(tmp_path: Path, etcdctl: Program
 def test_how_much_room_is_enough() -> None:
     """For the copy and the next piece of the log; what goes first counts as free."""
     step = Defragment("n1", (), "/data", 900, 500, 1.0)
-    step.refuse_full(database_copies.Beside(LOG + 100, 400))
+    step.refuse_full(database_copies.DatabaseCopies(LOG + 100, 400))
     with pytest.raises(Refused):
-        step.refuse_full(database_copies.Beside(LOG + 99, 400))
+        step.refuse_full(database_copies.DatabaseCopies(LOG + 99, 400))
 
 
 GONE = "echo 'Error: etcdserver: mvcc: required revision has been compacted' >&2; exit 1"
@@ -207,10 +207,10 @@ class Member:
 def test_a_member_is_accused() -> None:
     """By its id; where the member that is asked lets nobody speak so, there is a way by hand."""
     member: Any = Member()
-    run(AccuseMember("n1", "n3", 7, lambda: member))
+    run(RaiseCorruptAlarm("n1", "n3", 7, lambda: member))
     body = {"action": "ACTIVATE", "memberID": "7", "alarm": "CORRUPT"}
     assert (member.asked, member.closed) == ([("/v3/maintenance/alarm", body)], True)
     mute: Any = Member("the JSON gateway is off there")
     with pytest.raises(Failed, match="the JSON gateway is off there") as caught:
-        run(AccuseMember("n1", "n3", 7, lambda: mute))
+        run(RaiseCorruptAlarm("n1", "n3", 7, lambda: mute))
     assert "on n3 `sudo systemctl disable --now etcd`" in caught.value.hint

@@ -7,7 +7,7 @@ import pty
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdctl_remote.console.passing import passing
+from etcdctl_remote.console.passthrough import passthrough
 
 HOSTILE = b"a\x1b]0;title\x07b\x1b[2Jc\r\n \xc3\xa4\xff \x9b31m\n"
 
@@ -15,7 +15,7 @@ HOSTILE = b"a\x1b]0;title\x07b\x1b[2Jc\r\n \xc3\xa4\xff \x9b31m\n"
 def test_a_pipe_gets_every_byte() -> None:
     """A value may be anything, and a file has to hold it."""
     stream = io.TextIOWrapper(written := io.BytesIO())
-    passing(stream)(HOSTILE)
+    passthrough(stream)(HOSTILE)
     assert written.getvalue() == HOSTILE
 
 
@@ -25,7 +25,7 @@ def on_a_terminal(*pieces: bytes) -> bytes:
     os.set_blocking(master, False)
     seen = b""
     with os.fdopen(slave, "w", encoding="utf-8") as stream, os.fdopen(master, "rb", buffering=0) as screen:
-        write = passing(stream)
+        write = passthrough(stream)
         for piece in pieces:
             write(piece)
         while said := screen.read(65536):

@@ -7,11 +7,11 @@ from collections.abc import Callable
 from typing import TextIO
 
 from ..errors import Failed
-from ..outlet import abandon, told
+from ..std_streams import abandon, describe
 from .clean import clean
 
 
-def passing(stream: TextIO) -> Callable[[bytes], None]:
+def passthrough(stream: TextIO) -> Callable[[bytes], None]:
     """Return what writes a piece at once.
 
     Whoever has the node, or may write a key, could else retitle a terminal, hide lines on it, or type into it.
@@ -28,6 +28,6 @@ def passing(stream: TextIO) -> Callable[[bytes], None]:
             raise
         except OSError as error:
             abandon(stream)
-            raise Failed(told(error)) from error
+            raise Failed(describe(error)) from error
 
     return write

@@ -17,7 +17,7 @@ JUST_BOOTED = 15.0
 
 
 @dataclass(frozen=True)
-class Standing:
+class MemberView:
     """One listed member, as far as the gate cares."""
 
     name: str
@@ -60,10 +60,10 @@ class Standing:
 
 
 @dataclass(frozen=True)
-class Board:
+class QuorumView:
     """The cluster, as far as the gate cares."""
 
-    members: tuple[Standing, ...]
+    members: tuple[MemberView, ...]
     nodes: tuple[str, ...] = ()
     """The nodes of the inventory that were observed."""
     untold: str = ""
@@ -72,18 +72,18 @@ class Board:
     """Nodes that run and do not tell whether they have a quorum behind them."""
 
     @cached_property
-    def voters(self) -> tuple[Standing, ...]:
+    def voters(self) -> tuple[MemberView, ...]:
         return tuple(member for member in self.members if member.voter)
 
-    def find(self, target: str) -> Standing | None:
+    def find(self, target: str) -> MemberView | None:
         return next((member for member in self.members if member.name == target), None)
 
 
-def board(now: ClusterState) -> Board:
+def quorum_view(now: ClusterState) -> QuorumView:
     """Make of an observation what the gate judges."""
     nodes = owners(now)
     members = tuple(_standing(member, nodes.get(member.id), now) for member in now.members)
-    return Board(members, tuple(now.hosts), _untold(now), now.uncertain)
+    return QuorumView(members, tuple(now.hosts), _untold(now), now.uncertain)
 
 
 def owners(now: ClusterState) -> dict[int, str]:
@@ -134,9 +134,9 @@ def _blank(member: Member, now: ClusterState) -> bool:
     return host is not None and host.member_id is None and host.marker is None
 
 
-def _standing(member: Member, node: str | None, now: ClusterState) -> Standing:
+def _standing(member: Member, node: str | None, now: ClusterState) -> MemberView:
     host = now.hosts.get(node) if node else None
-    seen = Standing(
+    seen = MemberView(
         node or _called(member, now),
         voter=not member.learner,
         started=member.started,

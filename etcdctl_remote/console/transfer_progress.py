@@ -14,7 +14,7 @@ HERE = "laptop"
 
 
 @contextmanager
-def arriving(output: Output, what: str) -> Iterator[Callable[[int], None]]:
+def transfer_progress(output: Output, what: str) -> Iterator[Callable[[int], None]]:
     """Yield what is to be called with the number of bytes after each piece; only a person at a terminal sees it."""
     if not output.terminal:
         yield lambda count: None

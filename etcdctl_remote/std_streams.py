@@ -13,7 +13,7 @@ READER_GONE = 141
 """The exit code of a program that SIGPIPE ends: `status | head -1` is no failure to speak of."""
 
 
-def told(error: OSError) -> str:
+def describe(error: OSError) -> str:
     """Say why nothing more can be written."""
     return f"standard output cannot be written to: {error.strerror or error}"
 
@@ -24,7 +24,7 @@ def abandon(stream: TextIO) -> None:
         os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
 
 
-def present() -> None:
+def ensure_streams() -> None:
     """Give a run that was started without standard input, output or error (`>&-`) one that goes nowhere."""
     if sys.stdin is None:
         sys.stdin = open(os.devnull, encoding="utf-8")  # noqa: SIM115, PTH123 (to the end)
@@ -34,9 +34,9 @@ def present() -> None:
 
 
 @contextmanager
-def minded() -> Iterator[None]:
+def handle_write_errors() -> Iterator[None]:
     """End in one line, or in none, whatever was being written: Invoke's own help and lists, too."""
-    present()
+    ensure_streams()
     try:
         try:
             yield
@@ -88,5 +88,5 @@ def _end(error: OSError) -> int:
     abandon(sys.stdout)
     if isinstance(error, BrokenPipeError):
         return READER_GONE
-    note(f"error: {told(error)}")
+    note(f"error: {describe(error)}")
     return 1

@@ -11,41 +11,43 @@ from itertools import combinations
 from math import comb
 
 from ..observed.state import ClusterState, quorum
-from .board import Standing, board
 from .may import together
+from .quorum_view import MemberView, quorum_view
 
 TRIALS = 10_000
 """Losses of one size that are tried, one by one: all of up to fifteen voters. Of more it may say less than is borne."""
 
 
 @dataclass(frozen=True)
-class Cut:
+class BrokenLink:
     """Two members that serve, and have no link."""
 
     one: str
     other: str
 
 
-def cuts(now: ClusterState) -> tuple[Cut, ...]:
+def broken_links(now: ClusterState) -> tuple[BrokenLink, ...]:
     """Name the pairs of voters that serve and have no link, in one direction at least."""
-    live = [voter for voter in board(now).voters if voter.live]
+    live = [voter for voter in quorum_view(now).voters if voter.live]
     return tuple(
-        Cut(*sorted((one.name, other.name))) for one, other in combinations(live, 2) if _apart(one, other)
+        BrokenLink(*sorted((one.name, other.name)))
+        for one, other in combinations(live, 2)
+        if _apart(one, other)
     )
 
 
-def _apart(one: Standing, other: Standing) -> bool:
+def _apart(one: MemberView, other: MemberView) -> bool:
     return other.name in one.cut or one.name in other.cut
 
 
-def bears(now: ClusterState) -> int | None:
+def tolerates(now: ClusterState) -> int | None:
     """Say how many more voters may be lost before writes stop; -1 if they have, None if nobody may tell."""
     spare = now.tolerates
     if spare is None or not now.has_quorum:
         return spare
-    if spare <= 0 or not cuts(now):
+    if spare <= 0 or not broken_links(now):
         return max(spare, 0)  # a member that answers nobody but its peers may be what makes the quorum
-    voters = board(now).voters
+    voters = quorum_view(now).voters
     live, need = [voter for voter in voters if voter.live], quorum(len(voters))
     for lost in range(1, spare + 1):
         if comb(len(live), lost) > TRIALS or any(len(together(left)) < need for left in _left(live, lost)):
@@ -53,15 +55,15 @@ def bears(now: ClusterState) -> int | None:
     return spare
 
 
-def _left(live: list[Standing], lost: int) -> Iterator[tuple[Standing, ...]]:
+def _left(live: list[MemberView], lost: int) -> Iterator[tuple[MemberView, ...]]:
     return combinations(live, len(live) - lost)
 
 
-def told(now: ClusterState) -> str:
+def describe(now: ClusterState) -> str:
     """Say who has no link to whom, and what that costs; empty where all are linked."""
-    pairs = ", ".join(f"{cut.one} and {cut.other}" for cut in cuts(now))
+    pairs = ", ".join(f"{cut.one} and {cut.other}" for cut in broken_links(now))
     if not pairs:
         return ""
-    spare, seen = bears(now), now.tolerates
+    spare, seen = tolerates(now), now.tolerates
     costs = "" if spare == seen else f", so the cluster bears the loss of {spare} more, not of {seen}"
     return f"{pairs} serve, and do not reach each other on the peer port{costs}"

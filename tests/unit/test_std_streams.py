@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.outlet import present
+from etcdctl_remote.std_streams import ensure_streams
 from tests.unit.program import CHECKOUT, PROGRAM, ROOT, environment
 
 OWN = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.11}\n"
@@ -47,7 +47,7 @@ def test_closed_outputs(tmp_path: Path) -> None:
 def test_closed_input(monkeypatch: pytest.MonkeyPatch) -> None:
     """`<&-`, as some schedulers start a run: there is nobody to ask, and that is no bug."""
     monkeypatch.setattr(sys, "stdin", None)
-    present()
+    ensure_streams()
     assert (sys.stdin.isatty(), sys.stdin.read()) == (False, "")
 
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.observed.state import Served, Wire
-from etcdctl_remote.plan import bearing
+from etcdctl_remote.plan import fault_tolerance
 from tests.unit.plan.clusters import Voter, observed
 
 
@@ -25,7 +25,7 @@ def test_who_reads_has_a_quorum():
     now = observed([Voter()] * 3)
     silent = {name: replace(now.hosts[name], endpoint=None, members=None) for name in ("n2", "n3")}
     now = replace(now, hosts={**now.hosts, **silent})
-    assert (now.has_quorum, bearing.bears(now)) == (True, 0)
+    assert (now.has_quorum, fault_tolerance.tolerates(now)) == (True, 0)
 
 
 @pytest.mark.parametrize(
@@ -49,8 +49,8 @@ def test_who_reads_has_a_quorum():
 )
 def test_what_is_borne(now, bears, told):
     """The worst loss counts: of the one that holds the others together."""
-    assert bearing.bears(now) == bears
-    line = bearing.told(now)
-    assert bool(line) == bool(bearing.cuts(now))
+    assert fault_tolerance.tolerates(now) == bears
+    line = fault_tolerance.describe(now)
+    assert bool(line) == bool(fault_tolerance.broken_links(now))
     assert told in line
     assert (f"bears the loss of {bears} more, not of {now.tolerates}" in line) == (bears != now.tolerates)
