@@ -22,6 +22,10 @@ if TYPE_CHECKING:
 
 ASSERTS = 252
 """The last release of systemd that was seen to heed `Assert…` when it starts a service again by itself; 257 does not."""
+FOUNDING = "--initial-cluster-state=${ETCDCTL_REMOTE_STATE}"
+"""In the unit of a founding member: systemd makes it `new` until the host has its marker, and `existing` from then on."""
+FIRST_START = "/run/etcdctl-remote.first-start"
+"""The file by which such a unit tells itself that it is `new`."""
 
 
 def templates() -> Path:
@@ -36,6 +40,9 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
     paths = cluster.paths
     extra = cluster.service
     own = ("ReadWritePaths", "UnsetEnvironment", "Environment")
+    words = {name: systemd(f"--{name}={value}") for name, value in sorted(flags.items())}
+    if founding := flags["initial-cluster-state"] == "new":
+        words["initial-cluster-state"] = FOUNDING
     return _render(
         "etcd.service.j2",
         name=flags["name"],
@@ -48,7 +55,9 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
         environment=(*environment(cluster.version, platform.arch), *extra.get("Environment", ())),
         unset=(*service.UNSET, *extra.get("UnsetEnvironment", ())),
         bin=paths.bin,
-        flags=tuple(sorted(flags.items())),
+        arguments=tuple(words.values()),
+        founding=founding,
+        first_start=FIRST_START,
         forgets=platform.systemd > ASSERTS,
         service=tuple(sorted((key, lines) for key, lines in extra.items() if key not in own)),
     )
@@ -118,16 +127,14 @@ def _distinct(*paths: str | None) -> tuple[str, ...]:
 def _environment() -> jinja2.Environment:
     import jinja2
 
-    environment = jinja2.Environment(
+    return jinja2.Environment(
         loader=jinja2.FileSystemLoader(templates()),
         undefined=jinja2.StrictUndefined,
-        autoescape=False,  # no HTML here; systemd has its own filter
+        autoescape=False,  # no HTML here; `systemd` escapes the arguments
         trim_blocks=True,
         lstrip_blocks=True,
         keep_trailing_newline=True,
     )
-    environment.filters["systemd"] = systemd
-    return environment
 
 
 @lru_cache(maxsize=1024)

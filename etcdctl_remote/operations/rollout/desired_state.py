@@ -7,8 +7,9 @@ from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from ...acquire import Archive
-from ...desired.host.hostspec import BOOTSTRAP_ONLY, Membership, host_spec
+from ...desired.host.hostspec import BOOTSTRAP_ONLY, UNIT_PATH, Membership, host_spec
 from ...desired.host.identity import Marker, cluster_id, member_id
+from ...desired.host.render import FOUNDING
 from ...desired.host.spec import HostSpec, Platform
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...observed.state import HostState, PathState, UnitState
@@ -30,7 +31,8 @@ class DesiredState:
 
     def spec(self, node: NodeSpec, now: HostState, *, formed: bool) -> HostSpec:
         """Say what the host should look like: before its member's first start, or from then on."""
-        membership = self.membership(node, "existing" if formed else "new")
+        new = not formed or self._founded(now)
+        membership = self.membership(node, "new" if new else "existing")
         return self.spec_as(node, now, replace(membership, identity=self._marker(node, now)))
 
     def membership(self, node: NodeSpec, state: Literal["new", "existing"] = "existing") -> Membership:
@@ -40,6 +42,12 @@ class DesiredState:
     def spec_as(self, node: NodeSpec, now: HostState, membership: Membership) -> HostSpec:
         """Say what the host should look like with this membership."""
         return host_spec(self.cluster, node, membership, Platform(now.arch, now.systemd, now.dropins_hash))
+
+    def _founded(self, now: HostState) -> bool:
+        """Whether the host keeps the unit of its first start: with the marker, that says `existing` by itself."""
+        unit, marker = now.paths.get(UNIT_PATH), now.paths.get(f"{self.cluster.paths.config}/member")
+        marked = marker is not None and marker.target == "identity"
+        return marked and unit is not None and FOUNDING in (unit.text or "").split()
 
     def _marker(self, node: NodeSpec, now: HostState) -> bytes:
         """Remember the ids the member reports; before it runs, those bootstrap will give it."""

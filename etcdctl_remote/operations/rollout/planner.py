@@ -9,7 +9,6 @@ what is done about them:
   forgotten its votes and what it acknowledged; it must be replaced.
 - A first start that was cut off (no record in the log, no marker): moved aside, never deleted,
   and started again.
-- A unit that says `new` can start an empty cluster: it says so only until the first start is over.
 - An empty host beside a cluster that has already elected a leader is never "new" unless
   the cluster itself still waits for its first start.
 """
@@ -20,7 +19,6 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from ...desired.host.hostspec import UNIT_PATH
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import NodeSpec, PkiSpec
 from ...observed.advice import under_way
@@ -33,7 +31,7 @@ from ...plan.permit import over
 from ...plan.reconcile import files
 from ...plan.step import Gate, Plan, Stage, Step
 from ...plan.steps.membership import MoveMember
-from ...plan.steps.node import CreateUser, InstallRelease, InstallUnit, RestartEtcd, StartEtcd, WriteFiles
+from ...plan.steps.node import CreateUser, InstallRelease, RestartEtcd, StartEtcd, WriteFiles
 from . import membership, switch_certificates
 from .check_settings import installed
 from .desired_state import DesiredState, as_paths, stale
@@ -89,7 +87,6 @@ def bootstrap(want: DesiredState, now: ClusterState) -> Plan:
             until=gates.all_serve(names),
             deadline=START_DEADLINE,
         ),
-        Stage("Record the membership on all hosts", _recorded(want, want.cluster.nodes, now)),
     )
     return Plan(_title(want), tuple(stage for stage in stages if stage.steps), want.cluster.warnings)
 
@@ -135,8 +132,6 @@ def rolling(want: DesiredState, now: ClusterState) -> Plan:
         for name, steps in turning.items()
         if steps
     ]
-    started = gates.all_serve([node.name for node in waiting])
-    stages.append(Stage("Record the membership", _recorded(want, waiting, now), gate=started))
     said = notes(want, [specs[node.name] for node in restart], now)
     todo = Plan(_title(want), tuple(stage for stage in stages if stage.steps), said)
     return with_silent(todo, now)
@@ -215,22 +210,6 @@ def installing(want: DesiredState, spec: HostSpec, host: HostState) -> list[Step
 def _untried(want: DesiredState, spec: HostSpec) -> bool:
     """Whether a first start needs a trial: our own defaults are known to work, and no member is at stake."""
     return not spec.stock or want.cluster.pki != PkiSpec()
-
-
-def _recorded(want: DesiredState, nodes: Iterable[NodeSpec], now: ClusterState) -> tuple[Step, ...]:
-    """Change `new` to `existing` in the units of members that have had their first start.
-
-    The marker guards only the inventory's data directory. With `new`, members that are sent to an empty
-    one would start an empty cluster there. One word changes, so the unit needs no second lint.
-    """
-    specs = [want.spec(node, now.hosts[node.name], formed=True) for node in nodes]
-    diff = f"{UNIT_PATH}: --initial-cluster-state=new → existing"
-    return tuple(
-        InstallUnit(spec.node, file, diff, lint=False)
-        for spec in specs
-        for file in spec.files
-        if file.path == UNIT_PATH
-    )
 
 
 def _start(spec: HostSpec, host: HostState) -> list[Step]:

@@ -123,7 +123,7 @@ class InstallUnit:
     unit: FileSpec
     diff: str = ""
     lint: bool = True
-    """False for a unit that has only our defaults, or whose lines were linted in this run."""
+    """False for a unit that has only our defaults."""
 
     def __str__(self) -> str:
         return f"write {self.unit.path}"

@@ -15,21 +15,21 @@ from tests.cluster import drive
 pytestmark = pytest.mark.cluster
 
 COUNTED = (sys.executable, "-m", "tests.cluster.counted")
-COMMANDS = 17
-"""Lock 1, note of a restore 1, preflight 4, whether keys may be sent 3, user 1, release 2, files 1, unit 2, start 2."""
+COMMANDS = 16
+"""Lock 1, note of a restore 1, preflight 4, whether keys may be sent 3, user 1, release 2, files 1, unit 1, start 2."""
 OBSERVATIONS = 4
 """For the plan, for the gate of the start, until all serve, and to verify."""
 
 
-def test_a_first_deploy_does_no_more_than_it_must(lab3: Lab, tmp_path: Path) -> None:
-    """With a default inventory: no trial start; the unit is written as `new`, then as `existing`."""
+def test_a_first_deploy_does_nothing_twice(lab3: Lab, tmp_path: Path) -> None:
+    """With a default inventory: one write of the unit, one reload, no trial start."""
     result, first = tmp_path / "counted.json", lab3.nodes[0]
     since = execute(first, "date +@%s.%6N").strip()
     drive.must(lab3, str(result), first.name, "deploy", "-y", program=COUNTED)
     found = json.loads(result.read_text("utf-8"))
     assert len(found["commands"]) == COMMANDS, found["commands"]
-    assert found["commands"].count("write /etc/systemd/system/etcd.service") == 2
+    assert found["commands"].count("write /etc/systemd/system/etcd.service") == 1
     assert found["observations"] == OBSERVATIONS
     said = execute(first, 'journalctl -q -o cat --no-pager _PID=1 --since "$1"', since).splitlines()
-    assert said.count("Reloading.") == 2, said
+    assert said.count("Reloading.") == 1, said
     drive.settle_nothing(lab3)

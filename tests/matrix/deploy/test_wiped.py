@@ -95,11 +95,13 @@ def test_a_reinstalled_host_does_not_come_back_as_the_member_it_was(lab3: Lab) -
 
 @pytest.mark.stocked
 def test_killed_right_after_the_first_start_a_member_is_guarded_too(lab3: Lab) -> None:
-    """Its unit still says `new`, and the tool recorded nothing yet: systemd did, the moment etcd was ready."""
+    """The tool recorded nothing yet: systemd did, the moment etcd was ready."""
     second = lab3.node("n2")
     _deploy_killed_after_start(lab3)
     for node in lab3.nodes:
-        assert "--initial-cluster-state=new" in execute(node, "cat /etc/systemd/system/etcd.service")
+        assert "--initial-cluster-state=${ETCDCTL_REMOTE_STATE}" in execute(
+            node, "cat /etc/systemd/system/etcd.service"
+        )
     _wipe(second)
     _refused_by_hand(second)
     with drive.untouched(lab3, f"n[13]:{DATA}/"):
@@ -171,7 +173,7 @@ def _deploy_killed_after_start(lab: Lab) -> None:
     """Kill the tool once all are asked to start; they become ready without it."""
     killed_once_all_did(lab, "start etcd")
     events = [entry["event"] for entry in last_run(lab)]
-    assert events.count("stage") == 2, "killed too late to prove anything"
+    assert "end" not in events, "killed too late to prove anything"
     assert not (lab.state / "certs" / lab.name / "formed").exists(), "the tool has seen it serve"
     ready = "until [ -L /etc/etcd/member ] && systemctl is-active -q etcd; do sleep 0.1; done"
     each(lab.nodes, lambda node: execute(node, f'timeout 60 sh -c "{ready}"'))

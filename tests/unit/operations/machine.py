@@ -12,6 +12,7 @@ from cryptography import x509
 
 from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.host.identity import Marker as MarkerFile
+from etcdctl_remote.desired.host.render import FOUNDING
 from etcdctl_remote.observed.state import Data, Marker, PathState, UnitConfig, UnitState
 from etcdctl_remote.pki import chain
 
@@ -63,6 +64,8 @@ class Machine:
 
     def flag(self, name: str) -> str:
         found = re.search(rf"--{name}=(\S+?)(?:\s|\\|$)", self.unit)
+        if found and found[0].startswith(FOUNDING):
+            return "existing" if MARKER in self.paths else "new"
         return found[1] if found else ""
 
     @property

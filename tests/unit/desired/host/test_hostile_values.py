@@ -28,10 +28,11 @@ SHOWN = hostile.TEXT.filter(lambda text: "\ud800" not in text and "\udc80" not i
 """What can be written into a file."""
 
 
-FOUNDING = Membership("token-1", "new", pki())
+MEMBER = Membership("token-1", "existing", pki())
+"""Its unit has no variable at all, so any that a value brought in would show."""
 
 
-def unit(cluster: ClusterSpec, membership: Membership = FOUNDING) -> str:
+def unit(cluster: ClusterSpec, membership: Membership = MEMBER) -> str:
     """Render the unit of the first node."""
     spec = host_spec(cluster, cluster.nodes[0], membership, Platform())
     return next(file.data.decode() for file in spec.files if file.path == UNIT_PATH)

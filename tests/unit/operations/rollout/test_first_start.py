@@ -50,7 +50,7 @@ def test_no_record_and_no_marker_is_set_aside(
     assert (steps(todo, StopEtcd), steps(todo, SetAside)) == (stopped, aside)
     assert steps(todo, StartEtcd) == list(NAMES)
     titles = [stage.title for stage in todo.stages]
-    assert titles.index("Start all members together") == len(titles) - 2
+    assert titles.index("Start all members together") == len(titles) - 1
 
 
 def formed_without(want: DesiredState, name: str) -> World:

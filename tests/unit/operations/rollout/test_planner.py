@@ -13,6 +13,8 @@ import pytest
 
 from etcdctl_remote.acquire import Archive
 from etcdctl_remote.desired.host.hostspec import UNIT_PATH
+from etcdctl_remote.desired.host.render import FOUNDING
+from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import Data, PathState
@@ -71,8 +73,22 @@ def test_converges_and_then_plans_nothing(tmp_path: Path, size: int) -> None:
     run(plan(want, world.observe()), world)
     assert world.has_quorum()
     assert all(machine.marker for machine in world.machines.values())
-    assert all(machine.flag("initial-cluster-state") == "existing" for machine in world.machines.values())
     assert not plan(want, world.observe())
+
+
+def test_a_first_deploy_writes_each_unit_once(tmp_path: Path) -> None:
+    """It says `existing` by itself once the host is marked; and the marker keeps a member without its data from starting."""
+    want = wish(tmp_path)
+    world = deployed(want)
+    assert sorted(host for host, step in world.done if UNIT_PATH in step) == ["n1", "n2", "n3"]
+    assert {machine.flag("initial-cluster-state") for machine in world.machines.values()} == {"existing"}
+    world.stop("n2")
+    world.machines["n2"].log = None
+    world.start("n2")
+    assert not world.machines["n2"].running
+    with pytest.raises(Refused) as caught:
+        plan(want, world.observe())
+    assert "replace-node --name n2" in caught.value.hosts["n2"]
 
 
 @pytest.mark.parametrize(
@@ -91,18 +107,36 @@ def test_only_a_customised_unit_is_linted_and_tried(
     assert [step.host for step in steps if isinstance(step, TrialStart)] == tried
 
 
-def test_after_a_first_deploy_no_unit_can_start_a_cluster(tmp_path: Path) -> None:
-    """The planned steps see to that, and the next deploy does if the run was killed before its last stage."""
+def test_a_unit_that_says_existing_stays_so(tmp_path: Path) -> None:
+    """Earlier releases rewrote the unit after the first start: nothing is left to do there."""
     want = wish(tmp_path)
-    world = bare(want)
-    todo = plan(want, world.observe())
-    assert [(str(step), step.lint) for step in todo.stages[-1].steps] == [(f"write {UNIT_PATH}", False)] * 3
-    run(replace(todo, stages=todo.stages[:-1]), world)
-    assert {machine.flag("initial-cluster-state") for machine in world.machines.values()} == {"new"}
-    left = plan(want, world.observe())
-    assert [str(step) for stage in left.stages for step in stage.steps] == [f"write {UNIT_PATH}"] * 3
-    run(left, world)
-    assert {machine.flag("initial-cluster-state") for machine in world.machines.values()} == {"existing"}
+    world = deployed(want)
+    for node in want.cluster.nodes:
+        spec = want.spec_as(node, world.observe().hosts[node.name], want.membership(node, "existing"))
+        world.write_files(node.name, [file for file in spec.files if file.path == UNIT_PATH])
+        assert "--initial-cluster-state=existing" in world.machines[node.name].unit
+    assert not plan(want, world.observe())
+
+
+def test_the_unit_of_a_first_start_stays_only_with_a_marker(tmp_path: Path) -> None:
+    """A member that has lost its marker gets it back, and a unit that cannot found a cluster."""
+    want = wish(tmp_path)
+    now = deployed(want).observe()
+    paths = {path: state for path, state in now.hosts["n2"].paths.items() if path != MARKER}
+    spec = want.spec(want.cluster.node("n2"), replace(now.hosts["n2"], paths=paths), formed=True)
+    assert MARKER in [link.path for link in spec.links]
+    assert b"--initial-cluster-state=existing" in next(f.data for f in spec.files if f.path == UNIT_PATH)
+
+
+def test_a_unit_that_says_new_in_so_many_words_is_rewritten(tmp_path: Path) -> None:
+    """The released commit leaves one where it is killed right after the first start."""
+    want = wish(tmp_path)
+    world = deployed(want)
+    text = world.machines["n2"].unit.replace(FOUNDING, "--initial-cluster-state=new")
+    world.write_files("n2", [FileSpec(UNIT_PATH, text.encode())])
+    run(plan(want, world.observe()), world)
+    assert "--initial-cluster-state=existing" in world.machines["n2"].unit
+    assert world.machines["n2"].starts == 1
 
 
 def test_members_that_wait_for_their_first_quorum_are_not_done(tmp_path: Path) -> None:
@@ -113,7 +147,7 @@ def test_members_that_wait_for_their_first_quorum_are_not_done(tmp_path: Path) -
         machine.token = name  # they never meet
         world.start(name)
     todo = plan(want, world.observe())
-    assert [str(step) for step in todo.stages[0].steps] == ["start etcd"] * 3
+    assert [str(step) for stage in todo.stages for step in stage.steps] == ["start etcd"] * 3
     assert todo.stages[0].until
     assert todo.stages[0].until(world.observe())
 
