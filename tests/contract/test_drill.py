@@ -173,9 +173,9 @@ def test_certificates_that_have_expired(saved: Saved, tmp_path: Path) -> None:
 DRILL = """
 import sys
 from pathlib import Path
-from etcdctl_remote.backups.drill import here
+from etcdctl_remote.backups.drill import drill_locally
 programs, pki, snapshot, place = map(Path, sys.argv[1:])
-here(programs, {path.name: path.read_bytes() for path in pki.iterdir()}, snapshot, place)
+drill_locally(programs, {path.name: path.read_bytes() for path in pki.iterdir()}, snapshot, place)
 """
 
 
