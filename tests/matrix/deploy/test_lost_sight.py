@@ -22,6 +22,7 @@ systemctl daemon-reload; systemctl restart --no-block etcd; sleep 3"""
 DROPIN = f"""mkdir -p {UNIT}.d; {{ echo '[Service]'; echo 'ExecStart='; sed -n '/^ExecStart=/,/[^\\\\]$/p' {UNIT}; }} |
 sed 's#--data-dir={DATA}#--data-dir=/srv/etcd#' >{UNIT}.d/mine.conf
 systemctl daemon-reload; systemctl restart --no-block etcd; sleep 3"""
+CLEARING = f"mkdir -p {UNIT}.d; printf '[Service]\\nExecStartPre=\\n' >{UNIT}.d/mine.conf"
 MOUNTED = f"""systemctl stop etcd; mv {DATA} /srv/disk; mkdir {DATA}
 printf '[Mount]\\nWhat=/srv/disk\\nWhere={DATA}\\nType=none\\nOptions=bind\\n' >/etc/systemd/system/var-lib-etcd.mount
 systemctl daemon-reload; systemctl start etcd; systemctl stop var-lib-etcd.mount; sleep 2"""
@@ -77,6 +78,17 @@ def test_members_sent_to_an_empty_directory_start_no_empty_cluster(lab3: Lab) ->
     each(lab3.nodes, lambda node: execute(node, SEND, f"{DATA}/default"))
     assert drive.run(lab3, "health").code != 0
     assert f"etcd.service sends it to {DATA}/default, and its data is in {DATA}" in advice(lab3)
+    assert obey(lab3) == ["deploy"]
+    all_kept(lab3)
+
+
+def test_nor_do_they_behind_a_drop_in_that_clears_our_command(lab3: Lab) -> None:
+    """`ExecStartPre=` no longer looks at the marker then: nothing of the first start may still say `new`."""
+    drive.deploy(lab3)
+    drive.put(lab3.nodes[0], "precious", "kept")
+    each(lab3.nodes, lambda node: execute(node, f"systemctl stop etcd; {CLEARING}"))
+    each(lab3.nodes, lambda node: execute(node, SEND, f"{DATA}/default"))
+    assert drive.run(lab3, "health").code != 0
     assert obey(lab3) == ["deploy"]
     all_kept(lab3)
 

@@ -136,6 +136,7 @@ def test_what_stays_on_a_node_and_runs_there() -> None:
     assert sorted(line for text in texts.values() for line in re.findall(r"^Exec.*", text, re.M)) == [
         "ExecStart=/bin/sh {{ script }}",
         "ExecStart={{ bin }}/etcd{% for word in arguments %} \\",
+        "ExecStartPost=+/bin/rm -f {{ first_start }}",
         "ExecStartPost=+/bin/sh -c '[ -L {{ marker }} ] || exec ln -sT identity {{ marker }}'",
         "ExecStartPre=+/bin/sh -c '[ ! -L {{ marker }} ] || ls {{ log }}/*.wal >/dev/null'",
         "ExecStartPre=+/bin/sh -c '[ -L {{ marker }} ] && exec rm -f {{ first_start }}; "
