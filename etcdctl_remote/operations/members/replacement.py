@@ -1,4 +1,4 @@
-"""Which member a replacement is about, also after an interrupted run, and what its host is like without it. Pure."""
+"""Which member a replacement is about, also after an interrupted run, and what its host is like without it."""
 
 from __future__ import annotations
 
