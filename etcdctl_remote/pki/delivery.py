@@ -9,8 +9,10 @@ than that folder, only its owner knows.
 from __future__ import annotations
 
 import json
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
+from os.path import isdir
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -46,12 +48,25 @@ class Holder:
 
     one: Issued
     folder: str = ""
-    """Empty where none is known that newer files can be written to."""
+    """Empty where that is not known: nothing was written, or by a release that did not note it."""
     trusts: frozenset[str] = frozenset()
 
     def trusts_all(self, bundle: bytes) -> bool:
         """Whether its CA file has every CA of this bundle."""
         return _fingerprints(bundle) <= self.trusts
+
+    @property
+    def folder_exists(self) -> bool:
+        """Whether its folder is still there: else the files went elsewhere, and only its name tells who it is."""
+        return isdir(self.folder)  # noqa: PTH112 (Path raises where it may not look)
+
+    @property
+    def unwritable(self) -> bool:
+        """Whether its folder is there, and newer files cannot be written to it: it was given to another user, say."""
+        name = stem(self.one.name, self.one.kind)
+        return self.folder_exists and not safe_write.replaceable(
+            Path(self.folder), (f"{name}.crt", f"{name}.key", "ca.crt")
+        )
 
 
 def record(store: Store, one: Issued, folder: Path, bundle: bytes) -> None:
@@ -73,8 +88,9 @@ def deliveries(root: Path) -> tuple[Delivery, ...]:
 def holders(root: Path, here: Generation, now: datetime) -> tuple[Holder, ...]:
     """List the applications whose certificates members accept at the moment.
 
-    Each folder that can still be written to counts: there may be several applications under one name. Otherwise
-    the newest certificate of a name took the place of the others.
+    The newest certificate of a name took the place of the others, but in folders that still are there: those
+    may be of several applications under one name. One that was given away counts until newer files lie elsewhere: its
+    owner copies them from there.
     """
     register = [one for one in issued(root) if one.accepted(here, now)]
     order = {one.leaf.serial: number for number, one in enumerate(register)}
@@ -83,17 +99,22 @@ def holders(root: Path, here: Generation, now: datetime) -> tuple[Holder, ...]:
     for each in noted:
         one = register[order[each.serial]]
         placed.pop((one.name, each.folder), None)  # the last that was written comes last
-        placed[one.name, each.folder] = Holder(one, each.folder if _writable(each, one) else "", each.trusts)
+        placed[one.name, each.folder] = Holder(one, each.folder, each.trusts)
     kept = {each.serial for each in noted}
     found = [*(Holder(one) for one in register if one.leaf.serial not in kept), *placed.values()]
     newest = {each.one.name: each for each in sorted(found, key=lambda each: order[each.one.leaf.serial])}
-    return tuple(each for each in found if each.folder or newest[each.one.name] is each)
+    return tuple(
+        each
+        for number, each in enumerate(found, 1)
+        if newest[each.one.name] is each or (each.folder_exists and not _superseded(each, found[number:]))
+    )
 
 
-def _writable(delivery: Delivery, one: Issued) -> bool:
-    """Whether newer files can take the places of these: the folder is still there, and was not given away."""
-    name = stem(one.name, one.kind)
-    return safe_write.replaceable(Path(delivery.folder), (f"{name}.crt", f"{name}.key", "ca.crt"))
+def _superseded(one: Holder, later: Iterable[Holder]) -> bool:
+    """Whether a folder was given away, and newer files of that name were written to another."""
+    return one.unwritable and any(
+        each.one.name == one.one.name and each.folder_exists and not each.unwritable for each in later
+    )
 
 
 def _fingerprints(bundle: bytes) -> frozenset[str]:

@@ -154,11 +154,13 @@ def _advice(found: Sequence[Holder], state: State) -> str:
     commands = dict.fromkeys(f"`{_command(each, state)}`" for each in found)
     reads = dict.fromkeys(READS.get(each.one.kind, OTHERS) for each in found)
     copy = f"copy the files to where the application reads them, if that is elsewhere ({'; '.join(reads)})"
-    return f"{', '.join(commands)}, and {copy}"
+    away = dict.fromkeys(each.folder for each in found if each.unwritable)
+    other = f"; {', '.join(away)} is not yours to write to: name another folder, and have root copy the files from there"
+    return f"{', '.join(commands)}, and {copy}{other if away else ''}"
 
 
 def _command(holder: Holder, state: State) -> str:
-    folder = holder.folder or "FOLDER"
+    folder = "FOLDER" if holder.unwritable or not holder.folder else holder.folder
     if state is State.TRUST_BOTH and "client" in holder.one.leaf.usages:
         return shlex.join(["certs.export", "--name", holder.one.name, "--out", folder])
     return holder.one.reissue_command(folder)
