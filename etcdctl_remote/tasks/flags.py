@@ -10,6 +10,7 @@ import functools
 import signal
 import sys
 import threading
+import time
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -42,6 +43,9 @@ HELP = {
 
 SPANS = ("within", "fail_within", "older_than")
 """Flags with a span of time: a negative one is told as such."""
+
+ONE_BREATH = 0.5
+"""Seconds in which a further SIGTERM is the same one."""
 
 
 class NoNumber(str):
@@ -111,16 +115,22 @@ def _problem(ended: BaseException, changes: bool) -> Problem:
 def terminable() -> Iterator[None]:
     """Have SIGTERM end the task as Ctrl-C does: told, noted in the journal, the locks let go.
 
-    Only the first one counts: `timeout` sends it twice, to the process and to its group.
+    It does whatever Ctrl-C would do at that moment, so a second one ends the program at once. `timeout`
+    sends it to the process and to its group, twice in one breath: that is no second wish.
     """
     main = threading.current_thread() is threading.main_thread()
     if not main or signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL:
         yield
         return
+    first: list[float] = []
 
     def end(number: int, frame: FrameType | None) -> None:
-        signal.signal(signal.SIGTERM, lambda *_: None)
-        raise KeyboardInterrupt
+        now = time.monotonic()
+        if first and now - first[0] < ONE_BREATH:
+            return
+        first.append(now)
+        pressed = signal.getsignal(signal.SIGINT)
+        (pressed if callable(pressed) else signal.default_int_handler)(number, frame)
 
     signal.signal(signal.SIGTERM, end)
     try:

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.tasks.flags import terminable
+from etcdctl_remote.tasks.flags import ONE_BREATH, terminable
 from tests.unit.program import finish, start
 from tests.waiting import PATIENCE
 
@@ -77,13 +77,20 @@ def test_timeout_gets_one_document(silent: socket.socket, folder: Path) -> None:
     assert notes(folder)[-1]["exit"] == 130
 
 
-def test_only_the_first_one_counts() -> None:
-    """A second one does not break into the ending. Afterwards all is as before."""
-    with terminable():
-        with pytest.raises(KeyboardInterrupt):
-            signal.raise_signal(signal.SIGTERM)
-        signal.raise_signal(signal.SIGTERM)
-    assert signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
+def test_a_second_one_is_a_second_wish(monkeypatch: pytest.MonkeyPatch) -> None:
+    """One in the same breath is not; a later one does what Ctrl-C does by then. Afterwards all is as before."""
+    now, seen = [100.0], list[str]()
+    monkeypatch.setattr("time.monotonic", lambda: now[0])
+    before = signal.signal(signal.SIGINT, lambda *_: seen.append("pressed"))
+    try:
+        with terminable():
+            for at in (100.0, 100.0 + ONE_BREATH / 2, 100.0 + 2 * ONE_BREATH):
+                now[0] = at
+                signal.raise_signal(signal.SIGTERM)
+        assert seen == ["pressed", "pressed"]
+        assert signal.getsignal(signal.SIGTERM) is signal.SIG_DFL
+    finally:
+        signal.signal(signal.SIGINT, before)
 
 
 def test_also_where_ctrl_c_is_ignored() -> None:
