@@ -21,8 +21,7 @@ def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, user: s
             error.message, "nothing was written: correct the flags, and run `init` again"
         ) from error
     try:
-        with target.open("x", encoding="utf-8") as file:
-            file.write(text)
+        _create(target, text)
     except FileExistsError as error:
         raise UsageError(
             f"{target} is there already; nothing was written", "choose another --inventory"
@@ -31,3 +30,13 @@ def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, user: s
         hint = "choose another --inventory, in a folder that exists and that you may write to"
         raise UsageError(f"{target} cannot be written: {error.strerror}", hint) from error
     return target
+
+
+def _create(target: Path, text: str) -> None:
+    """Write it all, or leave nothing: half an inventory would stand in the way of the next `init`."""
+    target.touch(exist_ok=False)
+    try:
+        target.write_text(text, encoding="utf-8")
+    except OSError:
+        target.unlink()
+        raise

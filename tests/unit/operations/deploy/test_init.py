@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 from pathlib import Path
 
 import pytest
@@ -34,6 +35,18 @@ def test_an_inventory_that_would_be_refused_is_not_written(tmp_path: Path) -> No
     assert (done.returncode, list(tmp_path.iterdir())) == (2, [])
     assert "127.0.0.2 is this host itself" in done.stderr
     assert run("init", *WORDS, folder=tmp_path).returncode == 0
+
+
+def test_a_full_disk_leaves_no_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The next `init` would take it for somebody's inventory."""
+
+    def full(*given, **named):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr(Path, "write_text", full)
+    with pytest.raises(UsageError, match="No space left on device"):
+        write(tmp_path / "inventory.yaml")
+    assert list(tmp_path.iterdir()) == []
 
 
 def test_a_folder_that_is_missing(tmp_path: Path) -> None:
