@@ -26,12 +26,16 @@ def data_is_link(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 
 def digest_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """Without the digest in its environment nobody knows what a process was started with."""
+    """Without the digest in its environment nobody knows what a process was started with.
+
+    Only a ready process counts: one that fails again and again may have ended before its environment was read.
+    """
     return {
         name: f"etcd runs without ETCDCTL_REMOTE_DIGEST in its environment: a drop-in clears it "
         f"({' '.join(host.dropins)}); take the empty `Environment=` out of it"
         for name, host in now.hosts.items()
         if host.unit.running
+        and host.unit.active == "active"
         and host.unit.digest is None
         and token_of(host) == want.generation.token
         and host.dropins

@@ -1,0 +1,21 @@
+"""A drop-in is blamed for a missing digest only where the process was there to be read."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.operations.rollout.host_checks import digest_cleared
+from tests.unit.operations.rollout.test_planner import deployed, wish
+
+
+@pytest.mark.parametrize(("active", "blamed"), [("active", ["n1"]), ("activating", [])])
+def test_a_process_without_a_digest(tmp_path: Path, active: str, blamed: list[str]) -> None:
+    """One that ends at each start may be gone between systemd's answer and the look at its environment."""
+    want = wish(tmp_path)
+    now = deployed(want).observe()
+    host = now.hosts["n1"]
+    host = replace(host, unit=replace(host.unit, active=active, digest=None), dropins=("mine.conf",))
+    assert list(digest_cleared(want, replace(now, hosts={**now.hosts, "n1": host}))) == blamed
