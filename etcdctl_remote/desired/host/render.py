@@ -22,8 +22,11 @@ if TYPE_CHECKING:
 
 ASSERTS = 252
 """The last release of systemd that was seen to heed `Assert…` when it starts a service again by itself; 257 does not."""
-FOUNDING = "--initial-cluster-state=${ETCDCTL_REMOTE_STATE}"
-"""In the unit of a founding member: systemd makes it `new` until the host has its marker, and `existing` from then on."""
+FOUNDING = "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START"
+"""In the unit of a founding member. Until the host has its marker the variable repeats the flag with `new`, which wins.
+
+An empty or unset variable is no argument, so the member also starts where a drop-in clears its environment.
+"""
 FIRST_START = "/run/etcdctl-remote.first-start"
 """The file by which such a unit tells itself that it is `new`."""
 

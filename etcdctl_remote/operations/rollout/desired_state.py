@@ -47,7 +47,7 @@ class DesiredState:
         """Whether the host keeps the unit of its first start: with the marker, that says `existing` by itself."""
         unit, marker = now.paths.get(UNIT_PATH), now.paths.get(f"{self.cluster.paths.config}/member")
         marked = marker is not None and marker.target == "identity"
-        return marked and unit is not None and FOUNDING in (unit.text or "").split()
+        return marked and unit is not None and FOUNDING in (unit.text or "")
 
     def _marker(self, node: NodeSpec, now: HostState) -> bytes:
         """Remember the ids the member reports; before it runs, those bootstrap will give it."""

@@ -183,7 +183,9 @@ def test_the_ids_are_those_that_were_computed_beforehand(largest: Cluster) -> No
 def test_the_unit_is_that_of_a_member_for_good(cluster: Cluster) -> None:
     """It is the one of the first start, passes systemd's linter, is enabled, and runs as the user etcd."""
     for node in cluster.lab.nodes:
-        assert _flag(node, "initial-cluster-state") == "${ETCDCTL_REMOTE_STATE}"
+        assert "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START" in execute(
+            node, 'cat "$1"', UNIT
+        )
         assert execute(node, 'systemd-analyze verify --man=no "$1" 2>&1', UNIT) == ""
         assert execute(node, "systemctl is-enabled etcd").strip() == "enabled"
         assert execute(node, 'ps -o user= -p "$(systemctl show -P MainPID etcd)"').strip() == "etcd"

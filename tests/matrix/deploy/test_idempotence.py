@@ -31,7 +31,7 @@ def test_planning_a_first_deploy_touches_nothing(lab3: Lab) -> None:
     assert all(step.keys() == {"host", "step", "diff"} for step in steps)
     unit = next(step["diff"] for step in steps if "etcd.service" in step["step"])
     assert "+Type=notify" in unit
-    assert "--initial-cluster-state=${ETCDCTL_REMOTE_STATE}" in unit
+    assert "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START" in unit
     assert "PRIVATE KEY" not in found.out + text.out
     for word in ("install etcd 3.6.14", "start etcd", "+Type=notify"):
         assert word in text.out

@@ -99,9 +99,7 @@ def test_killed_right_after_the_first_start_a_member_is_guarded_too(lab3: Lab) -
     second = lab3.node("n2")
     _deploy_killed_after_start(lab3)
     for node in lab3.nodes:
-        assert "--initial-cluster-state=${ETCDCTL_REMOTE_STATE}" in execute(
-            node, "cat /etc/systemd/system/etcd.service"
-        )
+        assert "$ETCDCTL_REMOTE_FIRST_START" in execute(node, "cat /etc/systemd/system/etcd.service")
     _wipe(second)
     _refused_by_hand(second)
     with drive.untouched(lab3, f"n[13]:{DATA}/"):

@@ -140,7 +140,7 @@ def test_what_stays_on_a_node_and_runs_there() -> None:
         "ExecStartPost=+/bin/sh -c '[ -L {{ marker }} ] || exec ln -sT identity {{ marker }}'",
         "ExecStartPre=+/bin/sh -c '[ ! -L {{ marker }} ] || ls {{ log }}/*.wal >/dev/null'",
         "ExecStartPre=+/bin/sh -c '[ -L {{ marker }} ] && exec rm -f {{ first_start }}; "
-        "echo ETCDCTL_REMOTE_STATE=new >{{ first_start }}'",
+        "echo ETCDCTL_REMOTE_FIRST_START=--initial-cluster-state=new >{{ first_start }}'",
     ]
 
 

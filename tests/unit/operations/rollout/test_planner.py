@@ -114,7 +114,7 @@ def test_a_unit_that_says_existing_stays_so(tmp_path: Path) -> None:
     for node in want.cluster.nodes:
         spec = want.spec_as(node, world.observe().hosts[node.name], want.membership(node, "existing"))
         world.write_files(node.name, [file for file in spec.files if file.path == UNIT_PATH])
-        assert "--initial-cluster-state=existing" in world.machines[node.name].unit
+        assert "--initial-cluster-state=existing \\\n" in world.machines[node.name].unit
     assert not plan(want, world.observe())
 
 
@@ -125,7 +125,7 @@ def test_the_unit_of_a_first_start_stays_only_with_a_marker(tmp_path: Path) -> N
     paths = {path: state for path, state in now.hosts["n2"].paths.items() if path != MARKER}
     spec = want.spec(want.cluster.node("n2"), replace(now.hosts["n2"], paths=paths), formed=True)
     assert MARKER in [link.path for link in spec.links]
-    assert b"--initial-cluster-state=existing" in next(f.data for f in spec.files if f.path == UNIT_PATH)
+    assert b"--initial-cluster-state=existing \\\n" in next(f.data for f in spec.files if f.path == UNIT_PATH)
 
 
 def test_a_unit_that_says_new_in_so_many_words_is_rewritten(tmp_path: Path) -> None:
@@ -135,7 +135,7 @@ def test_a_unit_that_says_new_in_so_many_words_is_rewritten(tmp_path: Path) -> N
     text = world.machines["n2"].unit.replace(FOUNDING, "--initial-cluster-state=new")
     world.write_files("n2", [FileSpec(UNIT_PATH, text.encode())])
     run(plan(want, world.observe()), world)
-    assert "--initial-cluster-state=existing" in world.machines["n2"].unit
+    assert "--initial-cluster-state=existing \\\n" in world.machines["n2"].unit
     assert world.machines["n2"].starts == 1
 
 
