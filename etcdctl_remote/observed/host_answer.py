@@ -22,7 +22,7 @@ from .data_location import DataLocation, former, found, places
 from .disk import disk, mounts
 from .foreign import foreign
 from .host_activity import read_activity, since
-from .state import HostState, Marker, PathState, UnitConfig, UnitState
+from .state import ClearedKey, HostState, Marker, PathState, UnitConfig, UnitState
 
 T = TypeVar("T")
 
@@ -179,9 +179,9 @@ def _listed(members: str) -> tuple[str, ...]:
     )
 
 
-def _emptied(line: str) -> str:
+def _emptied(line: str) -> ClearedKey:
     path, _, key = untrusted.clean(line).rpartition(":")
-    return f"{path}:{''.join(key.split())}"
+    return ClearedKey(path, key.partition("=")[0].strip())
 
 
 def _dropins(lines: Iterable[str]) -> str:

@@ -288,6 +288,17 @@ class WrongDataDir:
 
 
 @dataclass(frozen=True)
+class ClearedKey:
+    """A key without a value in a drop-in: systemd drops what our unit says under it."""
+
+    file: str
+    key: str
+
+    def __str__(self) -> str:
+        return f"{self.file}:{self.key}="
+
+
+@dataclass(frozen=True)
 class HostState:
     """Everything one round trip to a host tells."""
 
@@ -314,8 +325,8 @@ class HostState:
     """Set where the unit, or a drop-in, sends etcd where its data is not: `told` and `data` are about where that is."""
     former: tuple[str, ...] = ()
     """Directories with an older state of this member: it was sent elsewhere once, and has gone on there."""
-    emptied: tuple[str, ...] = ()
-    """Lines of drop-ins, `FILE:KEY=`, that take away what our unit says under that key and guards by."""
+    emptied: tuple[ClearedKey, ...] = ()
+    """What drop-ins clear of the keys that mark a member, guard its data, or tell etcd of its first start."""
     data: Data = Data.ABSENT
     wal: Data = Data.ABSENT
     foreign: tuple[Foreign, ...] = ()

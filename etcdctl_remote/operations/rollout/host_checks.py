@@ -7,11 +7,14 @@ from __future__ import annotations
 
 from ...desired.etcd import logs
 from ...desired.host.hostspec import INSTALL_ROOT
-from ...observed.state import ClusterState
+from ...desired.host.render import ASSERTS
+from ...observed.state import ClearedKey, ClusterState, Data, HostState
 from ..ownership import ours, token_of
 from .desired_state import DesiredState
 
 MASKED = "etcd.service is masked there: see why, then `sudo systemctl unmask etcd`, and `deploy`"
+FIRST_START_KEYS = ("ExecStartPre", "EnvironmentFile")
+"""The keys by which a founding member's unit tells etcd that its cluster is new."""
 
 
 def data_is_link(want: DesiredState, now: ClusterState) -> dict[str, str]:
@@ -45,11 +48,31 @@ def digest_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
 def guard_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A member that nothing marks, or whose marker is not looked at, would start without its data."""
     return {
-        name: f"a drop-in clears what keeps a member without its data from starting: take {' and '.join(host.emptied)} "
-        "out of it (lines that are added need no empty one before them)"
+        name: f"a drop-in clears what keeps a member without its data from starting: {_take_out(lines)}"
         for name, host in now.hosts.items()
-        if host.emptied
+        if (lines := [line for line in host.emptied if _guards(line.key, host)])
     }
+
+
+def first_start_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """A founding member that is not told of its first start looks for a cluster to join, and finds none."""
+    return {
+        name: f"a drop-in clears what tells etcd that this is its first start: {_take_out(lines)}"
+        for name, host in now.hosts.items()
+        if host.data is not Data.MEMBER and not host.marker
+        if (lines := [line for line in host.emptied if line.key in FIRST_START_KEYS])
+    }
+
+
+def _guards(key: str, host: HostState) -> bool:
+    """Newer systemd skips `Assert…` at an automatic restart, so there `ExecStartPre` repeats the check."""
+    return key not in FIRST_START_KEYS or (key == "ExecStartPre" and host.systemd > ASSERTS)
+
+
+def _take_out(lines: list[ClearedKey]) -> str:
+    return (
+        f"take {' and '.join(map(str, lines))} out of it (lines that are added need no empty one before them)"
+    )
 
 
 def masked(want: DesiredState, now: ClusterState) -> dict[str, str]:

@@ -51,6 +51,7 @@ def refuse_unsafe(want: DesiredState, now: ClusterState, *, any_release: bool = 
         wiped,
         misplaced,
         *host_checks.SETUP,
+        host_checks.first_start_cleared,
         host_checks.user_missing,
         quota_too_small,
         unreleased,

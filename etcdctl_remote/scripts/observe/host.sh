@@ -125,7 +125,7 @@ if [ -e "$config/member" ] || [ -L "$config/member" ]; then cat "$config/member"
 whole() { sed -e ':a' -e '/\\$/{N;s/\\\n/ /;ba' -e '}' -- "$f"; }
 sum() { sha256sum -- "$f"; }
 empties() {
-  whole | grep -oE '^[[:space:]]*(ExecStartPost|Assert[A-Za-z]*)[[:space:]]*=[[:space:]]*$' |
+  whole | grep -oE '^[[:space:]]*(ExecStartPre|ExecStartPost|EnvironmentFile|Assert[A-Za-z]*)[[:space:]]*=[[:space:]]*$' |
     while IFS= read -r line; do printf '%s:%s\n' "$f" "$line"; done
 }
 commands() { whole | grep -qE '^[[:space:]]*ExecStart[[:space:]]*=' && printf '%s\n' "$f"; }

@@ -22,6 +22,7 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.observe import ETCDCTL_TIMEOUT, Question, command, observe
 from etcdctl_remote.observed.state import (
+    ClearedKey,
     Data,
     Endpoint,
     HostState,
@@ -104,7 +105,7 @@ def test_drop_ins_keep_their_names() -> None:
     )
     assert (found.dropins, found.emptied, found.missing) == (
         (path,),
-        (f"{path}:ExecStartPost=",),
+        (ClearedKey(path, "ExecStartPost"),),
         ("/b/etcd",),
     )
 

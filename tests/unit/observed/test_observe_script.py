@@ -106,8 +106,13 @@ def test_the_script_finds_guards_that_a_drop_in_clears(tmp_path: Path) -> None:
     found = script(tmp_path)
     assert (len(found.dropins_hash), found.emptied) == (64, ())
     other.write_text("[Unit]\nAssertPathExistsGlob =\n[Service]\n ExecStartPost= \nExecStartPost=/bin/true\n")
-    assert script(tmp_path).emptied == (f"{other}:AssertPathExistsGlob=", f"{other}:ExecStartPost=")
+    assert [*map(str, script(tmp_path).emptied)] == [
+        f"{other}:AssertPathExistsGlob=",
+        f"{other}:ExecStartPost=",
+    ]
     assert script(tmp_path).dropins_hash != found.dropins_hash
+    other.write_text("[Service]\nExecStartPre=\nEnvironmentFile=\n")
+    assert [line.key for line in script(tmp_path).emptied] == ["ExecStartPre", "EnvironmentFile"]
 
 
 def test_the_script_sends_the_lists_in_use_as_they_are(tmp_path: Path) -> None:

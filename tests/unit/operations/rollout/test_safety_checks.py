@@ -13,7 +13,7 @@ from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.clusters import inventory_cluster_id
 from etcdctl_remote.observed.data_loss import HOLDS
 from etcdctl_remote.observed.report import status
-from etcdctl_remote.observed.state import ClusterState, Data, PathState, UnitState
+from etcdctl_remote.observed.state import ClearedKey, ClusterState, Data, PathState, UnitState
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unreachable, refuse_unsafe
@@ -351,11 +351,42 @@ def test_refuses_a_drop_in_that_clears_the_guards(tmp_path: Path, fresh: bool) -
     want = wish(tmp_path)
     now = (bare(want) if fresh else deployed(want)).observe()
     file = "/etc/systemd/system/etcd.service.d/mine.conf"
-    hosts = {**now.hosts, "n2": replace(now.hosts["n2"], emptied=(f"{file}:ExecStartPost=",))}
+    hosts = {**now.hosts, "n2": replace(now.hosts["n2"], emptied=(ClearedKey(file, "ExecStartPost"),))}
     with pytest.raises(Refused) as caught:
         plan(want, replace(now, hosts=hosts))
     assert list(caught.value.hosts) == ["n2"]
     assert f"take {file}:ExecStartPost= out of it" in caught.value.hosts["n2"]
+
+
+@pytest.mark.parametrize("key", ["ExecStartPre", "EnvironmentFile"])
+def test_refuses_a_first_start_that_etcd_would_not_be_told_of(tmp_path: Path, key: str) -> None:
+    want = wish(tmp_path)
+    now = bare(want).observe()
+    hosts = {**now.hosts, "n2": replace(now.hosts["n2"], emptied=(ClearedKey("/mine.conf", key),))}
+    with pytest.raises(Refused) as caught:
+        plan(want, replace(now, hosts=hosts))
+    assert list(caught.value.hosts) == ["n2"]
+    assert f"its first start: take /mine.conf:{key}= out of it" in caught.value.hosts["n2"]
+
+
+@pytest.mark.parametrize(
+    ("key", "systemd", "guards"),
+    [("ExecStartPre", 252, False), ("ExecStartPre", 257, True), ("EnvironmentFile", 257, False)],
+)
+def test_a_member_needs_those_keys_only_where_they_guard(
+    tmp_path: Path, key: str, systemd: int, guards: bool
+) -> None:
+    """Newer systemd would restart a wiped member by itself without `ExecStartPre`."""
+    want = wish(tmp_path)
+    now = deployed(want).observe()
+    host = replace(now.hosts["n2"], systemd=systemd, emptied=(ClearedKey("/mine.conf", key),))
+    now = replace(now, hosts={**now.hosts, "n2": host})
+    if guards:
+        with pytest.raises(Refused) as caught:
+            plan(want, now)
+        assert f"from starting: take /mine.conf:{key}= out of it" in caught.value.hosts["n2"]
+    else:
+        assert {step.host for stage in plan(want, now).stages for step in stage.steps} <= {"n2"}
 
 
 @pytest.mark.parametrize("fresh", [True, False])

@@ -1,0 +1,42 @@
+"""Drop-ins that clear a key which our unit uses."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import Lab, Node
+from tests.cluster import drive, kept
+
+pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+
+DROPIN = "/etc/systemd/system/etcd.service.d/mine.conf"
+
+
+def clear(node: Node, key: str) -> None:
+    script = 'mkdir -p "${1%/*}" && printf "[Service]\\n%s=\\n" "$2" >"$1" && systemctl daemon-reload'
+    execute(node, script, DROPIN, key)
+
+
+@pytest.mark.parametrize("key", ["Environment", "EnvironmentFile"])
+def test_a_founding_member_starts_again_without_our_variables(lab3: Lab, key: str) -> None:
+    """As after a reboot: `existing` stands in the command line itself."""
+    kept.serve(lab3)
+    third = lab3.nodes[2]
+    drive.put(third, "precious", "kept")
+    clear(third, key)
+    execute(third, "systemctl restart etcd")
+    assert drive.get(third, "precious") == "kept"
+
+
+def test_a_first_start_is_refused_where_etcd_would_not_be_told_of_it(lab3: Lab) -> None:
+    """Both hosts are named at once, and without those lines the cluster forms."""
+    first, second, _ = lab3.nodes
+    clear(first, "ExecStartPre")
+    clear(second, "EnvironmentFile")
+    with drive.untouched(lab3):
+        drive.fails(lab3, 4, f"{DROPIN}:ExecStartPre=", f"{DROPIN}:EnvironmentFile=")
+    for node in (first, second):
+        execute(node, 'sed -i "/=$/d" "$1"', DROPIN)
+    drive.deploy(lab3)
+    drive.must(lab3, "health")
