@@ -13,6 +13,7 @@ from ...observed.data_loss import lacking
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.step import Plan
 from .desired_state import DesiredState
+from .first_start import idle
 
 
 def misplaced(want: DesiredState, now: ClusterState) -> dict[str, str]:
@@ -32,6 +33,14 @@ def deferred(want: DesiredState, now: ClusterState) -> dict[str, str]:
     found = {name: what for name, host in now.hosts.items() if (what := _elsewhere(want.cluster, now, host))}
     down = any(not host.serving for name, host in now.hosts.items() if name not in found)
     return found if down else {}
+
+
+def retrying_elsewhere(now: ClusterState) -> tuple[str, ...]:
+    """Name the members that systemd keeps starting in a directory without their data.
+
+    A try that is under way when the others come back would join from there, with its id and an empty log.
+    """
+    return tuple(name for name, host in now.hosts.items() if host.astray and not idle(host))
 
 
 def without(todo: Plan, later: Mapping[str, str]) -> Plan:

@@ -31,13 +31,13 @@ from ...plan.permit import over
 from ...plan.reconcile import files
 from ...plan.step import Gate, Plan, Stage, Step
 from ...plan.steps.membership import MoveMember
-from ...plan.steps.node import CreateUser, InstallRelease, RestartEtcd, StartEtcd, WriteFiles
+from ...plan.steps.node import CreateUser, InstallRelease, RestartEtcd, StartEtcd, StopEtcd, WriteFiles
 from . import membership, switch_certificates
 from .check_settings import installed
 from .desired_state import DesiredState, as_paths, stale
 from .first_start import as_stopped, failing, set_aside_stages, started_without_log, still_unformed, went_on
 from .membership_checks import moving
-from .misplaced_data import deferred, without
+from .misplaced_data import deferred, retrying_elsewhere, without
 from .plan_notes import notes, with_silent
 from .quorum_refusals import denied, lost_quorum
 from .restart_member import RESTART_DEADLINE, order, peer_url_stages, restart_stages, start_steps
@@ -145,6 +145,8 @@ def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
     """
     if majority_readdressed(want.cluster, now):
         raise lost_quorum(want, now)
+    stopping, seen = retrying_elsewhere(now), now
+    now = as_stopped(now, stopping)
     specs = {node.name: want.spec(node, now.hosts[node.name], formed=True) for node in want.cluster.nodes}
     install = [step for node in want.cluster.nodes for step in _install(want, specs[node.name], now)]
     outdated = [
@@ -153,10 +155,16 @@ def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
         if now.hosts[name].unit.running and stale(spec, now.hosts[name].unit)
     ]
     gone = any(host.data is not Data.MEMBER for host in now.hosts.values())
-    if gone or not (install or outdated) or (outdated and now.uncertain):
-        raise lost_quorum(want, now)
+    if gone or not (install or outdated) or ((outdated or stopping) and seen.uncertain):
+        raise lost_quorum(want, seen)
+    stop = tuple(map(StopEtcd, stopping))
     start = [step for name, spec in specs.items() for step in _start(spec, now.hosts[name])]
     stages = (
+        Stage(
+            "Stop the members that use a wrong data directory",
+            stop,
+            gate=over(stop, also=data_stayed(want, seen, stopping, gates.no_quorum)),
+        ),
         Stage("Write files", tuple(install)),
         Stage(
             "Start the members",

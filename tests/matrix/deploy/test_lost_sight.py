@@ -50,11 +50,6 @@ def all_kept(lab: Lab) -> None:
     assert [drive.get(node, "precious") for node in lab.nodes] == ["kept"] * len(lab.nodes)
 
 
-def stop_trying(lab: Lab) -> None:
-    """Keep systemd from another try: one that is under way when the others are back joins from the wrong directory."""
-    each(lab.nodes, lambda node: execute(node, "systemctl stop etcd"))
-
-
 def test_data_is_found_where_it_was_put(lab3: Lab) -> None:
     """Units that send etcd elsewhere, on one host and on all, a drop-in, a disk that is not mounted: nobody is replaced."""
     kept.serve(lab3)
@@ -83,7 +78,6 @@ def test_members_sent_to_an_empty_directory_start_no_empty_cluster(lab3: Lab) ->
     each(lab3.nodes, lambda node: execute(node, SEND, f"{DATA}/default"))
     assert drive.run(lab3, "health").code != 0
     assert f"etcd.service sends it to {DATA}/default, and its data is in {DATA}" in advice(lab3)
-    stop_trying(lab3)
     assert obey(lab3) == ["deploy"]
     all_kept(lab3)
 
@@ -95,7 +89,6 @@ def test_nor_do_they_behind_a_drop_in_that_clears_our_command(lab3: Lab) -> None
     each(lab3.nodes, lambda node: execute(node, f"systemctl stop etcd; {CLEARING}"))
     each(lab3.nodes, lambda node: execute(node, SEND, f"{DATA}/default"))
     assert drive.run(lab3, "health").code != 0
-    stop_trying(lab3)
     assert obey(lab3) == ["deploy"]
     all_kept(lab3)
 

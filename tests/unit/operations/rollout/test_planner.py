@@ -17,13 +17,13 @@ from etcdctl_remote.desired.host.render import FOUNDING
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.state import Data, PathState
+from etcdctl_remote.observed.state import Data, PathState, WrongDataDir
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.leadership import MoveLeader
-from etcdctl_remote.plan.steps.node import InstallUnit, RestartEtcd, StartEtcd
+from etcdctl_remote.plan.steps.node import InstallUnit, RestartEtcd, StartEtcd, StopEtcd
 from etcdctl_remote.plan.steps.trial_start import TrialStart
 from tests.unit.operations.world import MARKER, Crash, Machine, World, run
 
@@ -492,6 +492,22 @@ def test_mends_a_bad_setting_that_cost_the_quorum(tmp_path: Path) -> None:
     assert world.has_quorum()
     assert all(machine.log == ["first"] for machine in world.machines.values())
     assert not plan(want, world.observe())
+
+
+@pytest.mark.parametrize("pid", [0, 77], ids=["between two tries", "in a try"])
+def test_members_sent_elsewhere_are_stopped_before_any_starts(tmp_path: Path, pid: int) -> None:
+    """A try that is under way when the others come back would join with an empty log."""
+    want = wish(tmp_path)
+    world = deployed(want)
+    world.stop_all()
+    edited = world.machines["n2"].unit.replace("Type=notify", "Type=notify\n# edited")
+    world.write_files("n2", [FileSpec(UNIT_PATH, edited.encode())])
+    now = world.observe()
+    unit = replace(now.hosts["n2"].unit, active="activating", pid=pid)
+    sent = replace(now.hosts["n2"], unit=unit, astray=WrongDataDir("/srv/etcd"))
+    first, *_, last = plan(want, replace(now, hosts={**now.hosts, "n2": sent})).stages
+    assert first.steps == (StopEtcd("n2"),)
+    assert last.steps == tuple(StartEtcd(name, wait=True) for name in ("n1", "n2", "n3"))
 
 
 def shuffled(seed: int) -> Callable[[Collection[str]], Sequence[str]]:
