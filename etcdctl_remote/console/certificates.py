@@ -9,8 +9,12 @@ from datetime import timedelta
 from ..desired.inventory.durations import duration
 from ..observed.certificates.verdicts import (
     APPLICATION,
+    CLIENT_CA,
+    CLIENT_INTERMEDIATE,
     LAPTOP,
     MILD,
+    PEER_CA,
+    PEER_INTERMEDIATE,
     Fault,
     Report,
     Row,
@@ -22,6 +26,13 @@ from .tables import Cell, Table
 
 SHORT = 8
 """Hex digits of a fingerprint in the table; the document has all of them."""
+_CA_ROLES = {
+    CLIENT_CA: "client",
+    PEER_CA: "peer",
+    CLIENT_INTERMEDIATE: "client intermediate",
+    PEER_INTERMEDIATE: "peer intermediate",
+}
+"""The roles as the table of CAs shows them."""
 _HEAD = ("NODE", "ROLE", "WHERE", "ENDS", ">DAYS", "SHA256", "VERDICT")
 _AUTHORITIES = ("CA", "FOR", "WHERE", "ENDS", ">DAYS", "SHA256", "VERDICT")
 
@@ -68,7 +79,7 @@ def _authority_rows(rows: tuple[Row, ...], everywhere: frozenset[str]) -> tuple[
             ["all nodes"] if len(nodes) > 1 and everywhere <= {*nodes} else [" ".join(nodes)] if nodes else []
         )
         signs = any(row.signs for row in same)
-        roles = dict.fromkeys(row.role.removesuffix(" CA") for row in same)
+        roles = dict.fromkeys(_CA_ROLES[row.role] for row in same)
         subject = first.leaf.subject if first.leaf else "-"
         shown.append(
             (subject, " ".join(roles), ", ".join(where), *_facts(first, "ok, signs" if signs else "ok"))

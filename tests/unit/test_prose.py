@@ -10,18 +10,20 @@ import etcdctl_remote
 from tests.unit.prose import uses
 
 ALLOWED = {
-    "bare": "leaves out the host's name where the host is named beside the message; it looks for no word of ours",
-    "_hints": "folds hints that differ only in a command for their host; it looks for no word of ours",
+    ("errors.py", "bare"): "leaves out the host's name where the host is named beside the message",
+    ("errors.py", "_hints"): "folds hints that differ only in an `ssh` or `mkdir` command for their host",
 }
-"""Functions, by their own name: where they lie does not matter."""
+"""Both only shorten what is shown: if a text is reworded, it is shown in full."""
 
 
 def test_no_text_is_compared_searched_or_cut() -> None:
     """Give the stage a kind, the error a class, or the record a field, and ask for that."""
     package = Path(etcdctl_remote.__file__).parent
     found = uses({str(path.relative_to(package)): path.read_text() for path in package.rglob("*.py")})
-    assert [f"{use.module}:{use.line}: {use.code}" for use in found if use.function not in ALLOWED] == []
-    assert {use.function for use in found} == ALLOWED.keys(), "an exception is no longer needed"
+    assert [
+        f"{use.module}:{use.line}: {use.code}" for use in found if (use.module, use.function) not in ALLOWED
+    ] == []
+    assert {(use.module, use.function) for use in found} == ALLOWED.keys(), "an exception is no longer needed"
 
 
 @pytest.mark.parametrize(
