@@ -172,6 +172,21 @@ def test_a_folder_that_was_given_away(found: Found, tmp_path: Path, monkeypatch:
     assert state(town) is None
 
 
+def test_two_folders_that_were_given_away(
+    found: Found, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Two applications under one name: the later folder does not hide the earlier one."""
+    town, folders = found(), (tmp_path / "first", tmp_path / "second")
+    monkeypatch.setattr(ExistingFile, "can_be_kept", property(lambda was: was.owner == os.geteuid()))
+    for folder in folders:
+        issuing(town, folder, kind="patroni")
+        for path in (folder, folder / "patroni.key"):
+            os.chown(path, 54321, 54321)
+    with pytest.raises(Refused) as caught:
+        town.replace_ca()
+    assert f"{folders[0]}, {folders[1]} is not yours to write to" in caught.value.hint
+
+
 def test_a_register_that_does_not_say_where_files_are(found: Found, tmp_path: Path) -> None:
     """As older releases wrote it: the operator knows the folder, and from then on the store does."""
     town, out = found(), tmp_path / "billing"
