@@ -19,6 +19,14 @@ pytestmark = pytest.mark.cluster
 
 MAIN = drive.PROGRAM[1:]
 LOOKING = ("plan", "status", "health", "members", "versions", "alarms", "certs", "backup.list", "audit")
+SLOWER = {"settings": "{heartbeat-interval: 200, election-timeout: 2000}"}
+ENDS = (
+    (5, SLOWER, ("plan",)),
+    (0, SLOWER, ("deploy", "--dry-run")),
+    (4, {"paths": "{data: /srv/etcd}"}, ("deploy", "-y")),
+    (2, {}, ("destroy", "--confirm", "another")),
+)
+"""The exit code, after what change to the inventory, of which task."""
 OFFERED = """
 import json, etcdctl_remote
 from etcdctl_remote.tasks import namespace
@@ -64,11 +72,23 @@ def test_its_cluster_has_nothing_to_do(lab3: Lab, python: Sequence[str]) -> None
         assert "nothing to do" in drive.deploy(lab3).out
     for task, before in documents.items():
         assert set(fields(before)) - set(fields(drive.document(lab3, task))) == set(), task
+    ends_alike(lab3, former)
 
     drive.put(lab3.nodes[0], "before", "overwritten")
     drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
     assert {drive.get(node, "before") for node in lab3.nodes} == {"kept"}
     drive.settle_nothing(lab3)
+
+
+def ends_alike(lab: Lab, former: Sequence[str]) -> None:
+    """A pending change, a dry run, a refusal and a mistake have the same exit code and keep their fields."""
+    inventory = lab.inventory.read_bytes()
+    for code, change, words in ENDS:
+        drive.edit(lab, **change)
+        before, now = (drive.run(lab, *words, "-o", "json", program=each) for each in (former, drive.PROGRAM))
+        assert (before.code, now.code) == (code, code), (before, now)
+        assert set(fields(before.json())) - set(fields(now.json())) == set(), words
+        lab.inventory.write_bytes(inventory)
 
 
 def said(python: Sequence[str], *words: str) -> Any:
@@ -85,10 +105,12 @@ def keys(schema: Any) -> set[str]:
 
 
 def fields(document: Any, above: str = "") -> Iterator[str]:
-    """Yield the path of every field of a JSON document."""
+    """Yield the path of every field of a JSON document, and that path with the type of its value."""
     if isinstance(document, dict):
         for name, value in document.items():
             yield f"{above}.{name}"
+            if value is not None:
+                yield f"{above}.{name}: {'number' if type(value) in (int, float) else type(value).__name__}"
             yield from fields(value, f"{above}.{name}")
     elif isinstance(document, list):
         for value in document:
