@@ -36,11 +36,17 @@ def deferred(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 
 def retrying_elsewhere(now: ClusterState) -> tuple[str, ...]:
-    """Name the members that systemd keeps starting in a directory without their data.
+    """Name the members that systemd may be starting in a directory without their data.
 
     A try that is under way when the others come back would join from there, with its id and an empty log.
+    Files that were put right by hand change nothing until systemd has reloaded them, and the try has ended.
     """
-    return tuple(name for name, host in now.hosts.items() if host.astray and not idle(host))
+    return tuple(
+        name
+        for name, host in now.hosts.items()
+        if not idle(host) and host.unit.active != "active"
+        if host.astray or host.unit.needs_reload or other_data_dir(host)
+    )
 
 
 def without(todo: Plan, later: Mapping[str, str]) -> Plan:

@@ -39,7 +39,7 @@ from .first_start import as_stopped, failing, set_aside_stages, started_without_
 from .membership_checks import moving
 from .misplaced_data import deferred, retrying_elsewhere, without
 from .plan_notes import notes, with_silent
-from .quorum_refusals import denied, lost_quorum
+from .quorum_refusals import denied, lost_quorum, stop_by_hand
 from .restart_member import RESTART_DEADLINE, order, peer_url_stages, restart_stages, start_steps
 from .safety_checks import refuse_unsafe
 
@@ -155,13 +155,15 @@ def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
         if now.hosts[name].unit.running and stale(spec, now.hosts[name].unit)
     ]
     gone = any(host.data is not Data.MEMBER for host in now.hosts.values())
-    if gone or not (install or outdated) or ((outdated or stopping) and seen.uncertain):
+    if gone or not (install or outdated or stopping) or (outdated and seen.uncertain):
         raise lost_quorum(want, seen)
+    if stopping and seen.uncertain:
+        raise stop_by_hand(want, seen, stopping)
     stop = tuple(map(StopEtcd, stopping))
     start = [step for name, spec in specs.items() for step in _start(spec, now.hosts[name])]
     stages = (
         Stage(
-            "Stop the members that use a wrong data directory",
+            "Stop the members that retry with a wrong unit",
             stop,
             gate=over(stop, also=data_stayed(want, seen, stopping, gates.no_quorum)),
         ),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from ...errors import Refused
 from ...observed import auth
 from ...observed.data_loss import advise_recovery, advise_start, majority_readdressed
@@ -17,6 +19,16 @@ def denied(want: DesiredState, now: ClusterState) -> Refused:
         "nothing was changed",
         auth.advise_users(now.denied, want.cluster.paths.etcdctl),
         {name: auth.denial(name, now.hosts[name]) for name in now.denied},
+    )
+
+
+def stop_by_hand(want: DesiredState, now: ClusterState, names: Collection[str]) -> Refused:
+    """The gate stops no member while there may be a quorum, not even one that has never come up."""
+    return Refused(
+        f"{want.cluster.name}: {', '.join(now.uncertain)} does not tell whether there is a quorum, "
+        "so deploy stops no member; nothing was changed",
+        f"run `sudo systemctl stop etcd` on {', '.join(names)}, then `deploy`",
+        dict.fromkeys(names, "etcd does not serve, and systemd keeps starting it with a wrong unit"),
     )
 
 

@@ -93,6 +93,18 @@ def test_nor_do_they_behind_a_drop_in_that_clears_our_command(lab3: Lab) -> None
     all_kept(lab3)
 
 
+def test_nor_does_one_join_from_where_a_drop_in_sent_it(lab3: Lab) -> None:
+    """The advice moves the drop-ins away, and systemd goes on with what it has loaded."""
+    kept.serve(lab3)
+    drive.put(lab3.nodes[0], "precious", "kept")
+    before = ids(lab3)
+    each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
+    each(lab3.nodes, lambda node: execute(node, DROPIN.replace("/srv/etcd", f"{DATA}/default")))
+    assert obey(lab3)[-1] == "deploy"
+    assert ids(lab3) == before
+    all_kept(lab3)
+
+
 def test_a_member_that_has_gone_on_where_it_was_sent(lab3: Lab) -> None:
     """With another leader it joins from there, as one that has forgotten all: its former data is too old now."""
     kept.serve(lab3)

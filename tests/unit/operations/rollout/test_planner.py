@@ -17,8 +17,9 @@ from etcdctl_remote.desired.host.render import FOUNDING
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.state import Data, PathState, WrongDataDir
+from etcdctl_remote.observed.state import ClusterState, Data, PathState, WrongDataDir
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
+from etcdctl_remote.operations.rollout.first_start import as_stopped
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
@@ -494,20 +495,46 @@ def test_mends_a_bad_setting_that_cost_the_quorum(tmp_path: Path) -> None:
     assert not plan(want, world.observe())
 
 
-@pytest.mark.parametrize("pid", [0, 77], ids=["between two tries", "in a try"])
-def test_members_sent_elsewhere_are_stopped_before_any_starts(tmp_path: Path, pid: int) -> None:
-    """A try that is under way when the others come back would join with an empty log."""
-    want = wish(tmp_path)
+def retrying(want: DesiredState, astray: bool = False, **unit: object) -> ClusterState:
+    """No member runs, and systemd keeps starting n2."""
     world = deployed(want)
     world.stop_all()
-    edited = world.machines["n2"].unit.replace("Type=notify", "Type=notify\n# edited")
-    world.write_files("n2", [FileSpec(UNIT_PATH, edited.encode())])
     now = world.observe()
-    unit = replace(now.hosts["n2"].unit, active="activating", pid=pid)
-    sent = replace(now.hosts["n2"], unit=unit, astray=WrongDataDir("/srv/etcd"))
-    first, *_, last = plan(want, replace(now, hosts={**now.hosts, "n2": sent})).stages
+    host = replace(
+        now.hosts["n2"],
+        unit=replace(now.hosts["n2"].unit, active="activating", **unit),
+        astray=WrongDataDir("/srv/etcd") if astray else None,
+    )
+    return replace(now, hosts={**now.hosts, "n2": host})
+
+
+@pytest.mark.parametrize(
+    "seen",
+    [
+        pytest.param({"astray": True}, id="between two tries"),
+        pytest.param({"astray": True, "pid": 77}, id="in a try"),
+        pytest.param({"needs_reload": True}, id="its drop-in was moved away"),
+        pytest.param({"pid": 77, "flags": ("--data-dir=/srv/etcd",)}, id="a try from before the reload"),
+    ],
+)
+def test_members_sent_elsewhere_are_stopped_before_any_starts(tmp_path: Path, seen: dict) -> None:
+    """A try that is under way when the others come back would join with an empty log."""
+    want = wish(tmp_path)
+    first, *_, last = plan(want, retrying(want, **seen)).stages
     assert first.steps == (StopEtcd("n2"),)
     assert last.steps == tuple(StartEtcd(name, wait=True) for name in ("n1", "n2", "n3"))
+
+
+def test_beside_a_silent_member_the_operator_stops_them(tmp_path: Path) -> None:
+    """Done as told, the deploy goes ahead."""
+    want = wish(tmp_path)
+    now = retrying(want, needs_reload=True)
+    unit = deployed(want).observe().hosts["n1"].unit
+    now = replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], unit=unit)})
+    with pytest.raises(Refused) as caught:
+        plan(want, now)
+    assert caught.value.hint == "run `sudo systemctl stop etcd` on n2, then `deploy`"
+    assert {step.host for step in plan(want, as_stopped(now, ["n2"])).stages[-1].steps} == {"n2", "n3"}
 
 
 def shuffled(seed: int) -> Callable[[Collection[str]], Sequence[str]]:
