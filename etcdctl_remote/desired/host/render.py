@@ -46,6 +46,9 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
     words = {name: systemd(f"--{name}={value}") for name, value in sorted(flags.items())}
     if founding := flags["initial-cluster-state"] == "new":
         words["initial-cluster-state"] = FOUNDING
+    forgets = platform.systemd > ASSERTS
+    guards = ("ExecStartPost", "ExecStartPre") if founding or forgets else ("ExecStartPost",)
+    options = {key: _uncleared(lines) if key in guards else lines for key, lines in extra.items()}
     return _render(
         "etcd.service.j2",
         name=flags["name"],
@@ -61,9 +64,15 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
         arguments=tuple(words.values()),
         founding=founding,
         first_start=FIRST_START,
-        forgets=platform.systemd > ASSERTS,
-        service=tuple(sorted((key, lines) for key, lines in extra.items() if key not in own)),
+        forgets=forgets,
+        service=tuple(sorted((key, lines) for key, lines in options.items() if key not in own)),
     )
+
+
+def _uncleared(lines: tuple[str, ...]) -> tuple[str, ...]:
+    """Keep what follows the last empty line, as systemd would: written out, that line would clear ours too."""
+    empty = [place for place, line in enumerate(lines, 1) if not line.strip()]
+    return lines[max(empty, default=0) :]
 
 
 def environment(version: Version, arch: str) -> tuple[str, ...]:

@@ -2,7 +2,8 @@
 
 Every default can be replaced key by key (`service:` in the inventory); null removes one, a
 list repeats the key. `ReadWritePaths`, `UnsetEnvironment` and `Environment` are added to ours,
-never replaced: without ours etcd could not write, or would not start.
+never replaced: without ours etcd could not write, or would not start. So are `ExecStartPre` and
+`ExecStartPost`, by which a member is marked and guarded.
 """
 
 from __future__ import annotations

@@ -46,6 +46,15 @@ def unit(cluster: ClusterSpec) -> str:
     return {file.path: file.data.decode() for file in spec.files}["/etc/systemd/system/etcd.service"]
 
 
+@pytest.mark.parametrize("key", ["ExecStartPre", "ExecStartPost"])
+def test_an_empty_line_under_service_does_not_clear_ours(key: str) -> None:
+    """It is the habit of drop-ins to begin so; our lines mark a member and guard its data."""
+    cleared = unit(wish(extra=f'service: {{{key}: [/bin/false, "", /bin/true]}}\n'))
+    lines = [line for line in cleared.splitlines() if line.startswith(key)]
+    ours = [line for line in unit(wish()).splitlines() if line.startswith(key)]
+    assert lines == [*ours, f"{key}=/bin/true"]
+
+
 @pytest.mark.parametrize("case", CASES)
 def test_golden(case: str, snapshot: SnapshotAssertion) -> None:
     """Unit, environment and wrapper of each kind of cluster, whole."""
