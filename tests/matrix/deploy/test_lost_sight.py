@@ -100,7 +100,10 @@ def test_nor_does_one_join_from_where_a_drop_in_sent_it(lab3: Lab) -> None:
     before = ids(lab3)
     each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
     each(lab3.nodes, lambda node: execute(node, DROPIN.replace("/srv/etcd", f"{DATA}/default")))
-    assert obey(lab3)[-1] == "deploy"
+    move = f"mv {UNIT}.d/mine.conf {UNIT}.d/mine.conf.off"
+    assert advice(lab3).count(f"`sudo {move}`") == len(lab3.nodes)
+    each(lab3.nodes, lambda node: execute(node, move))
+    drive.tells(drive.deploy(lab3), "Stop the members that retry with a wrong unit")
     assert ids(lab3) == before
     all_kept(lab3)
 
