@@ -7,9 +7,9 @@ from ...errors import Refused, UsageError
 from ...observed.matching import member_of
 from ...observed.state import ClusterState, Member
 from ...plan.may import Act, Intent
-from ...plan.permit import planned
-from ...plan.quorum_view import quorum_view
-from ...plan.step import Fact, Gate, Plan, Stage
+from ...plan.permit import planned, without_recent_boots
+from ...plan.quorum_view import JUST_BOOTED, quorum_view
+from ...plan.step import Fact, Gate, Plan, Stage, Transient
 from ...plan.steps.leadership import MoveLeader
 from ..consent import Consent
 from ..rollout import membership
@@ -57,7 +57,8 @@ def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
 
 
 def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) -> Member:
-    """Choose who is to lead: a voter that serves, and that can be counted on."""
+    """Choose who is to lead: a voter that serves, and that can be counted on, or can be once the gate has waited."""
+    soon = without_recent_boots(now)
     if to:
         found = member_of(cluster, now, cluster.node(to))
         if found is None or found.learner:
@@ -70,7 +71,7 @@ def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) ->
             raise Refused(
                 f"{to} does not serve: it cannot lead; nothing was changed", f"see `logs --node {to}`"
             )
-        if reason := _well(found)(now):
+        if reason := _unsteady(found, soon):
             raise Refused(f"{reason}: it should not lead; nothing was changed", "mend that, or name another")
         return found
     able = {
@@ -78,26 +79,36 @@ def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) ->
         for name, host in now.hosts.items()
         if host.serving and host.endpoint and name != leader
     }
-    followers = [m for m in now.voters if now.node_of(m) in able and _well(m)(now) is None]
+    followers = [m for m in now.voters if now.node_of(m) in able and _unsteady(m, soon) is None]
     if not followers:
-        why = "; ".join(reason for m in now.voters if now.node_of(m) != leader and (reason := _well(m)(now)))
+        why = "; ".join(
+            reason for m in now.voters if now.node_of(m) != leader and (reason := _unsteady(m, soon))
+        )
         raise Refused(
             f"{leader} leads, and no other voter can be counted on{f': {why}' if why else ''}; nothing was changed",
             "see `status`",
         )
-    return max(followers, key=lambda member: (able[now.node_of(member) or ""], member.name))
+    steady = [member for member in followers if _unsteady(member, now) is None]
+    return max(steady or followers, key=lambda member: (able[now.node_of(member) or ""], member.name))
 
 
 def _well(member: Member) -> Gate:
     """A member can be counted on to stay: it answers, is not behind, and its host does not go down."""
 
     def gate(now: ClusterState) -> str | None:
-        found = dict(zip((m.id for m in now.members), quorum_view(now).members, strict=True)).get(member.id)
-        if found is None:
-            return f"member {member.id:x} is not listed"
-        return None if found.steady else found.why or f"{found.name} cannot be counted on"
+        reason = _unsteady(member, now)
+        if reason and not _unsteady(member, without_recent_boots(now)):
+            return Transient(reason, JUST_BOOTED)
+        return reason
 
     return gate
+
+
+def _unsteady(member: Member, now: ClusterState) -> str | None:
+    found = dict(zip((m.id for m in now.members), quorum_view(now).members, strict=True)).get(member.id)
+    if found is None:
+        return f"member {member.id:x} is not listed"
+    return None if found.steady else found.why or f"{found.name} cannot be counted on"
 
 
 def _leads(name: str) -> Gate:

@@ -23,7 +23,7 @@ from etcdctl_remote.operations.status.members import _rows
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.may import Risk
 from etcdctl_remote.plan.permit import risks
-from etcdctl_remote.plan.step import Fact, Plan
+from etcdctl_remote.plan.step import Fact, Plan, Transient
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from tests.unit.operations.rollout.test_planner import wish
 from tests.unit.operations.roster import Entry, Peopled, founded
@@ -244,6 +244,27 @@ def test_nobody_leads_who_is_about_to_go(tmp_path: Path, ill: dict[str, str]) ->
     hosts = {name: host if name == "n1" else replace(host, **ill) for name, host in before.hosts.items()}  # type: ignore[arg-type]
     with pytest.raises(Refused, match=r"no other voter can be counted on: .*n2"):
         move_leader.plan(want.cluster, replace(before, hosts=hosts), "")
+
+
+def test_a_host_that_just_came_up_is_waited_for(tmp_path: Path) -> None:
+    """As in every other task; but a follower that need not be waited for is chosen first."""
+    want = wish(tmp_path)
+    world = founded(want)
+    world.leader = "n1"
+    later = world.observe()
+
+    def booted(*names: str) -> ClusterState:
+        return replace(
+            later, hosts={**later.hosts, **{n: replace(later.hosts[n], booted=4.0) for n in names}}
+        )
+
+    assert move_leader.plan(want.cluster, booted("n3"), "").stages[0].steps[0].to == "n2"
+    for to in ("", "n3"):
+        gate = move_leader.plan(want.cluster, booted("n2", "n3"), to).stages[0].gate
+        reason = gate(booted("n2", "n3"))
+        assert isinstance(reason, Transient)
+        assert reason == "n3 came up 4 s ago"
+        assert gate(later) is None
 
 
 def test_only_learners_are_promoted(tmp_path: Path) -> None:
