@@ -103,6 +103,10 @@ rmdir /var/lib/etcd; mv /var/lib/etcd.big /var/lib/etcd
 [ "$run" = inactive ] || { systemctl reset-failed etcd; systemctl start --no-block etcd; }"""
 ANSWERS = f"systemctl is-enabled -q etcd 2>/dev/null || exit 0; ({HEALTHY}) || :"
 """Waits for a member; what never became one is not waited for, what is half a one not for ever."""
+FLOWING = """n=0; while ss -Hti state established '( sport = :2380 or dport = :2380 )' | grep -q backoff:
+do n=$((n+1)); [ $n -lt 130 ] || exit 1; sleep 1; done"""
+"""Waits for the connections between members. etcd keeps them through a partition, and each goes on only at its next
+retransmission, two minutes later at most: a member may have its leader back, and not yet the third one."""
 
 
 def _cut_ssh(lab: Lab, node: Node) -> None:
@@ -141,6 +145,11 @@ def _rejoin(lab: Lab, node: Node) -> None:
     faults.rejoin(lab)
 
 
+def _rejoin_peers(lab: Lab, node: Node) -> None:
+    faults.rejoin(lab)
+    each(lab.nodes, lambda node: execute(node, FLOWING))
+
+
 def _small(lab: Lab, node: Node) -> None:
     """Give each node's data a small disk, one member at a time."""
     for other in lab.nodes:
@@ -177,7 +186,7 @@ FAULTS = (
     Fault("2380 partitioned for 5 s", _part_briefly, parts=True),
     Fault("disk full", _fill, _free, _small, starts=None),
     Fault("etcd stopped for 2 election timeouts", _freeze),
-    Fault("2380 partitioned", _part, _rejoin, parts=True),
+    Fault("2380 partitioned", _part, _rejoin_peers, parts=True),
     Fault("disk full from the start", _fill, _free, _small, early=True, starts=None),
     Fault("struck after each step", each=True),
 )
