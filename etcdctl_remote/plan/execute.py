@@ -44,6 +44,9 @@ ATTEMPTS = 3
 PATIENCE = 4.0
 """Seconds a process may be gone while we wait for it; systemd restarts a crashed one after 5."""
 
+CRASHES = 3
+"""Times a process may crash while we wait for it: looks that are seconds apart can miss every absence."""
+
 
 LONGEST_PAUSE = 1.0
 """Seconds between two observations while waiting, at most."""
@@ -202,12 +205,13 @@ class Executor:
 
         With `whole`, every node is asked for its links: a permit is asked next, and takes no less.
 
-        A member whose process is gone and stays gone will not come back by waiting longer, nor
+        A member whose process stays gone, or keeps crashing, will not come back by waiting longer, nor
         will a host that is out of reach: no connection is made twice in a run.
         """
         began = self.clock()
         end = began + stage.deadline
         gone: dict[str, float] = {}
+        fell: dict[str, int] = {}
         while True:
             now = self.observe(AllLinks(self.fleet.hosts, stage.dials) if whole else stage.dials)
             reason = gate(now)
@@ -225,7 +229,10 @@ class Executor:
                     lost,
                     rerun=True,
                 )
-            if crashed or self.clock() > end:
+            falls = {node: now.hosts[node].unit.fell for node in stage.hosts if node in now.hosts}
+            fell = falls | fell
+            looping = any(count - fell[node] >= CRASHES for node, count in falls.items())
+            if crashed or looping or self.clock() > end:
                 raise self.explain(now, f"{stage.title}: {reason}")
             self._pause(reason, began, now)
 

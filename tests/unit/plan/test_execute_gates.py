@@ -348,6 +348,20 @@ def test_a_crashed_process_is_not_waited_for() -> None:
     assert PATIENCE <= scene.time.now - 1000 < PATIENCE + 1
 
 
+def test_nor_is_one_that_keeps_crashing_between_the_looks() -> None:
+    """It runs whenever it is seen; systemd has counted. Crashes from before the wait do not count."""
+    now = down()
+
+    def state(number: int):
+        unit = UnitState("activating", "start", pid=100 + number, fell=40 + number // 10)
+        return replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], unit=unit)})
+
+    scene = Scene(state=state)
+    with pytest.raises(TimedOut, match="explained"):
+        scene.run(Stage("start", (Do("n1", "s"),), until=CLOSED, deadline=300))
+    assert 1 < scene.time.now - 1000 < 60
+
+
 def test_what_an_operator_runs_before_etcd_is_waited_for() -> None:
     """`ExecStartPre=` in a drop-in may take longer than a crash would: no process is there yet, and one will be."""
     now = down()
