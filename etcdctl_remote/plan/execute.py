@@ -231,8 +231,9 @@ class Executor:
                 )
             falls = {node: now.hosts[node].unit.fell for node in stage.hosts if node in now.hosts}
             fell = falls | fell
-            looping = any(count - fell[node] >= CRASHES for node, count in falls.items())
-            if crashed or looping or self.clock() > end:
+            if looping := sorted(node for node, count in falls.items() if count - fell[node] >= CRASHES):
+                raise self.explain(now, f"{stage.title}: etcd keeps crashing on {', '.join(looping)}")
+            if crashed or self.clock() > end:
                 raise self.explain(now, f"{stage.title}: {reason}")
             self._pause(reason, began, now)
 

@@ -357,8 +357,9 @@ def test_nor_is_one_that_keeps_crashing_between_the_looks() -> None:
         return replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], unit=unit)})
 
     scene = Scene(state=state)
-    with pytest.raises(TimedOut, match="explained"):
+    with pytest.raises(TimedOut, match="explained") as caught:
         scene.run(Stage("start", (Do("n1", "s"),), until=CLOSED, deadline=300))
+    assert "etcd keeps crashing on n1" in str(caught.value)
     assert 1 < scene.time.now - 1000 < 60
 
 
