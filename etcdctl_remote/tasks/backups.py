@@ -13,9 +13,10 @@ from .schedule import backup_schedule
 
 @changing_without_question
 @helps(
-    node="save through this one (default: the follower that is furthest)",
-    drill="restore it once, and compare: what was never restored is no backup",
-    with_pki="add all certificates and keys, for whom `backup.encrypt` names: then blank hosts are enough",
+    node="take the snapshot from this node (default: the most up-to-date follower)",
+    drill="run a drill: a test restore, compared with the member's data (default: on)",
+    with_pki="also save all certificates and keys, encrypted for `backup.encrypt`; "
+    "you can then restore with only the backup and blank hosts",
 )
 def backup_save(
     context: Context,
@@ -25,9 +26,14 @@ def backup_save(
     inventory: str = "",
     output: str = "text",
 ) -> None:
-    """Save a snapshot, restore it once to prove it, and store both it and what is known of it; exit 1 if any fails.
+    """Take a backup of the cluster's data.
 
-    --no-drill leaves out the proof, and the manifest says so. --with-pki adds the certificates and keys, encrypted.
+    Saves a snapshot, checks it with a drill (a test restore), and stores it
+    with its manifest in every backup location (`backup.to` in the inventory).
+    With --no-drill, the manifest marks the backup as not drilled. Exits 1 if
+    any step fails.
+
+    Example: `etcdctl-remote backup`
     """
     from ..backups.open import opened as stores_of
     from ..backups.spool import spool
@@ -61,11 +67,20 @@ def backup_save(
 
 
 @changing_without_question
-@helps(name="only this one, in whichever store it lies", all_="all there are, not only the newest")
+@helps(
+    name="verify only the backup with this name, in whichever backup location it is",
+    all_="verify all backups (default: the newest in each backup location)",
+)
 def backup_verify(
     context: Context, name: str = "", all_: bool = False, inventory: str = "", output: str = "text"
 ) -> None:
-    """Restore once more what is stored: the newest of each store, --name NAME, or --all; exit 1 if one fails."""
+    """Check that stored backups can be restored.
+
+    Runs a drill (a test restore) of the newest backup in each backup location.
+    The cluster's data is not changed. Exits 1 if a backup fails.
+
+    Example: `etcdctl-remote backup.verify --all`
+    """
     from ..backups.open import opened as stores_of
     from ..backups.spool import spool
     from ..console.backup import verified, verified_document
@@ -91,15 +106,19 @@ def backup_verify(
 
 @command
 @helps(
-    check="exit 1 if a place has no drilled backup as young as backup.max_age",
-    metrics="write a Prometheus textfile, too: FILE.prom",
+    check="exit 1 if a backup location has no drilled backup newer than backup.max_age",
+    metrics="also write Prometheus metrics to this file, for example backups.prom",
 )
 def backup_list(
     context: Context, inventory: str = "", output: str = "text", check: bool = False, metrics: str = ""
 ) -> None:
-    """Every backup: where, how old, drilled or not, and what the policy keeps it for.
+    """List the backups in every backup location.
 
-    --check exits 1 if a place has no drilled backup as young as `backup.max_age`: for monitoring.
+    Shows each backup's age, whether it passed a drill (a test restore), and
+    which rule of `backup.keep` keeps it. Contacts no node. Exits 1 if a backup
+    location cannot be read. For monitoring, use --check.
+
+    Example: `etcdctl-remote backup.list --check`
     """
     from datetime import UTC, datetime
     from pathlib import Path
@@ -127,9 +146,13 @@ def backup_list(
 def backup_prune(
     context: Context, inventory: str = "", output: str = "text", yes: bool = False, dry_run: bool = False
 ) -> None:
-    """Delete the backups that `backup.keep` does not: never the newest, nor the newest drilled one.
+    """Delete old backups.
 
-    The newest that has certificates beside it stays, too.
+    Deletes the backups that `backup.keep` in the inventory does not keep. This
+    cannot be undone. Always keeps the newest backup, the newest that passed a
+    drill (a test restore), and the newest that includes certificates.
+
+    Example: `etcdctl-remote backup.prune --dry-run`
     """
     from datetime import UTC, datetime
 

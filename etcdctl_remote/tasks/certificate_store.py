@@ -1,4 +1,4 @@
-"""The tasks about the certificates on this computer; no host is contacted."""
+"""The tasks that create, back up and restore the certificate store on this computer."""
 
 from __future__ import annotations
 
@@ -17,9 +17,10 @@ if TYPE_CHECKING:
 
 @changing_without_question
 @helps(
-    import_="CERT,KEY: the CA for clients and servers, its chain up to the root behind it",
-    import_peer="CERT,KEY: the CA for peers (left out: it is made)",
-    passphrase="where that of an encrypted key comes from: ask, env:NAME or fd:NUMBER",  # noqa: S106 (help)
+    import_="import the client and server CA from these files: CERT,KEY; in CERT, the chain up to the root "
+    "follows the CA (default: create a CA)",
+    import_peer="import the peer CA from these files: CERT,KEY (default: create a CA)",
+    passphrase="where to read the passphrase of an encrypted key: ask, env:NAME or fd:NUMBER (default: ask)",  # noqa: S106 (help)
 )
 def certs_init(
     context: Context,
@@ -30,9 +31,13 @@ def certs_init(
     output: str = "text",
     dry_run: bool = False,
 ) -> None:
-    """Make the CA(s) ahead of a deploy, or take them in: --import CERT,KEY.
+    """Create or import the CAs before the first deploy.
 
-    Where there are CAs already, only how their keys are kept (`pki.ca_key`) is brought up to date.
+    Optional: `deploy` creates the CAs if there are none. If the CAs exist
+    already, this task only encrypts or decrypts their keys to match
+    `pki.ca_key` in the inventory.
+
+    Example: `etcdctl-remote certs.init --import ca.crt,ca.key`
     """
     from ..operations.certificates.init import Imports, refuse_second
     from ..operations.certificates.init import certs_init as operation
@@ -53,15 +58,15 @@ def certs_init(
         result = operation(cluster, store, imports, dry_run=dry_run)
     for warning in result.warnings:
         out.warn(warning)
-    lines = [f"{'would be: ' if dry_run else ''}{line}" for line in result.done] or ["nothing to do"]
+    lines = [f"{'dry run: ' if dry_run else ''}{line}" for line in result.done] or ["nothing to do"]
     out.result("\n".join(lines), result.document())
 
 
 @changing_without_question
 @helps(
-    out="the file to write (default certs/CLUSTER-DATE.tar.age); never over one",
-    recipient="an age recipient or SSH public key to encrypt for; repeatable",
-    passphrase="where a passphrase comes from instead: ask, env:NAME or fd:NUMBER",  # noqa: S106 (help)
+    out="the file to write; it must not exist (default: certs/CLUSTER-DATE.tar.age)",
+    recipient="encrypt for this age recipient or SSH public key; can be repeated (default: those in pki.ca_key)",
+    passphrase="encrypt with a passphrase instead, and read it from: ask, env:NAME or fd:NUMBER",  # noqa: S106 (help)
 )
 def certs_backup(
     context: Context,
@@ -71,9 +76,13 @@ def certs_backup(
     inventory: str = "",
     output: str = "text",
 ) -> None:
-    """Write all certificates and keys of this cluster into one encrypted file (age).
+    """Save all certificates and keys to an encrypted file.
 
-    For the recipients given, else those of `pki.ca_key`, else for a passphrase.
+    The file is encrypted with age. If there are no recipients, the task asks
+    for a passphrase. Keep the file somewhere other than this computer: the
+    hosts do not have the CA keys.
+
+    Example: `etcdctl-remote certs.backup --out demo-certs.tar.age`
     """
     from datetime import UTC, datetime
     from pathlib import Path
@@ -84,7 +93,7 @@ def certs_backup(
     from ..session import offline
 
     if recipient and passphrase:
-        raise UsageError("both --recipient and --passphrase: a backup is for one of them", "leave out one")
+        raise UsageError("--recipient cannot be used with --passphrase", "leave out one of the two")
     screened = screen(output)
     ui = user_interface(screened)
     phrase = _passphrase(passphrase or "ask", ui.password)
@@ -95,19 +104,20 @@ def certs_backup(
         to = [] if passphrase else list(recipient) or list(cluster.pki.ca_key.recipients)
         found = operation(cluster, store, path, to, phrase)
     count = len(found.tree)
-    how = f"for {len(to)} recipient{'s' if len(to) > 1 else ''}" if to else "for the passphrase"
+    how = f"for {len(to)} recipient{'s' if len(to) > 1 else ''}" if to else "with the passphrase"
     screened.result(
-        f"{path} written: {count} files, encrypted {how}. Put it where this computer is not.",
+        f"{path} written: {count} files, encrypted {how}. Keep a copy somewhere other than this computer.",
         {"backup": str(path), "files": count, "bytes": found.bytes},
     )
 
 
 @changing_without_question
 @helps(
-    from_="the backup",
-    from_hosts="without any copy: take what the nodes hold, all but the keys of the CAs",
-    identity="what opens it: file of an age identity or SSH private key (default pki.ca_key.identity)",
-    passphrase="where its passphrase comes from, if it has one: ask, env:NAME or fd:NUMBER",  # noqa: S106 (help)
+    from_="the backup file, written by `certs.backup` or `backup --with-pki`",
+    from_hosts="rebuild the certificate store from the nodes, without the CA keys",
+    identity="the age identity or SSH private key file that decrypts the backup "
+    "(default: pki.ca_key.identity, or backup.identity for a file from `backup --with-pki`)",
+    passphrase="where to read the backup's passphrase, if it has one: ask, env:NAME or fd:NUMBER (default: ask)",  # noqa: S106 (help)
 )
 def certs_restore(
     context: Context,
@@ -118,9 +128,13 @@ def certs_restore(
     inventory: str = "",
     output: str = "text",
 ) -> None:
-    """Put a backup of `certs.backup` or `backup --with-pki` in place: --from FILE; what is there is moved aside.
+    """Restore the certificate store on this computer.
 
-    Without any copy: --from-hosts takes what the nodes hold, all but the keys of the CAs.
+    With --from, an existing certificate store is moved aside. If you have no
+    backup, use --from-hosts. The nodes do not have the CA keys, so you then
+    need `rotate-certs --ca` before you can issue or renew certificates.
+
+    Example: `etcdctl-remote certs.restore --from demo-certs.tar.age`
     """
     from dataclasses import replace
     from datetime import UTC, datetime
@@ -134,8 +148,8 @@ def certs_restore(
 
     if bool(from_) == from_hosts:
         raise UsageError(
-            "--from: which backup?",
-            "--from FILE, as `certs.backup` wrote it; without any, `certs.restore --from-hosts`",
+            "certs.restore needs exactly one of --from and --from-hosts",
+            "give --from FILE with a file from `certs.backup`; if you have none, run `certs.restore --from-hosts`",
         )
     out = screen(output)
     ui = user_interface(out)
@@ -149,7 +163,10 @@ def certs_restore(
         keys = replace(keys, spec=replace(keys.spec, identity=key))
         keys.passphrase = phrase
         done = operation(cluster, Store.beside(cluster), Path(from_).expanduser(), keys, datetime.now(UTC))
-    out.result(done or "nothing to do: this is what is there", {"restored": bool(done), "what": done})
+    out.result(
+        done or "nothing to do: the certificate store already matches the backup",
+        {"restored": bool(done), "what": done},
+    )
 
 
 def _regain(inventory: str, out: Output, ui: UserInterface) -> None:
@@ -171,12 +188,12 @@ def _regain(inventory: str, out: Output, ui: UserInterface) -> None:
         found = restore_from_hosts(opened, datetime.now(UTC))
     for note in found.notes:
         out.warn(note)
-    done = found.done or "nothing to do: the certificates of this cluster are here"
+    done = found.done or "nothing to do: this computer already has the cluster's certificates"
     out.result(done, {"restored": bool(found.done), "what": found.done, "notes": list(found.notes)})
 
 
 def _passphrase(source: str, ask: Ask | None) -> Passphrase:
-    """Read where a passphrase comes from: it is never an argument itself."""
+    """Parse the source of a passphrase. The passphrase itself is never an argument."""
     from ..desired.inventory import words
     from ..errors import UsageError
     from ..pki.keyring import Passphrase
@@ -185,5 +202,6 @@ def _passphrase(source: str, ask: Ask | None) -> Passphrase:
         return Passphrase(words.source(source), ask, by="--passphrase")
     except ValueError:
         raise UsageError(
-            "--passphrase says where it comes from, not what it is", "ask, env:NAME or fd:NUMBER"
+            "--passphrase takes the source of the passphrase, not the passphrase itself",
+            "use ask, env:NAME or fd:NUMBER",
         ) from None

@@ -24,9 +24,10 @@ if TYPE_CHECKING:
 
 @command
 @helps(
-    within="what counts as expiring: 30d, 12h, 2w (default: a third of its life is left)",
-    fail_within="exit 1 if one ends within this time, or is not as it should be",
-    metrics="write a Prometheus textfile, too: FILE.prom",
+    within="mark certificates that expire within this time, for example 30d, 12h or 2w "
+    "(default: a third of their lifetime)",
+    fail_within="exit 1 if a certificate expires within this time or has another problem",
+    metrics="also write Prometheus metrics to this file, for example certs.prom",
 )
 def certs_list(
     context: Context,
@@ -36,9 +37,13 @@ def certs_list(
     fail_within: str | None = None,
     metrics: str = "",
 ) -> None:
-    """Every certificate of the cluster: on this laptop, on the nodes' disks, and as served.
+    """List the certificates and when they expire.
 
-    --fail-within 30d exits 1 if one ends by then or is not as it should be: for monitoring.
+    Compares the certificates on this computer, on the nodes' disks, and those
+    that the members serve. Changes nothing on the hosts. Exits 3 if a host is
+    unreachable. For monitoring, use --fail-within.
+
+    Example: `etcdctl-remote certs --fail-within 30d`
     """
     from ..console.certificates import CertificatesView, document
     from ..operations.certificates import metrics as textfile
@@ -58,7 +63,7 @@ def certs_list(
 def _monitoring(
     within: str | None, fail_within: str | None, metrics: str
 ) -> tuple[timedelta | None, timedelta | None, Path | None]:
-    """Read the flags of `certs`; every mistake in them at once."""
+    """Parse the flags of `certs`, and report all mistakes at once."""
     from pathlib import Path
 
     from ..desired.inventory.durations import parse_duration
@@ -83,13 +88,13 @@ def _monitoring(
 
 @changing_without_question
 @helps(
-    name="whose it is: the common name, and etcd's user where auth is on",
-    kind="ready-made: apiserver, prometheus or patroni",
-    usage="client, server, or both: client,server",
-    names="host names and addresses in it, separated by commas",
-    days="how long it is valid (default: pki.leaf_days of the inventory)",
-    out="write the certificate, its key and the CAs into this folder",
-    csr="sign this request (PEM or DER): the key stays with its owner",
+    name="the application's name; it is the common name, and the etcd user if auth is on (default: the kind)",
+    kind="use a preset: apiserver, prometheus, patroni or gateway",
+    usage="what the certificate is for: client, server, or client,server (default: client)",
+    names="host names and addresses to put in the certificate, separated by commas",
+    days="how many days it is valid (default: pki.leaf_days in the inventory)",
+    out="also write the certificate, its key and the CA certificates to this folder",
+    csr="sign this certificate request (a PEM or DER file) instead of creating a key",
 )
 def certs_issue(
     context: Context,
@@ -103,9 +108,13 @@ def certs_issue(
     inventory: str = "",
     output: str = "text",
 ) -> None:
-    """Issue a certificate for an application, signed here: --name NAME, or --kind apiserver.
+    """Issue a certificate for an application.
 
-    With --csr only the certificate is given: on standard output, or with the CAs into --out.
+    Give --name or --kind. The certificate and its key are saved in the
+    certificate store. With --csr the application keeps its own key, and the
+    certificate is printed unless you give --out. Contacts no host.
+
+    Example: `etcdctl-remote certs.issue --name billing --out billing-certs`
     """
     from datetime import UTC, datetime
 
@@ -132,11 +141,20 @@ def certs_issue(
 
 
 @changing_without_question
-@helps(out="the folder for the files", name="whose certificate (default: operator, issued at need)")
+@helps(
+    out="the folder to write the files to (required)",
+    name="the name of an issued certificate (default: operator, which is issued if needed)",
+)
 def certs_export(
     context: Context, out: str = "", name: str = "", inventory: str = "", output: str = "text"
 ) -> None:
-    """Write a client bundle (CA, certificate, key) into --out, and print how it is used."""
+    """Write the files that a client needs to connect.
+
+    Writes the CA certificate, a client certificate and its key to a folder,
+    and prints how to use them.
+
+    Example: `etcdctl-remote certs.export --out client`
+    """
     from datetime import UTC, datetime
 
     from ..console import applications
@@ -156,18 +174,23 @@ def certs_export(
 
 @changing
 @helps(
-    name="whose certificates: all of that name that have not ended",
-    serial="one certificate by its serial, hex, as `openssl x509 -noout -serial` prints it",
-    crl="a list made by the owner of the CA, or copied from a node; one for each CA: ca.crl,peer-ca.crl",
-    confirm="the cluster's name: agreement to revoke a serial that nobody here knows",
+    name="revoke all unexpired certificates issued under this name",
+    serial="revoke the certificate with this hex serial, as `openssl x509 -noout -serial` prints it",
+    crl="install revocation lists from the CA's owner or from a node; one file for each CA: ca.crl,peer-ca.crl",
+    confirm="the cluster's name; confirms revoking an unknown serial, or a restart that interrupts service",
 )
 def certs_revoke(
     context: Context, asked: ChangeFlags, name: str = "", serial: str = "", crl: str = ""
 ) -> None:
-    """Revoke --name NAME or --serial HEX; success once every member was seen to refuse it.
+    """Revoke a certificate.
 
-    The first list for a port restarts every member, one at a time; later ones restart none.
-    A serial that nobody here knows needs --confirm CLUSTER, given or typed; --yes alone is not enough.
+    This cannot be undone. The task succeeds only after it has seen every
+    member reject the certificate. The first revocation for a port restarts
+    the members one at a time; later ones need no restart. For a serial that
+    the certificate store does not know, you must type the cluster's name or
+    give --confirm CLUSTER; --yes is not enough.
+
+    Example: `etcdctl-remote certs.revoke --name billing`
     """
     from ..operations.certificates.revocation import RevokeOptions, refuse_bad_input
     from ..operations.certificates.revoke import revoke as operation
@@ -176,7 +199,7 @@ def certs_revoke(
     refuse_bad_input(inventory_path(asked.inventory), wanted)
     run = functools.partial(operation, wanted=wanted)
     noted = {"name": name, "serial": serial, "crl": bool(crl)}
-    done = "every member refuses it, and takes a good certificate: seen on new connections"
+    done = "on new connections, every member rejects the revoked certificate and accepts a valid one"
     change("certs.revoke", run, asked, done, noted=noted)
 
 

@@ -1,4 +1,4 @@
-"""The tasks that set a cluster up, start and stop it, and take it away."""
+"""The tasks that set up, start, stop and remove a cluster."""
 
 from __future__ import annotations
 
@@ -8,17 +8,18 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from .flags import command, helps, inventory_path
+from .inventory_choice import inventory_flag
 from .running import ChangeFlags, change, changing, consent_on, screen, show_plan, user_interface
 
 
 @command
 @helps(
-    cluster="the cluster's name",
-    node="NAME=ADDRESS; repeatable, once for each node",
-    version="the etcd release, for example 3.6.14 (default: the newest that is known)",
-    user="the login user (default: what OpenSSH's configuration says)",
-    inventory="the file to write (default inventory.yaml); never over one",
-    schema="write the inventory's JSON Schema to standard output instead",
+    cluster="the cluster's name (required)",
+    node="a node, as NAME=ADDRESS; repeat the flag for each node (required)",
+    version="the etcd version, for example 3.6.14 (default: the newest that etcdctl-remote knows)",
+    user="the SSH user (default: from your OpenSSH configuration)",
+    inventory="the file to write; it must not exist (default: inventory.yaml)",
+    schema="print the inventory's JSON Schema for editors, and write no file",
 )
 def init(
     context: Context,
@@ -30,9 +31,11 @@ def init(
     output: str = "text",
     schema: bool = False,
 ) -> None:
-    """Write an inventory: --cluster NAME --node n1=10.0.0.11 (repeatable); never over a file.
+    """Write an inventory file for a new cluster.
 
-    With --schema, write a JSON Schema for editors to standard output instead.
+    Contacts no host, and never overwrites a file.
+
+    Example: `etcdctl-remote init --cluster demo --node n1=10.0.0.11`
     """
     from ..desired.inventory.init import json_schema
     from ..desired.inventory.reader import load
@@ -45,12 +48,21 @@ def init(
     out = screen(output)
     for line in load(path).warnings:
         out.warn(line)
-    out.result(f"{path} written. Next: `check`, then `deploy`.", {"inventory": str(path)})
+    flag = inventory_flag(path)
+    out.result(f"{path} written. Next: `check{flag}`, then `deploy{flag}`.", {"inventory": str(path)})
 
 
 @command
 def check(context: Context, inventory: str = "", output: str = "text") -> None:
-    """Preflight: everything that can spoil a deploy, as a table with values and fixes."""
+    """Check that the hosts are ready for a deploy.
+
+    Checks the hosts, their disks, the network between them and the etcd
+    download. Each finding shows the measured value or the fix. The checks
+    write a temporary file on each data disk and briefly listen on etcd's ports
+    if they are free. Exits 1 if a check fails; warnings exit 0.
+
+    Example: `etcdctl-remote check`
+    """
     from ..console.progress import progress
     from ..observed.findings import Result, document
     from ..operations.deploy.check import check as operation
@@ -73,7 +85,14 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
 
 @command
 def plan(context: Context, inventory: str = "", output: str = "text") -> None:
-    """Show what a deploy would do, with file diffs; exit 5 if that is anything."""
+    """Show what a deploy would change.
+
+    Shows every step, with file diffs, and changes nothing. Exits 0 if there is
+    nothing to do, 5 if there are changes, and 1 if a member runs but is
+    unhealthy.
+
+    Example: `etcdctl-remote plan`
+    """
     from ..operations.deploy.deploy import deploy as operation
     from ..session import session
 
@@ -87,13 +106,20 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
 
 @changing
 def deploy(context: Context, asked: ChangeFlags) -> None:
-    """Bring every host to what the inventory says: first start together, later changes rolling.
+    """Install the cluster, or apply inventory changes.
 
-    Where a restart interrupts service (one or two members), it needs --confirm CLUSTER, given or typed.
+    Shows the plan and asks once. The first deploy starts all members together.
+    Later deploys restart members one at a time, and only if needed. With one
+    or two members a restart makes the cluster unavailable, so you must type
+    the cluster's name or give --confirm CLUSTER.
+
+    Example: `etcdctl-remote deploy`
     """
     from ..operations.deploy.deploy import deploy as operation
 
-    done = "every member serves. Next: `health`, `status`; keep a copy of the certs folder in a safe place"
+    done = (
+        "every member is healthy. Next: `health`, `status`; keep a copy of the certs folder in a safe place"
+    )
     change("deploy", operation, asked, done)
 
 
@@ -101,11 +127,17 @@ def deploy(context: Context, asked: ChangeFlags) -> None:
 def start(
     context: Context, inventory: str = "", output: str = "text", yes: bool = False, dry_run: bool = False
 ) -> None:
-    """Start all members that have their data."""
+    """Start all stopped members.
+
+    A member that has lost its data is never started; the task then exits 1.
+    Unreachable hosts are skipped if a majority of the hosts is reachable.
+
+    Example: `etcdctl-remote start`
+    """
     from ..operations.deploy.start_stop import start as operation
 
     asked = ChangeFlags(inventory, output, yes, dry_run)
-    change("start", operation, asked, "every started member serves", partial=True)
+    change("start", operation, asked, "every started member is healthy", partial=True)
 
 
 @command
@@ -117,9 +149,13 @@ def stop(
     yes: bool = False,
     dry_run: bool = False,
 ) -> None:
-    """Stop all members; everything that needs etcd stops working until `start`.
+    """Stop all members.
 
-    Needs --confirm CLUSTER, given or typed; --yes alone is never enough.
+    Everything that needs etcd stops working until you run `start`. No data is
+    lost. A host that reboots starts its member again. You must type the
+    cluster's name or give --confirm CLUSTER; --yes is not enough.
+
+    Example: `etcdctl-remote stop --confirm demo`
     """
     from ..operations.deploy.start_stop import stop as operation
 
@@ -129,7 +165,8 @@ def stop(
 
 @changing
 @helps(
-    node="only this node; repeatable", again="has no effect: every run restarts all members that are named"
+    node="restart only this node; can be repeated (default: all nodes)",
+    again="has no effect: every run restarts all selected members",
 )
 def restart(
     context: Context,
@@ -137,9 +174,15 @@ def restart(
     node: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     again: bool = False,
 ) -> None:
-    """Restart members one by one, the leader last after handing over; --node NAME (repeatable) only these.
+    """Restart the members one at a time.
 
-    After an interrupted run, the next one restarts every member again.
+    The leader transfers leadership and restarts last. A safety check runs
+    before each restart. With one or two members the cluster is unavailable
+    meanwhile, so you must type the cluster's name or give --confirm CLUSTER.
+    After an interrupted run, the next run restarts every member again; use
+    --node to restart only the rest.
+
+    Example: `etcdctl-remote restart --node n2`
     """
     from ..desired.inventory.reader import load
     from ..operations.certificates.rotate import refuse_unknown
@@ -147,12 +190,12 @@ def restart(
 
     refuse_unknown(node, load(inventory_path(asked.inventory)))
     run = functools.partial(operation, nodes=node)
-    done = "every member that was to restart has, and serves"
+    done = "every restarted member is healthy"
     change("restart", run, asked, done, partial=True, noted={"node": node, "again": again})
 
 
 @command
-@helps(delete_data="delete the data directories instead of moving them aside")
+@helps(delete_data="permanently delete the data directories (default: move them aside)")
 def destroy(
     context: Context,
     inventory: str = "",
@@ -162,17 +205,20 @@ def destroy(
     yes: bool = False,
     dry_run: bool = False,
 ) -> None:
-    """Stop the cluster and remove what deploy installed; data is moved aside with a date.
+    """Stop the cluster and remove it from its hosts.
 
-    Needs --confirm CLUSTER, given or typed; --yes alone is never enough.
-    --delete-data deletes the data directories instead of moving them aside.
+    Removes what `deploy` installed. Each data directory is moved aside, with
+    the date in its new name, unless you give --delete-data. You must type the
+    cluster's name or give --confirm CLUSTER; --yes is not enough.
+
+    Example: `etcdctl-remote destroy --confirm demo`
     """
     from ..operations.deploy.destroy import destroy as operation
 
     run = functools.partial(operation, confirm=confirm, delete_data=delete_data)
     noted = {"delete_data": delete_data, "confirm": bool(confirm)}
     asked = ChangeFlags(inventory, output, yes, dry_run)
-    change("destroy", run, asked, "the cluster is gone from its hosts", noted=noted)
+    change("destroy", run, asked, "the cluster is removed from its hosts", noted=noted)
 
 
 TASKS = (init, check, plan, deploy, start, stop, restart, destroy)

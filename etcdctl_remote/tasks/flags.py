@@ -1,7 +1,7 @@
-"""What every task has in common: flags with one meaning, errors shown, exit codes kept.
+"""What all tasks share: common flags, and the way errors become messages and exit codes.
 
-No task has a required positional argument: Invoke would take `--help` for its value and run
-the task (pyinvoke/invoke#982). For the same reason a value that looks like a flag is refused.
+No task has a required positional argument: Invoke would take `--help` as its value and run
+the task (pyinvoke/invoke#982). For the same reason, a value that looks like a flag is refused.
 """
 
 from __future__ import annotations
@@ -32,42 +32,42 @@ __all__ = ["ENVIRONMENT", "HELP", "SHORT", "Command", "command", "helps", "inven
 SHORT = {"inventory": "i", "output": "o", "yes": "y", "dry_run": "n", "command": "c", "follow": "f"}
 
 HELP = {
-    "inventory": f"the inventory file (default inventory.yaml, or ${ENVIRONMENT})",
-    "output": "text or json",
-    "yes": "do not ask",
-    "dry_run": "show what would be done; nothing is touched",
-    "confirm": "the cluster's name: agreement to what can cost data, or the quorum",
-    "no_canary": "do not write and read meanwhile to measure what applications see",
+    "inventory": f"the inventory file (default: ${ENVIRONMENT} if set, else inventory.yaml)",
+    "output": "the output format: text or json (default: text)",
+    "yes": "do not ask for confirmation; does not replace --confirm",
+    "dry_run": "show what would be done, and change nothing",
+    "confirm": "the cluster's name; confirms a plan that can lose data, stop the cluster or leave no spare member",
+    "no_canary": "do not run the canary (test writes and reads that measure what applications see during the change)",
 }
-"""The flags that mean the same in all tasks. The help of any other stands beside its task: see `helps`."""
+"""Flags that mean the same in all tasks. Other flags get their help beside their task: see `helps`."""
 
 SPANS = ("within", "fail_within", "older_than")
-"""Flags with a span of time: a negative one is told as such."""
+"""Flags that take a duration. A value like `-5d` is reported as a negative duration, not as a flag."""
 
 ONE_BREATH = 0.5
-"""Seconds in which a further SIGTERM is the same one."""
+"""A second SIGTERM within this many seconds counts as the same signal."""
 
 
 class NoNumber(str):
-    """What was given where a whole number belongs; refused once it is known how to tell."""
+    """A value that should have been a whole number. It is refused later, once the output format is known."""
 
 
 class Whole(Argument):
-    """A flag with a whole number. Invoke ends with a traceback where it gets something else."""
+    """A flag that takes a whole number. Invoke's own would crash with a traceback on any other value."""
 
     @classmethod
     def of(cls, given: Argument) -> Whole:
-        """The same flag, careful with its value."""
+        """Return a copy of the flag that checks its value."""
         return cls(names=given.names, kind=int, default=given.default, help=given.help)
 
     def set_value(self, value: Any, cast: bool = True) -> None:
-        """Take a number; anything else is kept as what it is."""
+        """Store a number from 1 up; store any other value as `NoNumber`."""
         good = not cast or (str(value).isdecimal() and int(value) > 0)
         super().set_value(value if good else NoNumber(value), cast and good)
 
 
 class Command(Task):  # type: ignore[type-arg]
-    """An Invoke task whose short flags are chosen by us, not by the order of its arguments."""
+    """An Invoke task whose short flags come from `SHORT`, not from the order of its arguments."""
 
     def arg_opts(self, name: str, default: str, taken_names: set[str]) -> dict[str, Any]:
         opts = super().arg_opts(name, default, taken_names)
@@ -83,7 +83,7 @@ class Command(Task):  # type: ignore[type-arg]
 
 @contextmanager
 def reported(output: str, *, changes: bool = False) -> Iterator[None]:
-    """Show a problem as the format asks for, and end with its exit code."""
+    """Show a problem in the chosen output format, and exit with its exit code."""
     try:
         yield
     except (Exit, BrokenPipeError):
@@ -98,25 +98,28 @@ def reported(output: str, *, changes: bool = False) -> Iterator[None]:
 
 
 def _problem(ended: BaseException, changes: bool) -> Problem:
-    """Say what ended a task and what to do next; of a bug the traceback is printed first."""
+    """Describe why a task ended and what to do next. For a bug, print the traceback first."""
     if isinstance(ended, Problem):
         return ended
     if isinstance(ended, LeftAtQuestion):
         return Interrupted("interrupted at the question; nothing was changed")
     if isinstance(ended, KeyboardInterrupt):
-        again = str(ended) or "run the task again: it goes on from where the cluster is"
+        again = str(ended) or "run the task again: it continues from the cluster's current state"
         return Interrupted("interrupted", again if changes else "")
     print(redacted("".join(traceback.format_exception(ended))), file=sys.stderr, end="")
     seen = "".join(traceback.format_exception_only(ended)).strip()
-    return Failed(f"a bug: {seen}", "report it with the lines above; `audit` lists what was done before")
+    return Failed(
+        f"this is a bug in etcdctl-remote: {seen}",
+        "report it with the traceback above; `audit` shows what was done before the error",
+    )
 
 
 @contextmanager
 def terminable() -> Iterator[None]:
-    """Have SIGTERM end the task as Ctrl-C does: told, noted in the journal, the locks let go.
+    """Make SIGTERM act like Ctrl-C: report it, record it in the journal, and release the locks.
 
-    It does whatever Ctrl-C would do at that moment, so a second one ends the program at once. `timeout`
-    sends it to the process and to its group, twice in one breath: that is no second wish.
+    As with Ctrl-C, a second signal stops the program at once. But `timeout` sends SIGTERM to both the
+    process and its group, so two signals in quick succession count as one.
     """
     main = threading.current_thread() is threading.main_thread()
     if not main or signal.getsignal(signal.SIGTERM) is not signal.SIG_DFL:
@@ -140,24 +143,25 @@ def terminable() -> Iterator[None]:
 
 
 def refuse_flags(arguments: dict[str, object]) -> None:
-    """Refuse values that look like flags: a value was forgotten, or --help came too late; and no numbers."""
+    """Refuse bad numbers, and values that look like flags (a value was forgotten, or --help came too late)."""
     for name, value in arguments.items():
         if isinstance(value, NoNumber):
-            raise UsageError(f"--{name.replace('_', '-')} {value}: not a whole number from 1")
+            raise UsageError(f"--{name.replace('_', '-')} {value}: must be a whole number, 1 or more")
         if name in SPANS and isinstance(value, str) and value[1:2].isdecimal():
             continue
         values = value if isinstance(value, list) else [value]
         flags = [v for v in values if isinstance(v, str) and v.startswith("-") and len(v) > 1]
         if flags and name != "command":
             raise UsageError(
-                f"--{name.replace('_', '-')} was given the value {flags[0]!r}", "give it a value"
+                f"--{name.replace('_', '-')} was given the value {flags[0]!r}, which looks like a flag",
+                "give it a value",
             )
 
 
 def choose_output(output: str) -> str:
     """Check --output."""
     if output not in ("text", "json"):
-        raise UsageError(f"--output {output}", "text or json")
+        raise UsageError(f"--output {output}: unknown format", "use text or json")
     return output
 
 
@@ -165,7 +169,7 @@ Body = Callable[..., None]
 
 
 def helps(**texts: str) -> Callable[[Body], Body]:
-    """Give the flags of one task their help; written below `command`."""
+    """Set the help of a task's own flags. Write it below `command`."""
 
     def attach(body: Body) -> Body:
         vars(body)["help"] = texts
@@ -179,7 +183,7 @@ def command(body: Body) -> Command:
 
     @functools.wraps(body)
     def run(context: Context, **arguments: Any) -> None:
-        # Invoke turns bytecode off, and then each run compiles everything anew.
+        # Invoke turns bytecode caching off, so every run would compile everything again.
         sys.dont_write_bytecode = bool(sys.flags.dont_write_bytecode)
         ensure_streams()
         output = str(arguments.get("output", "text"))
@@ -189,7 +193,9 @@ def command(body: Body) -> Command:
             choose_output(output)
             if context.config.run.dry:
                 if "dry_run" not in arguments:
-                    raise UsageError("--dry: this task has no dry run", "leave it out; nothing was done")
+                    raise UsageError(
+                        "--dry: this task has no dry run; nothing was done", "leave out --dry to run the task"
+                    )
                 arguments["dry_run"] = True
             body(context, **arguments)
 

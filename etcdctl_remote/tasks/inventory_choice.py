@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 import stat
 from pathlib import Path
 
@@ -10,17 +11,17 @@ from ..errors import UsageError
 
 ENVIRONMENT = "ETCDCTLREMOTE_INVENTORY"
 FORMER = "ETCDCTL_REMOTE_INVENTORY"
-"""Its older name, of which every plain etcdctl says that it does not know it: it takes all `ETCDCTL_…` for its own."""
+"""The older name. etcdctl reads every `ETCDCTL_…` variable, and warns that it does not know this one."""
 DEFAULT = "inventory.yaml"
 
 
 def inventory_path(given: str) -> Path:
-    """Return the inventory to use; UsageError where it is no file, or an example."""
+    """Return the inventory to use. Raise UsageError if it is not a file, or is an example."""
     set_ = {os.environ[name] for name in (ENVIRONMENT, FORMER) if os.environ.get(name)}
     if not given and len(set_) > 1:
         raise UsageError(
             f"${ENVIRONMENT} and ${FORMER} name different inventories: {' and '.join(sorted(set_))}",
-            f"unset one of them, or name the inventory with -i: `unset {FORMER}`",
+            f"choose the inventory with -i, or unset one of them: `unset {FORMER}`",
         )
     named = given or next(iter(set_), "")
     try:
@@ -28,7 +29,7 @@ def inventory_path(given: str) -> Path:
         mode = path.stat().st_mode
     except (FileNotFoundError, NotADirectoryError):
         raise UsageError(
-            f"{path}: no such file", "make one with `init`, or name it with --inventory"
+            f"{path}: no such file", "create an inventory with `init`, or give its path with --inventory"
         ) from None
     except OSError as error:
         raise UsageError(f"{path}: cannot be read: {error.strerror}") from error
@@ -36,26 +37,32 @@ def inventory_path(given: str) -> Path:
         raise UsageError(f"{named}: {error}") from error
     if stat.S_ISDIR(mode):
         raise UsageError(
-            f"{path} is a folder", f"name the file, such as -i {path / DEFAULT}; `init` writes one"
+            f"{path} is a folder", f"give a file, for example -i {path / DEFAULT}; `init` creates one"
         )
     if stat.S_ISREG(mode):
         _refuse_example(path)
     return path
 
 
+def inventory_flag(path: Path) -> str:
+    """Return the ` -i PATH` that a suggested command needs to use this inventory; "" if it needs none."""
+    chosen = {os.environ[name] for name in (ENVIRONMENT, FORMER) if os.environ.get(name)} or {DEFAULT}
+    return "" if {Path(each) for each in chosen} == {path} else f" -i {shlex.quote(str(path))}"
+
+
 def _refuse_example(path: Path) -> None:
-    """Refuse the example of a checkout, which lies where a task looks first, and copies of it."""
+    """Refuse the example inventory and copies of it. In a checkout, the example has the default path."""
     from ..desired.inventory.examples import example_host
     from ..desired.inventory.reader import load
 
     try:
         host = example_host(load(path))
     except UsageError:
-        return  # who reads it next says it at its place
+        return  # the task reports the mistake when it loads the inventory
     if host:
         labs = sorted(Path(".lab").glob(f"*/{DEFAULT}"))
-        lab = f"; that of a lab here: -i {labs[0]}" if labs else ""
+        lab = f"; to use the lab in this folder, give -i {labs[0]}" if labs else ""
         raise UsageError(
-            f"{path} is an example, and no cluster of yours: {host} is a name that only examples have",
-            f"name your inventory with -i or ${ENVIRONMENT}, or write one: `init --inventory FILE`{lab}",
+            f"{path} is an example, not a real inventory: {host} is an example host name",
+            f"choose your inventory with -i or ${ENVIRONMENT}, or create one with `init --inventory FILE`{lab}",
         )

@@ -1,4 +1,4 @@
-"""The tasks of local labs: nodes that are real hosts, to try things on."""
+"""The tasks for labs: local containers that act as real hosts, for trying things out."""
 
 from __future__ import annotations
 
@@ -20,11 +20,22 @@ if TYPE_CHECKING:
 
 
 @changing_without_question
-@helps(nodes="how many nodes", os="debian12 or debian13", name="the lab's name: its files are in .lab/NAME")
+@helps(
+    nodes="how many nodes to start (default: 3)",
+    os="the nodes' operating system: debian12 or debian13 (default: debian12)",
+    name="the lab's name; its files are in .lab/NAME (default: lab)",
+)
 def lab_up(
     context: Context, nodes: int = 3, os: str = "debian12", name: str = "lab", output: str = "text"
 ) -> None:
-    """Start local nodes that are real hosts (systemd, sshd), and write an inventory for them."""
+    """Start local test hosts and write their inventory.
+
+    The hosts are containers with systemd and sshd. Needs a container engine
+    and the `lab` extra. Exits 4 if a lab of this name exists with other
+    settings.
+
+    Example: `etcdctl-remote lab.up --name demo`
+    """
     lab = _lab_nodes()
 
     out = screen(output)
@@ -39,7 +50,12 @@ def lab_up(
 
 @command
 def lab_list(context: Context, output: str = "text") -> None:
-    """List the labs that were made in this folder, and their nodes."""
+    """List the labs created in this folder.
+
+    Shows the lab, name and address of each node.
+
+    Example: `etcdctl-remote lab.list`
+    """
     lab = _lab_nodes()
 
     out = screen(output)
@@ -51,9 +67,15 @@ def lab_list(context: Context, output: str = "text") -> None:
 
 
 @changing_without_question
-@helps(name="the lab's name")
+@helps(name="the lab's name (default: lab)")
 def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
-    """Remove a lab that was made in this folder: its nodes, its network, its files."""
+    """Delete a lab created in this folder.
+
+    Deletes its nodes with all their data, its network and its files, without
+    asking.
+
+    Example: `etcdctl-remote lab.down --name demo`
+    """
     lab = _lab_nodes()
 
     out = screen(output)
@@ -61,7 +83,7 @@ def lab_down(context: Context, name: str = "lab", output: str = "text") -> None:
     for each in [] if gone else _by_folder(lab)[1]:
         if each.name == name:
             out.note(_elsewhere(each))
-    out.result(f"{name} is gone" if gone else f"there is no lab {name}", {"lab": name, "removed": gone})
+    out.result(f"{name} is removed" if gone else f"there is no lab {name}", {"lab": name, "removed": gone})
 
 
 def _lab_nodes() -> ModuleType:
@@ -76,19 +98,19 @@ def _lab_nodes() -> ModuleType:
 
 
 def _writable(folder: Path) -> None:
-    """Refuse before anything is made: a lab's files are in a folder here."""
+    """Refuse before anything is created if the folder for the lab's files is not writable."""
     import os
 
     place = folder if folder.exists() else folder.absolute().parent
     if not os.access(place, os.W_OK | os.X_OK):
         raise UsageError(
-            f"{folder.absolute()} is for the lab's files, and {place.absolute()} cannot be written to",
-            "run it in a folder of yours",
+            f"cannot store the lab's files in {folder.absolute()}: {place.absolute()} is not writable",
+            "run the task in a folder that you can write to",
         )
 
 
 def _by_folder(lab: ModuleType) -> tuple[list[Lab], list[Lab]]:
-    """Part the labs into those that were made in this folder, and those of other folders."""
+    """Split the labs into those created in this folder and those of other folders."""
     here = lab.DEFAULT_STATE.resolve()
     found: list[Lab] = lab.list_labs()
     ours = [each for each in found if each.state.resolve().parent == here]
@@ -96,11 +118,12 @@ def _by_folder(lab: ModuleType) -> tuple[list[Lab], list[Lab]]:
 
 
 def _elsewhere(found: Lab) -> str:
-    """Say whose another folder's lab is: it is removed there, or by hand where that folder was deleted."""
+    """Say where another folder's lab was created, and how to remove it."""
     names = " ".join(node.container for node in (*found.nodes, *filter(None, [found.jump])))
     return (
-        f"lab {found.name} was made in {found.state.parent.parent}: `lab.down --name {found.name}` there removes it; "
-        f"if that folder was deleted, `docker rm -fv {names}; docker network prune`"
+        f"lab {found.name} was created in {found.state.parent.parent}. To remove it, run "
+        f"`lab.down --name {found.name}` there; "
+        f"if that folder was deleted, run `docker rm -fv {names}; docker network prune`"
     )
 
 

@@ -19,7 +19,13 @@ if TYPE_CHECKING:
 
 @command
 def members(context: Context, inventory: str = "", output: str = "text") -> None:
-    """Every listed member and every node that is none, with what to do; exit 1 if no member tells."""
+    """List the members and compare them with the inventory.
+
+    Also lists nodes that are not members, and names the task that fixes each
+    difference. Changes nothing. Exits 1 if no member reports the member list.
+
+    Example: `etcdctl-remote members`
+    """
     from ..console.members import members_document, members_table
     from ..operations.status.members import members as operation
 
@@ -30,52 +36,77 @@ def members(context: Context, inventory: str = "", output: str = "text") -> None
 
 
 @changing
-@helps(to="the node that is to lead (default: the follower that has applied the most)")
+@helps(to="the node that becomes the leader (default: the most up-to-date follower)")
 def move_leader(context: Context, asked: ChangeFlags, to: str = "") -> None:
-    """Hand leadership to --to NODE, or to the follower that has applied the most."""
+    """Transfer leadership to another member.
+
+    Writes wait for one election, usually less than a second.
+
+    Example: `etcdctl-remote move-leader --to n2`
+    """
     from ..operations.members import arguments as mistakes
     from ..operations.members.move_leader import move_leader as operation
 
     mistakes.known(inventory_path(asked.inventory), to)
     run = functools.partial(operation, to=to)
-    change("move-leader", run, asked, f"{to or 'another member'} leads", partial=True, noted={"to": to})
+    done = f"{to or 'another member'} is the leader"
+    change("move-leader", run, asked, done, partial=True, noted={"to": to})
 
 
 @changing
-@helps(name="only this node; repeatable (default: all of the inventory that are no members)")
+@helps(name="add only this node; can be repeated (default: all nodes of the inventory that are not members)")
 def add_node(
     context: Context,
     asked: ChangeFlags,
     name: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
 ) -> None:
-    """Add nodes of the inventory that are no members: as learners, promoted once they have caught up."""
+    """Add new nodes of the inventory to the cluster.
+
+    Add the nodes to the inventory first. Each node joins as a learner, and is
+    promoted to voter when it has caught up. Running members are not restarted.
+    If the task is interrupted, run the task again.
+
+    Example: `etcdctl-remote add-node --name n4`
+    """
     from ..operations.members import arguments as mistakes
     from ..operations.members.add import add_node as operation
 
     mistakes.known(inventory_path(asked.inventory), *name)
     run = functools.partial(operation, named=tuple(dict.fromkeys(name)))
-    done = "they vote and serve: seen by a majority. Next: `members`"
+    done = "every new member is a healthy voter, confirmed by a majority. Next: `members`"
     change("add-node", run, asked, done, partial=True, noted={"name": name})
 
 
 @changing
-@helps(name="only this node (default: whoever is a learner)")
+@helps(name="the learner's node (default: the current learner)")
 def promote(context: Context, asked: ChangeFlags, name: str = "") -> None:
-    """Make a learner a voter; etcd itself refuses one that has not caught up, and nothing overrides it."""
+    """Promote a learner to voter.
+
+    `add-node` does this itself; use this task for a learner that was added by
+    hand or left by an interrupted run. etcd refuses a learner that has not
+    caught up, and no flag overrides that.
+
+    Example: `etcdctl-remote promote --name n4`
+    """
     from ..operations.members import arguments as mistakes
     from ..operations.members.promote import promote as operation
 
     mistakes.known(inventory_path(asked.inventory), name)
     run = functools.partial(operation, name=name)
-    change("promote", run, asked, "it votes", partial=True, noted={"name": name})
+    change("promote", run, asked, "the member is a voter", partial=True, noted={"name": name})
 
 
 @changing
-@helps(name="the node; a member of no node by its name or its id in hex")
+@helps(name="the node to remove; for a member that is not in the inventory, its name or hex id (required)")
 def remove_node(context: Context, asked: ChangeFlags, name: str = "") -> None:
-    """Remove --name NODE (or a member of no node, by name or id): off the list, off its host, out of the inventory.
+    """Remove a member from the cluster.
 
-    Data is moved aside. What leaves just a quorum needs --confirm CLUSTER, given or typed.
+    Removes the member from the member list, from its host (if reachable) and
+    from the inventory. Its data is moved aside. If no spare member would be
+    left, one more failure stops the cluster, so you must type the cluster's
+    name or give --confirm CLUSTER.
+
+    Example: `etcdctl-remote remove-node --name n3`
     """
     from ..operations.members import arguments as mistakes
     from ..operations.members.remove import remove_node as operation
@@ -83,36 +114,50 @@ def remove_node(context: Context, asked: ChangeFlags, name: str = "") -> None:
     mistakes.remove_node(inventory_path(asked.inventory), name)
     run = functools.partial(operation, name=name)
     noted = {"name": name}
-    done = "it is no member any more: seen by a majority"
+    done = "the member is removed from the cluster, confirmed by a majority"
     change("remove-node", run, asked, done, partial=True, noted=noted)
 
 
 @changing
 @helps(
-    name="the node whose member goes",
-    with_="the node of the inventory that takes its place (default: the same)",
+    name="the node whose member is replaced (required)",
+    with_="the node that replaces it; must be in the inventory (default: the same node)",
 )
 def replace_node(context: Context, asked: ChangeFlags, name: str = "", with_: str = "") -> None:
-    """Replace --name NODE: a dead disk by the same host, a dead host by --with NEW of the inventory."""
+    """Replace a member that lost its data or its host.
+
+    Without --with, the member is removed and joins again on the same host with
+    empty data. With --with, another node joins instead, and the old node is
+    removed from the inventory. Old data is moved aside. The cluster must have
+    a quorum; if the quorum is lost permanently, use `recover`.
+
+    Example: `etcdctl-remote replace-node --name n3 --with n4`
+    """
     from ..operations.members import arguments as mistakes
     from ..operations.members.replace import replace_node as operation
 
     mistakes.replace_node(inventory_path(asked.inventory), name, with_)
     run = functools.partial(operation, old=name, new=with_ or name)
     noted = {"name": name, "with": with_}
-    done = "the new member votes and serves: seen by a majority"
+    done = "the new member is a healthy voter, confirmed by a majority"
     change("replace-node", run, asked, done, partial=True, noted=noted)
 
 
 @changing
 @helps(
-    name="the node (default: all that are elsewhere)",
-    address="its new address (default: what the inventory has)",
+    name="move only this node (default: all members whose address differs from the inventory)",
+    address="with --name: the node's new IP address, also written to the inventory (default: from the inventory)",
 )
 def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str = "") -> None:
-    """Take all members, or --name NODE, to where the inventory has them; or that one to --address IP of its host.
+    """Move members to new addresses.
 
-    One at a time. Where the old addresses are gone, and nobody finds anybody, all together, and all data is kept.
+    Change the addresses in the inventory first, or give --name and --address.
+    Members move one at a time. If the old addresses are gone and the members
+    cannot reach each other, all move together; you must then type the
+    cluster's name or give --confirm CLUSTER. All data is kept. Applications
+    need the new endpoints.
+
+    Example: `etcdctl-remote readdress --name n2 --address 10.0.1.12`
     """
     from ..backups.spool import spool
     from ..operations.members import arguments as mistakes
@@ -131,7 +176,10 @@ def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str
             return relocate(opened, consent, folder, name)
 
     noted = {"name": name, "address": address}
-    done = "who moved serves there, and all others have their links to it. Next: give applications those endpoints"
+    done = (
+        "every moved member is healthy at its new address and connected to the others. "
+        "Next: give your applications the new endpoints"
+    )
     with hint_on_lost_host("readdress"):
         change("readdress", run, asked, done, noted=noted)
 

@@ -21,29 +21,36 @@ if TYPE_CHECKING:
 
 @changing
 @helps(
-    from_="latest, a name that `backup.list` shows, a file, or an address",
-    undo="put back what was there before the last restore",
-    foreign="take a backup of another cluster",
+    from_="the backup: latest, a name from `backup.list`, a file, or a URL such as sftp://…",
+    undo="undo the last restore: put the previous data back",
+    foreign="allow a backup of another cluster",
 )
 def restore(
     context: Context, asked: ChangeFlags, from_: str = "", undo: bool = False, foreign: bool = False
 ) -> None:
-    """Restore a whole cluster from a backup, onto the same hosts or blank ones: --from latest, a file, an address.
+    """Restore the whole cluster from a backup.
 
-    Everything is checked and prepared before anybody stops. Needs --confirm CLUSTER, given or typed.
-    --undo puts back what was there before. Another cluster's backup takes --foreign.
+    The cluster loses everything written after the backup. Works on the same
+    hosts or on blank ones. The backup is checked and prepared before any member
+    stops. The current data is moved aside, and --undo puts it back. You must
+    type the cluster's name or give --confirm CLUSTER.
+
+    Example: `etcdctl-remote restore --from latest`
     """
     if undo and (from_ or foreign):
         raise UsageError(
-            f"--undo and {'--from' if from_ else '--foreign'}: one at a time",
-            "--undo alone puts back what was there before the last restore",
+            f"--undo cannot be used with {'--from' if from_ else '--foreign'}",
+            "use --undo alone to put back the data from before the last restore",
         )
     if undo:
         _undo(asked)
     elif from_:
         _restore(asked, from_, foreign=foreign)
     else:
-        raise UsageError("which backup?", "--from latest, --from FILE, --from sftp://…; or --undo alone")
+        raise UsageError(
+            "restore needs a backup",
+            "give --from latest, --from FILE or --from sftp://…; to undo the last restore, give --undo",
+        )
 
 
 def _restore(asked: ChangeFlags, source: str, *, foreign: bool) -> None:
@@ -55,7 +62,7 @@ def _restore(asked: ChangeFlags, source: str, *, foreign: bool) -> None:
     with spool(spool_dir()) as folder:
         backup = _accepted(asked, source, folder, foreign=foreign)
         run = functools.partial(operation, backup=backup)
-        done = "every member serves what the backup holds. Next: `health`, `backup`"
+        done = "every member is healthy and has the data of the backup. Next: `health`, `backup`"
         with hint_on_lost_host("restore"):
             change("restore", run, asked, done, noted={"from": backup.name, "foreign": foreign})
 
@@ -75,7 +82,7 @@ def _accepted(asked: ChangeFlags, source: str, folder: Path, *, foreign: bool) -
         backup = fetcher.take(name, with_pki=Store.beside(cluster).load() is None)
 
     def show(todo: Plan) -> None:
-        if asked.confirm:  # else the question says it
+        if asked.confirm:  # without --confirm, the question shows it
             out.warn(todo.title)
 
     consent = consent_on(out, yes=asked.yes, dry_run=asked.dry_run)
@@ -89,17 +96,23 @@ def _undo(asked: ChangeFlags) -> None:
     from ..operations.recovery.undo import undo as operation
     from ..operations.session import spool_dir
 
-    done = "what was there before the restore serves again. Next: `health`, `backup`"
+    done = "the cluster runs with the data from before the restore. Next: `health`, `backup`"
     with spool(spool_dir()) as folder, hint_on_lost_host("restore --undo"):
         change("restore", functools.partial(operation, folder=folder), asked, done, noted={"undo": True})
 
 
 @changing
-@helps(node="take what this one holds (default: the one whose log goes furthest)")
+@helps(node="use this node's data (default: the node with the most recent raft log)")
 def recover(context: Context, asked: ChangeFlags, node: str = "") -> None:
-    """Bring a cluster back whose quorum is lost for good, out of the data that goes furthest, or that of --node.
+    """Rebuild a cluster that lost its quorum permanently.
 
-    The question says what may be lost. Needs --confirm CLUSTER, given or typed.
+    Builds a new cluster from the data of one surviving member. Writes that
+    this member never received are lost; the plan shows what may be lost. Make
+    sure that the lost members are off and stay off, or you will have two live
+    clusters. Every host in the inventory must be reachable. You must type the
+    cluster's name or give --confirm CLUSTER.
+
+    Example: `etcdctl-remote recover --dry-run`
     """
     from ..backups.spool import spool
     from ..operations.members import arguments
@@ -111,7 +124,7 @@ def recover(context: Context, asked: ChangeFlags, node: str = "") -> None:
     arguments.known(path, node)
     with spool(spool_dir()) as folder, hint_on_lost_host("recover"):
         run = functools.partial(operation, folder=folder, node=node)
-        done = "every member serves. Next: `health`, `backup`"
+        done = "every member is healthy. Next: `health`, `backup`"
         change("recover", run, asked, done, partial=asked.dry_run, noted={"node": node})
 
 

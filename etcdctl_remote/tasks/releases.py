@@ -1,4 +1,4 @@
-"""The tasks that change what members run, and tell of it."""
+"""The tasks that show and change the etcd version."""
 
 from __future__ import annotations
 
@@ -19,7 +19,14 @@ if TYPE_CHECKING:
 
 @command
 def versions(context: Context, inventory: str = "", output: str = "text") -> None:
-    """Show what runs, what is wanted, what is newest, the advisories that concern it, and the way out."""
+    """Show the etcd versions in use, and known problems.
+
+    Shows the version that each member runs, the version in the inventory, the
+    newest known versions, the advisories that affect this cluster, and the
+    upgrade that fixes them. Changes nothing.
+
+    Example: `etcdctl-remote versions`
+    """
     from ..console.versions import versions_document, versions_table
     from ..operations.status.versions import looked_up
 
@@ -28,16 +35,31 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
 
 
 @changing
-@helps(to="the release to run, X.Y.Z", pause="stop after each member; the same command goes on")
+@helps(
+    to="the version to upgrade to, X.Y.Z (required)",
+    pause="stop after each member; run the same command again to continue",
+)
 def upgrade(context: Context, asked: ChangeFlags, to: str = "", pause: bool = False) -> None:
-    """Bring the cluster to a newer release, --to X.Y.Z, over all between, member by member; --pause after each."""
+    """Upgrade etcd to a newer version.
+
+    Saves a snapshot, then upgrades one member at a time, through every
+    intermediate version that etcd needs. Updates `version` in the inventory.
+    A member that does not start is rolled back, as long as etcd allows it.
+    With one or two members, or for a version with serious known bugs, you must
+    type the cluster's name or give --confirm CLUSTER.
+
+    Example: `etcdctl-remote upgrade --to 3.6.14`
+    """
     from ..desired.etcd.upgrade_path import asked_for
     from ..desired.inventory.reader import load
     from ..operations.releases.upgrade import Request
     from ..operations.releases.upgrade import upgrade as operation
 
     if not to:
-        raise UsageError("to which release?", "give --to X.Y.Z; `versions` lists the newest of each line")
+        raise UsageError(
+            "upgrade needs a version",
+            "give --to X.Y.Z; `versions` lists the newest patch of each minor version",
+        )
     target = asked_for(to)
     load(inventory_path(asked.inventory))
     run = functools.partial(operation, request=Request(target, pause))
@@ -45,13 +67,21 @@ def upgrade(context: Context, asked: ChangeFlags, to: str = "", pause: bool = Fa
 
 
 @changing
-@helps(to="the line to go back to, X.Y, or an older patch of the one that runs, X.Y.Z")
+@helps(to="the previous minor version, X.Y, or an older patch of the current one, X.Y.Z (required)")
 def downgrade(context: Context, asked: ChangeFlags, to: str = "") -> None:
-    """Take the cluster back one line while it serves, --to X.Y, or to an older patch of its line, --to X.Y.Z."""
+    """Downgrade etcd to an older version.
+
+    Goes back one minor version (3.7 to 3.6, or 3.6 to 3.5), or to an older
+    patch. Saves a snapshot, then restarts one member at a time. Updates
+    `version` in the inventory. Features of the newer minor version stop
+    working before the first restart.
+
+    Example: `etcdctl-remote downgrade --to 3.5`
+    """
     from ..desired.etcd.upgrade_path import asked_for, line_of
 
     if not to:
-        raise UsageError("to which line?", "give --to X.Y, or --to X.Y.Z for an older patch")
+        raise UsageError("downgrade needs a version", "give --to X.Y, or --to X.Y.Z for an older patch")
     patch = to.count(".") == 2
     target = asked_for(to) if patch else line_of(to)
 

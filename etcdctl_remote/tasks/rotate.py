@@ -20,17 +20,17 @@ if TYPE_CHECKING:
 
 @changing
 @helps(
-    only="server, peer, client; several with commas between",
-    node="only this node; repeatable",
-    within="renew what ends within this time, 30d say (default: a third of its life is left)",
-    force="renew even what is fine",
-    if_needed="say nothing where nothing is due: for cron",
-    back="put the certificates before the current ones in force again",
-    ca="replace the CAs: trust both, leaves from the new, trust the new only",
-    ca_only="replace only the CA of client or peer",
-    pause_before_leaves="with --ca: stop once both are trusted, for clients to take the bundle",
-    pause_before_drop="with --ca: stop before the old CA is dropped, for clients to move",
-    confirm="the cluster's name: where a CA has expired all members restart together",
+    only="renew only these kinds, separated by commas: server, peer, client (default: all)",
+    node="renew only on this node; can be repeated (default: all nodes)",
+    within="renew certificates that expire within this time, for example 30d (default: a third of their lifetime)",
+    force="also renew certificates that are not due",
+    if_needed="print nothing if no certificate is due (for cron)",
+    back="undo the last change of certificates; after --ca, members then trust the old CA again",
+    ca="replace the CAs and all node certificates",
+    ca_only="replace only one CA: client or peer",
+    pause_before_leaves="with --ca: pause when members trust both CAs, so you can give clients the new CA bundle",
+    pause_before_drop="with --ca: pause before the old CA is dropped, so you can give clients new certificates",
+    confirm="the cluster's name; confirms a plan that interrupts service, for example after a CA has expired",
 )
 def rotate_certs(
     context: Context,
@@ -46,7 +46,18 @@ def rotate_certs(
     pause_before_leaves: bool = False,
     pause_before_drop: bool = False,
 ) -> None:
-    """Renew what is due, without a restart; --ca replaces the CA itself, in two rolling restarts."""
+    """Renew node certificates, or replace the CAs.
+
+    Renews the node certificates that are due, without a restart.
+
+    --ca replaces the CAs in three steps: trust both CAs, switch to new node
+    certificates, drop the old CA. This takes two rolling restarts. Clients
+    need the new CA and new certificates, or they can no longer connect. The
+    task waits for applications from `certs.issue`; for other clients, use the
+    two --pause flags. If a CA has expired, all members restart together.
+
+    Example: `etcdctl-remote rotate-certs --within 30d`
+    """
     from ..operations.certificates.replace_ca import replace_ca
     from ..operations.certificates.roll_back import roll_back
     from ..operations.certificates.rotate import rotate
@@ -77,7 +88,7 @@ def rotate_certs(
 
 
 def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due:
-    """Say which leaves are looked at."""
+    """Return which node certificates count as due."""
     from ..desired.inventory.durations import parse_duration
     from ..pki.generation import Due
     from ..pki.profiles import Kind
@@ -90,7 +101,7 @@ def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due
 
 
 def _replacement(ca_only: str, *, leaves: bool, drop: bool) -> Task:
-    """Say which CAs are replaced, and where that stops."""
+    """Return which CAs to replace, and where to pause."""
     from ..operations.certificates.replace_ca import Pause, Task
     from ..pki.rotation import BOTH
 
@@ -113,14 +124,16 @@ def _wrong_values(only: str, within: str | None, ca_only: str) -> list[UsageErro
             parse_duration(within, "--within")
     known = [kind.value for kind in Kind]
     if unknown := [word for word in _words(only) if word not in known]:
-        wrong.append(UsageError(f"--only {', '.join(unknown)}", f"of: {', '.join(known)}"))
+        wrong.append(
+            UsageError(f"--only {', '.join(unknown)}: unknown kind", f"choose from {', '.join(known)}")
+        )
     if ca_only and ca_only not in BOTH:
-        wrong.append(UsageError(f"--ca-only {ca_only}", "client or peer"))
+        wrong.append(UsageError(f"--ca-only {ca_only}: unknown CA", "use client or peer"))
     return wrong
 
 
 def _strange(inventory: str, nodes: list[str], ca_only: str) -> list[UsageError]:
-    """Hold the flags against the inventory, before any host is asked."""
+    """Check the flags against the inventory, before any host is contacted."""
     from ..desired.inventory.reader import load
     from ..operations.certificates.replace_ca import refuse_shared
     from ..operations.certificates.rotate import refuse_unknown
@@ -136,27 +149,26 @@ def _strange(inventory: str, nodes: list[str], ca_only: str) -> list[UsageError]
 
 
 def _apart(leaves: Mapping[str, object], authorities: Mapping[str, object]) -> Iterator[UsageError]:
-    """Tell of flags for leaves beside flags for CAs (new CAs renew every leaf), and of others that don't go together."""
+    """Yield an error for each combination of flags that does not work."""
     here = [flag for flag, value in leaves.items() if value]
     there = [flag for flag, value in authorities.items() if value]
     others = [flag for flag in here if flag != "--back"]
     if here and there:
         yield UsageError(
-            f"{' '.join(here)} beside {' '.join(there)}",
-            "a replacement of the CA renews every leaf: leave out one of the two",
+            f"{' '.join(here)} cannot be used with {' '.join(there)}",
+            "replacing a CA renews all its node certificates: leave out one of the two",
         )
     if there and not authorities["--ca"]:
-        yield UsageError(
-            f"{' '.join(there)} without --ca", "give --ca as well: a pause belongs to a replacement"
-        )
+        yield UsageError(f"{' '.join(there)} needs --ca", "add --ca: only a CA replacement can pause")
     if others != here and others:
         yield UsageError(
-            f"--back beside {' '.join(others)}", "--back takes the whole state before: leave out the others"
+            f"--back cannot be used with {' '.join(others)}",
+            "--back undoes the whole last change: leave out the other flags",
         )
     if authorities["--pause-before-leaves"] and authorities["--pause-before-drop"]:
         yield UsageError(
-            "--pause-before-leaves and --pause-before-drop at once",
-            "the first pause comes first: give one, and the other when you go on",
+            "--pause-before-leaves cannot be used with --pause-before-drop",
+            "run the task with --pause-before-leaves first, then again with --pause-before-drop",
         )
 
 

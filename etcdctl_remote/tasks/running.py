@@ -1,6 +1,6 @@
-"""How a task runs an operation: what is asked, shown, noted, and how it ends on the screen.
+"""How a task runs an operation: the question, the progress, the journal and the closing line.
 
-Everything heavy is imported inside, as in `tasks.py`.
+Heavy modules are imported inside the functions, so that `--help` stays fast.
 """
 
 from __future__ import annotations
@@ -41,22 +41,22 @@ class ChangeFlags:
     yes: bool
     dry_run: bool
     confirm: str = ""
-    """The cluster's name, where more is at stake than `yes` is enough for."""
+    """The cluster's name, for plans that are too risky for `yes`."""
     canary: bool = True
-    """Whether to measure what applications see, where a plan disturbs them."""
+    """Whether to measure what applications see while a plan disturbs members."""
 
     @property
     def noted(self) -> dict[str, object]:
-        """Tell what of it goes into the journal: that a name was given, not which."""
+        """The flags to record in the journal. Of `confirm`, only whether it was given."""
         return {"yes": self.yes, "dry_run": self.dry_run, "confirm": bool(self.confirm)}
 
 
 FLAGS = {"inventory": "", "output": "text", "confirm": "", "yes": False, "dry_run": False, "no_canary": False}
-"""Of a task that may disturb a member; with what each is if it is not given."""
+"""The flags of every task that may disturb a member, with their defaults."""
 
 
 def changing(body: Callable[..., None]) -> Command:
-    """Make a function a task that has these flags beside its own; they are given to it as `asked`."""
+    """Make a function a task with `FLAGS` added to its own flags. It receives them as `asked`."""
 
     @wraps(body)
     def run(context: Context, **given: Any) -> None:
@@ -71,7 +71,7 @@ def changing(body: Callable[..., None]) -> Command:
 
 
 def changing_without_question(body: Callable[..., None]) -> Command:
-    """Make a function a task that changes something and asks nobody: --yes, out of habit or in a script, is no mistake."""
+    """Make a function a task that changes something without asking. It accepts --yes, which scripts pass."""
 
     @wraps(body)
     def run(context: Context, **given: Any) -> None:
@@ -80,18 +80,22 @@ def changing_without_question(body: Callable[..., None]) -> Command:
 
     yes = Parameter("yes", Parameter.KEYWORD_ONLY, default=False)
     run.__dict__["__signature__"] = Signature([*signature(body).parameters.values(), yes])
+    run.__dict__["help"] = {
+        **vars(body).get("help", {}),
+        "yes": "has no effect: this task needs no confirmation",
+    }
     return command(run)
 
 
 def screen(output: str) -> Output:
-    """Give the output in the format that was asked for."""
+    """Return the output for the chosen format."""
     from ..console.output import Output
 
     return Output("json" if output == "json" else "text")
 
 
 def look(task: str, operation: Callable[[Session], T], inventory: str, output: str) -> T:
-    """Run an operation that changes nothing, and goes on without the hosts that cannot be reached."""
+    """Run an operation that changes nothing. Unreachable hosts are skipped."""
     from ..session import session
 
     ui = user_interface(screen(output))
@@ -111,7 +115,7 @@ def change(
 ) -> None:
     """Run an operation that changes something: progress, consent, journal, a closing line.
 
-    `quiet` says nothing where there is nothing to do: for cron.
+    With `quiet`, print nothing if there is nothing to do (for cron).
     """
     from ..console.progress import progress
     from ..operations.rollout.restore_state import refuse_task
@@ -146,7 +150,7 @@ def change(
 
 
 class CanaryListener:
-    """Listens for what a canary saw, and for whom it was told to expect that of."""
+    """Collects the canary's report, and the hosts on which an outage is expected."""
 
     report: Report | None = None
 
@@ -165,7 +169,7 @@ class CanaryListener:
 
 @contextmanager
 def canary_listener(out: Output) -> Iterator[CanaryListener]:
-    """Listen while a task runs; where it fails, what was seen until then is told before the error."""
+    """Listen while a task runs. If the task fails, show the canary's report so far before the error."""
     seen = CanaryListener()
     try:
         yield seen
@@ -180,7 +184,7 @@ def canary_listener(out: Output) -> Iterator[CanaryListener]:
 def finish(
     out: Output, todo: Plan, done: str, seen: Report | None = None, stopped: Collection[str] = ()
 ) -> None:
-    """Say how it ended, and what a canary saw; exit 1 if a host that was seen had to be left out."""
+    """Show the result and the canary's report. Exit 1 if the plan was incomplete or the canary saw harm."""
     from invoke.exceptions import Exit
 
     from ..console import canary
@@ -202,7 +206,7 @@ def finish(
 
 
 def user_interface(out: Output, listen: Listener | None = None) -> UserInterface:
-    """Connect an operation to the screen: it tells there, and asks for a password if a person is present."""
+    """Connect an operation to the screen. It can ask for a password only if there is a terminal."""
     from ..console.ask import Asker
     from ..operations.session import UserInterface
 
@@ -212,7 +216,7 @@ def user_interface(out: Output, listen: Listener | None = None) -> UserInterface
 
 
 def consent_on(out: Output, *, yes: bool, dry_run: bool, journal: Journal | None = None) -> Consent:
-    """Show the plan before asking, and note it: one that is declined is history too."""
+    """Show the plan and record it before asking, so that the journal also has declined plans."""
     from ..console.ask import Asker
     from ..console.plans import PlanView
     from ..operations.consent import Consent
@@ -226,7 +230,7 @@ def consent_on(out: Output, *, yes: bool, dry_run: bool, journal: Journal | None
 
 
 def show_plan(out: Output, todo: Plan) -> None:
-    """Show a whole plan, diffs included; exit 1 where carrying it out would leave a member out or silent."""
+    """Show a whole plan with its diffs. Exit 1 if the plan would leave a member out or unhealthy."""
     from invoke.exceptions import Exit
 
     from ..console.plans import PlanView, document

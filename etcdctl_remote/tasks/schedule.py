@@ -20,12 +20,12 @@ if TYPE_CHECKING:
 
 @command
 @helps(
-    every="how often one of the nodes takes a backup: 15m, 1h, 6h, 1d (default 6h)",
-    keep="how many each node keeps at most (default 14)",
-    days="remove those that are older (default 30)",
-    max_size="how much they may take on each node, 10G say (default 10G)",
-    show="only show what each node has, did last, and does next",
-    remove="take the schedule away from all nodes; backups stay",
+    every="how often a backup is taken, for example 15m, 1h, 6h or 1d (default: unchanged, or 6h for a new schedule)",
+    keep="the maximum number of backups on each node (default: unchanged, or 14)",
+    days="delete backups older than this many days (default: unchanged, or 30)",
+    max_size="the maximum total size of the backups on each node (default: unchanged, or 10G)",
+    show="show each node's backups, last run and next run, and change nothing",
+    remove="remove the schedule from all nodes; existing backups stay",
 )
 def backup_schedule(
     context: Context,
@@ -40,9 +40,14 @@ def backup_schedule(
     yes: bool = False,
     dry_run: bool = False,
 ) -> None:
-    """Have the nodes take backups on their own, one at a time: --every 6h; --show; --remove.
+    """Schedule automatic backups on the nodes.
 
-    Prints a line for this computer's crontab, too. With --show exit 1 if the newest backup is older than two intervals.
+    Installs a timer on every node. The nodes take turns, and keep the backups
+    on their own disks. The task also prints a crontab line for backups from
+    this computer. --show exits 1 if the newest backup is older than two
+    intervals.
+
+    Example: `etcdctl-remote backup.schedule --every 6h`
     """
     from ..desired.inventory.reader import load
     from ..operations.backups import schedule as operation
@@ -59,9 +64,9 @@ def backup_schedule(
         return operation.backup_schedule(opened, consent, wanted)
 
     done = (
-        "the timers are gone; backups stay where they are"
+        "the timers are removed; existing backups stay"
         if remove
-        else "the timers run. Next: `backup.schedule --show`"
+        else "the timers are running. Next: `backup.schedule --show`"
     )
     noted = {"every": every, "keep": keep, "days": days, "max_size": max_size, "remove": remove}
     change(
@@ -69,7 +74,9 @@ def backup_schedule(
     )
     if not remove:
         line = operation.cron(load(inventory_path(inventory)), _program())
-        screen(output).note(f"for the crontab of this computer, with a drill of each backup:\n{line}")
+        screen(output).note(
+            f"to also take drilled backups from this computer, add this line to its crontab:\n{line}"
+        )
 
 
 def _show(inventory: str, output: str) -> None:
@@ -83,7 +90,7 @@ def _show(inventory: str, output: str) -> None:
 
 
 def _program() -> Path:
-    """Return this program by its whole path, where it lies beside its Python: cron knows few folders."""
+    """Return this program's full path if it is beside its Python, because cron has a short PATH."""
     import sys
     from pathlib import Path
 

@@ -12,7 +12,13 @@ from .running import look, screen, user_interface
 
 @command
 def health(context: Context, inventory: str = "", output: str = "text") -> None:
-    """Check each member by a linearizable read on its own node; exit 1 if any is unhealthy."""
+    """Check whether every member is healthy.
+
+    Runs a linearizable read on each node; such a read needs a quorum. Changes
+    nothing. Exits 1 if any member is unhealthy, and 3 if no host is reachable.
+
+    Example: `etcdctl-remote health`
+    """
     from ..console.reports import health_document, health_table
     from ..operations.status.health import health as operation
 
@@ -24,7 +30,14 @@ def health(context: Context, inventory: str = "", output: str = "text") -> None:
 
 @command
 def status(context: Context, inventory: str = "", output: str = "text") -> None:
-    """One table of members, how many more may be lost, and what to do about what is seen."""
+    """Show the state of the cluster, and what to fix.
+
+    Shows a table of the members, how many more may fail, and advice for each
+    problem. Changes nothing. Exits 0 even if the cluster is unhealthy: for
+    monitoring, use `health`.
+
+    Example: `etcdctl-remote status`
+    """
     from ..console.reports import status_document, status_table
     from ..operations.status.status import status as operation
 
@@ -34,8 +47,8 @@ def status(context: Context, inventory: str = "", output: str = "text") -> None:
 
 @command
 @helps(
-    act="stop, restart, remove, promote, defragment or move-leader",
-    node="to which member: a node, or a member's hex id; repeatable, then all at one time",
+    act="the action: stop, restart, remove, promote, defragment or move-leader (default: restart)",
+    node="a node name or a member's hex id (required); repeat the flag to ask about several at the same time",
 )
 def may(
     context: Context,
@@ -44,9 +57,13 @@ def may(
     act: str = "restart",
     node: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
 ) -> None:
-    """Ask the gate: --act stop|restart|remove|promote|defragment|move-leader --node NAME; exit 4 if it says no.
+    """Ask whether an action on a member is safe now.
 
-    Exit 4 also where it takes --confirm CLUSTER. Several nodes are meant at one time.
+    Runs the safety check that other tasks run before they disturb a member,
+    and shows which members count for the quorum. Changes nothing. Exits 0 if
+    the action is safe, and 4 if it is refused or needs --confirm CLUSTER.
+
+    Example: `etcdctl-remote may --act restart --node n2`
     """
     from ..console.verdicts import verdict_document, verdict_table
     from ..operations.status.gate import may as operation
@@ -61,11 +78,19 @@ def may(
 
 @command
 @helps(
-    command="etcdctl's own arguments, quoted as one: 'member list -w table'",
-    node="on this node (default: the first that can be reached)",
+    command="the arguments for etcdctl, in one pair of quotes (required)",
+    node="run it on this node (default: the first reachable node)",
 )
 def etcdctl(context: Context, command: str = "", inventory: str = "", node: str = "") -> None:
-    """Run etcdctl on a node: -c 'member list -w table'; its exit code is passed on."""
+    """Run an etcdctl command on a node.
+
+    Sets the endpoint and certificates for you, and exits with etcdctl's exit
+    code. There is no question and no safety check: `del` deletes at once.
+    Commands that change members or the leader, and `defrag`, are refused; the
+    error names the task to use. Files that etcdctl writes stay on the node.
+
+    Example: `etcdctl-remote etcdctl -c 'member list -w table'`
+    """
     import sys
 
     from ..console.passthrough import passthrough
@@ -90,9 +115,9 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
 
 @command
 @helps(
-    node="only this node",
-    lines="how many of the last lines of each node",
-    follow="go on with what comes, until Ctrl-C",
+    node="show only this node (default: all nodes)",
+    lines="how many of the last lines to show from each node (default: 100)",
+    follow="keep showing new lines until you press Ctrl-C",
 )
 def logs(
     context: Context,
@@ -102,12 +127,18 @@ def logs(
     lines: int = 100,
     follow: bool = False,
 ) -> None:
-    """Show the units' journals of all nodes, merged in time order."""
+    """Show etcd's logs from all nodes.
+
+    Reads the systemd journal of each node and merges the lines by time. Exits
+    3 if a host is unreachable; the other hosts are still shown.
+
+    Example: `etcdctl-remote logs --node n2 --lines 50`
+    """
     from ..operations.status.logs import elsewhere, streams
     from ..session import session
 
     if follow and output == "json":
-        raise UsageError("--follow has no end, so it is no JSON document", "leave out one of the two")
+        raise UsageError("--follow cannot be used with --output json", "leave out one of the two")
     out = screen(output)
     with session(inventory_path(inventory), "logs", partial=True, ui=user_interface(out)) as opened:
         from ..console import logs as view
@@ -130,20 +161,22 @@ def logs(
 
 @command
 @helps(
-    run="the id of one run, as the list shows it: step by step",
-    last="how many runs to list (default 20, with -o json all)",
+    run="show the steps of the run with this id (the list shows the ids)",
+    last="how many runs to list (default: 20; with -o json, all)",
 )
 def audit(context: Context, inventory: str = "", output: str = "text", run: str = "", last: int = 0) -> None:
-    """List what was done to this cluster; --run ID shows one run step by step.
+    """List past runs on this cluster.
 
-    The newest 20 runs, or as many as --last says; with -o json all, unless it says otherwise.
+    Reads the journal file beside the inventory, and contacts no host.
+
+    Example: `etcdctl-remote audit --last 5`
     """
     from ..console import history
     from ..plan.entries import backwards
     from ..plan.journal import beside
 
     if last and run:
-        raise UsageError("--last lists runs, --run shows one", "give one of the two")
+        raise UsageError("--last cannot be used with --run", "use --last to list runs, or --run to show one")
     out, lines = screen(output), backwards(beside(inventory_path(inventory)))
     if run:
         chosen = history.one(lines, run)

@@ -1,4 +1,4 @@
-"""The tasks that look after a cluster's database."""
+"""The tasks that maintain a cluster's database."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from .running import ChangeFlags, change, changing, look, screen
 
 @changing
 @helps(
-    node="only this node; repeatable",
-    free="per cent of the file that have to be free",
-    size="MiB that the file has to have",
-    budget="seconds that a member may answer nobody; above that it is refused",
+    node="defragment only this node; can be repeated (default: all nodes)",
+    free="defragment a database if at least this percentage of it is free (default: 45)",
+    size="defragment a database if it has at least this many MiB (default: 100)",
+    budget="refuse if a member would be unavailable for more than this many seconds (default: 10)",
 )
 def defrag(
     context: Context,
@@ -27,9 +27,14 @@ def defrag(
     size: int = 100,
     budget: int = 10,
 ) -> None:
-    """Give free pages of databases back to the disk: where it is worth it, one member at a time, the leader last.
+    """Shrink the members' database files.
 
-    A member answers nobody while its database is copied; the plan says for how long, and --budget limits it.
+    Defragments one member at a time, the leader last. A member is unavailable
+    while its database is copied; the plan estimates for how long. A database
+    is defragmented if it reaches both --free and --size, or if free pages have
+    brought it close to its quota.
+
+    Example: `etcdctl-remote defrag --node n2 --budget 30`
     """
     from ..errors import UsageError
     from ..operations.members import arguments
@@ -37,7 +42,9 @@ def defrag(
     from ..operations.upkeep.defrag import defrag as operation
 
     if free > 100:
-        raise UsageError(f"--free {free}: no file has more than 100 per cent", "without it, 45 are enough")
+        raise UsageError(
+            f"--free {free}: must be at most 100 per cent", "give a lower value; the default is 45"
+        )
     arguments.known(inventory_path(asked.inventory), *node)
     run = functools.partial(operation, worth=Thresholds(free, size), budget=budget, nodes=node)
     noted = {"node": node, "free": free, "size": size, "budget": budget}
@@ -46,14 +53,20 @@ def defrag(
 
 @changing
 @helps(
-    revision="discard what was before this revision",
-    older_than="discard what is older: 24h, 7d; somebody has to have noted the revision of that time",
-    confirm="the cluster's name: agreement to go ahead of a kube-apiserver that compacts it",
+    revision="discard the history before this revision",
+    older_than="discard the history older than this, for example 24h or 7d",
+    confirm="the cluster's name; confirms compacting a cluster that a kube-apiserver compacts",
 )
 def compact(context: Context, asked: ChangeFlags, revision: int = 0, older_than: str = "") -> None:
-    """Discard the history of keys before --revision N, or what is --older-than 24h, and wait until it is gone.
+    """Discard the old history of keys.
 
-    Where a kube-apiserver compacts the cluster, it needs --confirm CLUSTER, given or typed.
+    Give --revision or --older-than. Current values stay. Discarded history can
+    only be restored from a backup. --older-than works only if a backup or an
+    earlier `compact` recorded a revision that old. If a kube-apiserver
+    compacts this cluster, you must type the cluster's name or give
+    --confirm CLUSTER.
+
+    Example: `etcdctl-remote compact --older-than 24h`
     """
     from ..desired.inventory.durations import parse_duration
     from ..errors import UsageError
@@ -61,17 +74,26 @@ def compact(context: Context, asked: ChangeFlags, revision: int = 0, older_than:
     from ..operations.upkeep.compact import compact as operation
 
     if bool(revision) == bool(older_than):
-        raise UsageError("how far? One of --revision N and --older-than 24h", "give one of them")
+        raise UsageError(
+            "compact needs exactly one of --revision and --older-than",
+            "give --revision N or --older-than 24h",
+        )
     age = parse_duration(older_than, "--older-than") if older_than else None
     run = functools.partial(operation, wanted=CompactRequest(revision, age))
     noted = {"revision": revision, "older_than": older_than}
-    done = "it is gone. Next: `defrag` gives the room back to the disk"
+    done = "the old history is discarded. Next: `defrag` frees the disk space"
     change("compact", run, asked, done, partial=True, noted=noted)
 
 
 @command
 def alarms_list(context: Context, inventory: str = "", output: str = "text") -> None:
-    """Every alarm that stands, by member, with what to do; exit 1 if no member tells."""
+    """List the active alarms, and what to do about them.
+
+    Changes nothing. Exits 1 if no member reports the alarms, and 0 otherwise,
+    even if an alarm is active.
+
+    Example: `etcdctl-remote alarms`
+    """
     from ..console.alarms import alarms_document, alarms_table
     from ..operations.status.alarms import alarms as operation
 
@@ -83,13 +105,18 @@ def alarms_list(context: Context, inventory: str = "", output: str = "text") -> 
 
 @changing
 def alarms_resolve(context: Context, asked: ChangeFlags) -> None:
-    """Have the cluster take writes again: compact, defragment each member, disarm, prove it.
+    """Clear alarms so that the cluster accepts writes.
 
-    With data that differs it names the member and disarms nothing.
+    NOSPACE: discards all history of keys, defragments the full members,
+    disarms the alarm and tests a write. Current values stay.
+    CORRUPT: compares the members' data. If it differs, the task names the
+    member to replace, disarms nothing and exits 4.
+
+    Example: `etcdctl-remote alarms.resolve`
     """
     from ..operations.upkeep.resolve_alarms import resolve as operation
 
-    done = "the cluster takes writes"
+    done = "the cluster accepts writes"
     change("alarms.resolve", operation, asked, done, partial=True)
 
 
