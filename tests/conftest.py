@@ -13,7 +13,6 @@ import tarfile
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Protocol, TypedDict, Unpack
 
@@ -237,7 +236,7 @@ def _write_page(verdicts: Sequence[Sequence[str]]) -> None:
     """Bring the page of the fault matrix up to date."""
     page = Path(__file__).parents[1] / "docs" / "fault-matrix.md"
     before = page.read_text(encoding="utf-8") if page.is_file() else ""
-    text = matrix.table(verdicts, before, version=NEWEST, now=datetime.now(UTC))
+    text = matrix.table(verdicts, before, version=NEWEST)
     page.write_text(text, encoding="utf-8")
 
 

@@ -12,7 +12,6 @@ import json
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from datetime import datetime
 from itertools import product
 from pathlib import Path
 from typing import Any
@@ -361,30 +360,40 @@ CELLS = tuple(product(TASKS, FAULTS))
 """Every task under every fault."""
 
 
-def table(verdicts: Iterable[Sequence[str]], before: str, *, version: str, now: datetime) -> str:
-    """Write the page: what each cell came to, and when; a run of some cells leaves the rows of the others."""
-    lines = [
-        "# The fault matrix",
-        "",
-        "Tasks that change or restart members, under every fault, while applications write to three. Two ends are allowed:",
-        "*completed*, or *stopped* with the cluster no worse: the others take writes. Then the fault is mended and the",
-        "same task run again: it has to complete, with nothing left to do, every acknowledged write there, the same hash",
-        "of the keys on all members at one revision, and no member restarted more often than the task needs.",
-        "*Struck after each step*: in as many runs, by a kill -9, a pulled cable or a reboot in turn.",
-        "",
-        f"`make matrix PART=faults`: etcd {version}, Debian 12. How: `tests/cluster/matrix.py`. Some rows anew:",
-        "`.venv/bin/pytest tests/matrix/faults -k TASK`.",
-        "",
-        "| task | fault | what came of it | when |",
-        "|---|---|---|---|",
-    ]
-    rows = {tuple(row[:2]): row for row in (_row(line) for line in before.splitlines()) if len(row) == 4}
-    for task, fault, text in verdicts:
-        rows[task, fault] = [task, fault, text.replace("|", " "), f"{now:%Y-%m-%d}"]
-    order = [(task.name, fault.name) for task, fault in CELLS]
-    lines += [f"| {' | '.join(rows[names])} |" for names in order if names in rows]
-    return "\n".join(lines) + "\n"
+INTRODUCTION = """# The fault matrix
+
+Every task that changes or restarts members runs under every fault, while applications write to the cluster.
+Two results are allowed:
+
+- **done**: the task completed despite the fault.
+- **stop**: the task stopped, and the other members still accepted writes. After the fault was removed, the same task
+  completed.
+
+In both cases every acknowledged write is there, all members hold the same data, and no member was restarted more often
+than the task needs. "Struck after each step" is one run for each step, ended by `kill -9`, a cut link or a reboot.
+
+`make matrix PART=faults` writes this page (etcd {version}, Debian 12).
+"""
 
 
-def _row(line: str) -> list[str]:
-    return [part.strip() for part in line.split("|")[1:-1]] if line.startswith("|") else []
+def table(verdicts: Iterable[Sequence[str]], before: str, *, version: str) -> str:
+    """Write the page: a row for each task, a column for each fault. Cells that did not run keep their result."""
+    results = _results(before) | {(task, fault): _word(text) for task, fault, text in verdicts}
+    faults = [fault.name for fault in FAULTS]
+    rows = [["task", *faults], ["---"] * (len(faults) + 1)]
+    rows += [[task.name, *(results.get((task.name, fault), "") for fault in faults)] for task in TASKS]
+    lines = [f"| {' | '.join(row)} |" for row in rows]
+    return "\n".join([INTRODUCTION.format(version=version), *lines, ""])
+
+
+def _word(text: str) -> str:
+    return "done" if text.startswith("completed") else "stop" if text.startswith("stopped") else "**FAILED**"
+
+
+def _results(page: str) -> dict[tuple[str, str], str]:
+    rows = [[part.strip() for part in line.split("|")[1:-1]] for line in page.splitlines() if line[:1] == "|"]
+    return {
+        (task, fault): result
+        for task, *results in rows[2:]
+        for fault, result in zip(rows[0][1:], results, strict=True)
+    }
