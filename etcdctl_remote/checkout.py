@@ -1,4 +1,4 @@
-"""What Invoke's own program, which runs the tasks of a checkout, takes over from ours."""
+"""Give `invoke` in a checkout the help and the error messages of the installed program."""
 
 from __future__ import annotations
 
@@ -6,20 +6,35 @@ import atexit
 import sys
 
 from invoke.exceptions import ParseError
+from invoke.program import Program
 
+from .help import print_task, print_tasks
 from .std_streams import flushed, hook
 from .typos import explained
 
+_LIST_FLAT = Program.list_flat
+
 
 def adopt() -> None:
-    """Have it say what a mistyped word was meant to be, and end in one line where its output is lost.
+    """Patch Invoke's classes: its program is running already when it loads `tasks.py`.
 
-    It prints a `ParseError` and ends; there is no other place to add to it.
+    `invoke --help` exits before that, so `invoke` and `invoke --list` show the tasks by subject.
     """
-
-    def told(error: ParseError) -> str:
-        return explained(error, "invoke")
-
-    ParseError.__str__ = told  # type: ignore[method-assign,assignment]
+    ParseError.__str__ = _explained  # type: ignore[method-assign,assignment]
+    Program.print_help = print_tasks  # type: ignore[method-assign,assignment]
+    Program.print_task_help = print_task  # type: ignore[method-assign,assignment]
+    Program.list_flat = _list  # type: ignore[method-assign,assignment]
     sys.excepthook = hook
     atexit.register(flushed)
+
+
+def _explained(error: ParseError) -> str:
+    return explained(error, "invoke")
+
+
+def _list(program: Program) -> None:
+    """Leave a list of one collection, or to a given depth, to Invoke."""
+    if program.list_root or program.list_depth:
+        _LIST_FLAT(program)
+    else:
+        print_tasks(program)

@@ -12,44 +12,53 @@ from invoke.parser.argument import Argument
 from invoke.program import Program
 
 from . import __version__
+from .help import print_task, print_tasks
 from .std_streams import handle_write_errors, note
 from .tasks import namespace
 
-FOR_SHELLS = frozenset(
-    {
-        "command-timeout",
-        "config",
-        "echo",
-        "hide",
-        "prompt-for-sudo-password",
-        "pty",
-        "warn-only",
-    }
-)
+OPTIONS = {
+    "complete": "print the words that complete a command line (shells call this)",
+    "print-completion-script": "print the tab completion script for bash, zsh or fish",
+    "write-pyc": "write Python bytecode files",
+    "debug": "print Invoke's debug log",
+    "list-depth": "with --list: show only this many levels of task names",
+    "list-format": "with --list: flat (default), nested or json",
+    "help": "show this help, or the help of one task",
+    "list": "list the tasks by name: all, or one family such as `certs`",
+    "dry": "the same as --dry-run after the task",
+    "version": "show the version",
+}
+"""Invoke's options that we keep, with their help. The others are for local shell commands: no task runs any."""
 
 
 class EtcdctlRemote(Program):
-    """Invoke's program with the exit code that the command line promises for wrong usage."""
+    """Invoke's program with our help screens, and with exit code 2 for wrong usage."""
 
     def core_args(self) -> list[Argument]:
-        """Leave out what Invoke offers for local shell commands: we run none, so they would do nothing."""
-        kept = [argument for argument in super().core_args() if argument.name not in FOR_SHELLS]
+        kept = [argument for argument in super().core_args() if argument.name in OPTIONS]
         for argument in kept:
-            if argument.name == "dry":
-                argument.help = "--dry-run for the tasks that have it; the others refuse."
+            argument.help = OPTIONS[str(argument.name)]
         return kept
 
     def create_config(self) -> None:
-        """Do without Invoke's own files where they cannot be read: `sudo -u` often keeps the other's HOME."""
+        """Ignore Invoke's own files if they cannot be read: `sudo -u` often keeps the caller's HOME."""
         try:
             super().create_config()
         except OSError:
             self.config = self.config_class(lazy=True)
 
     def update_config(self, merge: bool = True) -> None:
-        """Take over the one flag that is left; Invoke's own looks for all of them."""
+        """Apply only `--dry`: Invoke's method expects the options that `core_args` leaves out."""
         dry = {"run": {"dry": True}} if self.args["dry"].value else {}
         self.config.load_overrides(dry, merge=merge)
+
+    def print_help(self) -> None:
+        print_tasks(self)
+        print("\nOptions before the task:")
+        self.print_columns(self.initial_context.help_tuples())
+
+    def print_task_help(self, name: str) -> None:
+        print_task(self, name)
 
     def parse_core(self, argv: list[str] | None) -> None:
         with _usage():

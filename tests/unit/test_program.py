@@ -39,7 +39,7 @@ def test_help_never_does_anything(words: tuple[str, ...], tmp_path: Path) -> Non
     done = run(*words, folder=tmp_path)
     assert done.returncode == 0
     task = "destroy" if "destroy" in words else "deploy"
-    assert f"etcdctl-remote [--core-opts] {task} [--options]" in done.stdout
+    assert f"Usage: etcdctl-remote {task} [FLAGS]" in done.stdout
     assert "-n, --dry-run" in done.stdout
     assert "no such file" not in done.stdout + done.stderr
     assert list(tmp_path.iterdir()) == []
