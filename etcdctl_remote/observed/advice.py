@@ -1,4 +1,4 @@
-"""What an operator should do about what `status` shows: one line each, the gravest first."""
+"""The advice that `status` prints: one line for each problem, the most serious first."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ from .rows import StatusRow, endpoints
 from .state import ClusterState, quorum
 
 LAG = 1000
-"""Raft entries behind that are worth a word: etcd itself refuses to promote a learner only
-below 90 % of the leader's index, and a loaded cluster is always a few hundred apart."""
+"""How many raft entries a member must be behind to be reported. A cluster under load is always a few hundred
+apart, and etcd itself refuses to promote a learner only below 90 % of the leader's index."""
 
 CERT_DAYS = 30
-"""Days before a certificate's expiry from which to renew it."""
+"""Advise renewing a certificate this many days before it expires."""
 
 
 def advise(
@@ -38,11 +38,11 @@ def advise(
     served: str = "",
     pending: Collection[str] = (),
 ) -> tuple[str, ...]:
-    """Return every line worth an operator's time; nothing for a healthy cluster.
+    """Return the lines of advice; none for a healthy cluster.
 
-    `served` is what the laptop remembers of a cluster of which no host knows. Members whose certificates have expired
-    look dead, and are not: they go on over the connections they have, until somebody restarts them.
-    `pending` are the nodes of an unfinished removal or replacement: any other task for them could undo it.
+    `served` is what this computer remembers of the cluster when no host does. Members with expired certificates look
+    dead but are not: they keep working over their open connections until they are restarted.
+    `pending` are the nodes of an unfinished removal or replacement. Any other task for them could undo it.
     """
     expired = [row for row in rows if row.cert_days is not None and row.cert_days < 0]
     mute = {row.node for row in expired} & {*silent(now)}
@@ -60,17 +60,19 @@ def advise(
 
 
 def _told(found: Sequence[Diagnosis], fault: Fault) -> Iterable[str]:
-    """Return the advice on one kind of fault; what settles two members at once is told once."""
+    """Return the advice for one kind of fault. Advice that covers two members appears once."""
     return dict.fromkeys(each.advice for each in found if each.fault is fault)
 
 
 def _upkeep(
     cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow], found: Sequence[Diagnosis]
 ) -> Iterator[str]:
-    """What only a cluster with a quorum can be helped with."""
+    """Yield the advice that needs a quorum to be followed."""
     yield from map(str, standing(now, rows))
     if away := moved(cluster, now):
-        yield f"the inventory has other addresses than {', '.join(away)} serve at: `readdress` takes them there"
+        yield (
+            f"the inventory has new addresses for {', '.join(away)}: run `readdress` to move the members there"
+        )
     yield from _told(found, Fault.MEMBERSHIP)
     yield from _versions(cluster, now)
     yield from _room(cluster, now)
@@ -81,44 +83,45 @@ def _even(now: ClusterState) -> Iterator[str]:
     voters = len(now.voters)
     if voters and voters % 2 == 0:
         yield (
-            f"{voters} voters bear the loss of {voters - quorum(voters)}, no more than {voters - 1} do: name another "
-            "node in the inventory, then `add-node`"
+            f"with {voters} voters the cluster can lose {voters - quorum(voters)}, the same as with {voters - 1}: "
+            "add another node to the inventory, then run `add-node`"
         )
 
 
 def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[str]:
     if len(now.cluster_ids) > 1:
         found = ", ".join(f"{id:x} on {' '.join(nodes)}" for id, nodes in now.cluster_ids.items())
-        yield f"more than one cluster answers: {found}; only one can be the inventory's"
+        yield f"more than one cluster responds: {found}. Only one of them can be the inventory's cluster"
         yield from (f"{name} {what}" for name, what in others(now).items())
     if now.has_quorum or now.denied:
         return
     if served:
-        yield f"no host says that it was ever a member, though certs/{cluster.name} knows {served}: {BLANK}"
+        yield f"no host shows that it was ever a member, but certs/{cluster.name} records {served}. {BLANK}"
     elif strays := unowned_data(now):
         yield (
-            f"{cluster.paths.data} on {' '.join(strays)} holds the data of an etcd, and nothing there says whose: it "
-            "may be all that is left of it, so leave it as it is, and name other hosts in `nodes` for a new cluster"
+            f"{cluster.paths.data} on {' '.join(strays)} holds the data of an unknown etcd cluster. It may be the last "
+            "copy, so leave it untouched. For a new cluster, list other hosts in `nodes`"
         )
     elif now.hosts and len(never_deployed(now)) == len(now.hosts):
-        yield f"etcd is not installed on {' '.join(never_deployed(now))}: `deploy`"
+        yield f"etcd is not installed on {' '.join(never_deployed(now))}: run `deploy`"
     elif not now.hosts:
-        yield "no host can be looked at, so nothing is known of the cluster"
+        yield "no host could be checked, so the state of the cluster is unknown"
     elif not endpoints(now):
-        yield f"no member answers: {advise_start_or_replace(cluster, now)}; `logs` shows what etcd said last"
+        yield f"no member responds: {advise_start_or_replace(cluster, now)}. `logs` shows etcd's last messages"
     elif not any(endpoint.leader for endpoint in endpoints(now).values()):
         way = "a majority of the voters must run and reach each other on the peer port"
         wait = quorum_has_data(cluster, now) and not majority_readdressed(cluster, now)
         yield f"there is no leader: {way if wait else advise_start_or_replace(cluster, now)}"
     else:
-        yield "no member answers a linearizable read: writes have stopped until a majority is back"
+        yield "no member responds to a linearizable read: writes have stopped until a majority is back"
 
 
 def _denied(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
     if now.denied:
         yield (
-            f"etcd's auth denies us {', '.join(now.denied)}: versions, sizes and lag cannot be seen, and `deploy` "
-            f"restarts nobody until it can; {auth.advise_users(now.denied, cluster.paths.etcdctl)}"
+            f"etcd's auth denies etcdctl-remote access on {', '.join(now.denied)}. Until that is fixed, versions, "
+            "sizes and lag are unknown, and `deploy` restarts no member. To fix it: "
+            f"{auth.advise_users(now.denied, cluster.paths.etcdctl)}"
         )
 
 
@@ -130,27 +133,29 @@ def _versions(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
         seen = ", ".join(f"{version} on {' '.join(found[version])}" for version in sorted(found, key=order))
         releases = [Version(*order(version)) for version in found if order(version)] or [cluster.version]
         way = "" if any(under_way(now)) else f": {together(releases, cluster.version)}"
-        yield f"mixed versions: {seen}; until all run one, the cluster behaves as the lowest{way}"
+        yield f"mixed versions: {seen}. The cluster runs as the lowest version until all members match{way}"
     yield from under_way(now)
 
 
 def together(known: Collection[Version], wanted: Version) -> str:
-    """Name both ways to one release: which of them is half done cannot be seen."""
+    """Name both commands that bring all members to one version: we cannot see which of them was interrupted."""
     low, high = min(known), max(known)
     back = low if low.line == high.line else low.line
-    return f"`upgrade --to {max(high, wanted)}` (or `downgrade --to {back}`) brings all to one release"
+    return (
+        f"`upgrade --to {max(high, wanted)}` (or `downgrade --to {back}`) brings all members to one version"
+    )
 
 
 def under_way(now: ClusterState) -> Iterator[str]:
-    """Say that a downgrade is under way, and what ends it; one to 3.5 also is how members write a snapshot for 3.7."""
+    """Report a downgrade in progress. An upgrade to 3.7 also starts one to 3.5, to make members write a snapshot."""
     found = endpoints(now).values()
     for back in sorted({endpoint.downgrade for endpoint in found} - {""}):
         line, newest = back.rpartition(".")[0], max((endpoint.version for endpoint in found), key=order)
         begun = any(endpoint.version.startswith(f"{line}.") for endpoint in found)
-        left = ", or left by an upgrade to 3.7 that was cut off" if line == "3.5" and not begun else ""
+        left = ", or was left over by an interrupted upgrade to 3.7" if line == "3.5" and not begun else ""
         yield (
-            f"a downgrade to {line} is under way{left}: `upgrade --to {newest}` takes it back, "
-            f"`downgrade --to {line}` goes on with it"
+            f"a downgrade to {line} is in progress{left}: run `upgrade --to {newest}` to cancel it, or "
+            f"`downgrade --to {line}` to continue it"
         )
 
 
@@ -162,17 +167,20 @@ def _room(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
             share = 100 * host.endpoint.db_size // limit
             inside = 100 * host.endpoint.db_in_use // limit
             cure = (
-                "`defrag`"
+                "run `defrag`"
                 if host.endpoint.db_in_use < NEARLY * limit
-                else "delete keys and `compact`, or raise the quota"
+                else "delete keys and run `compact`, or raise the quota"
             )
-            yield f"{node.name}: the database fills {share} % of its quota, {inside} % in use: {cure}"
+            yield f"the database of {node.name} fills {share} % of its quota ({inside} % in use): {cure}"
 
 
 def _lag(rows: Sequence[StatusRow]) -> Iterator[str]:
     for row in rows:
         if row.applied_lag is not None and row.applied_lag > LAG:
-            yield f"{_name(row)} is {row.applied_lag} entries behind: a slow disk or link, or just started"
+            yield (
+                f"{_name(row)} is {row.applied_lag} entries behind: its disk or network may be slow, or it has just "
+                "started"
+            )
 
 
 def _certificates(rows: Sequence[StatusRow]) -> Iterator[str]:
@@ -180,7 +188,7 @@ def _certificates(rows: Sequence[StatusRow]) -> Iterator[str]:
         if row.cert_days is None or row.cert_days >= CERT_DAYS:
             continue
         when = f"expires in {row.cert_days} days" if row.cert_days >= 0 else "has expired"
-        yield f"{row.node}: a certificate {when}: `rotate-certs` renews it"
+        yield f"{row.node}: a certificate {when}. Run `rotate-certs` to renew it"
 
 
 def _name(row: StatusRow) -> str:

@@ -1,4 +1,4 @@
-"""Every alarm that stands in a cluster: whose it is, and what to do about it. Pure."""
+"""The active alarms of a cluster: which member raised each, and what to do about it. Pure."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ NOSPACE = "NOSPACE"
 """The alarm of a member whose database has reached its quota."""
 
 _FIX = {
-    NOSPACE: "the cluster takes no more writes: `alarms.resolve` compacts, defragments each member, and disarms",
-    CORRUPT: "its data differs from the others', and the cluster takes no more writes: `alarms.resolve` compares what the "
-    "members hold, and names whose is wrong",
+    NOSPACE: "the cluster rejects writes. Run `alarms.resolve` to compact, defragment each member and clear the alarm",
+    CORRUPT: "its data differs from that of the other members, and the cluster rejects writes. Run `alarms.resolve` to "
+    "compare the members and find the one with wrong data",
 }
 
 
@@ -26,18 +26,18 @@ class Alarm:
     member: int
     """Its id, or `NOBODY`."""
     node: str | None
-    """None: no node of the inventory is that member, or it is nobody's."""
+    """None: the member is not in the inventory, or the alarm names no member."""
     who: str
-    """As it is said: a node, or a member by its id."""
+    """The name to print: a node, or a member id."""
     fix: str
 
     def __str__(self) -> str:
-        """Say it as advice."""
+        """Format the alarm as a line of advice."""
         return f"{self.who} raised {self.kind}: {self.fix}"
 
 
 def standing(now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
-    """List them: those of members as the rows have them, then nobody's, then those of members that are gone."""
+    """List the alarms: first those of the rows, then those that name no member, then those of removed members."""
     for row in rows:
         who = row.node or f"member {row.id or 0:x}"
         for kind in row.alarms:
@@ -45,14 +45,14 @@ def standing(now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
     left = raised(now)
     for kind in left.pop(NOBODY, ()):
         fix = (
-            "members hold different data, and etcd does not say whose is wrong: `alarms.resolve` compares them, names it, "
-            "and says what to do"
+            "the members hold different data, and etcd does not report which one is wrong. Run `alarms.resolve` to "
+            "compare them and see what to do"
         )
-        yield Alarm(kind, NOBODY, None, "nobody in particular", fix if kind == CORRUPT else _FIX[kind])
+        yield Alarm(kind, NOBODY, None, "the cluster", fix if kind == CORRUPT else _FIX[kind])
     for id in sorted(left.keys() - {member.id for member in now.members}) if now.members else ():
         for kind in left[id]:
             fix = (
-                "it is gone, its alarm still stands, and the cluster takes no writes: `alarms.resolve` disarms it once the "
-                "others are seen to agree"
+                "the member was removed, but its alarm is still active and the cluster rejects writes. Run "
+                "`alarms.resolve`, which clears the alarm if the other members hold the same data"
             )
             yield Alarm(kind, id, None, f"member {id:x}", fix)

@@ -1,9 +1,9 @@
-"""What members say of themselves: the status and the member list, as `etcdctl` on their hosts would tell them.
+"""Ask members for their status and the member list, without starting `etcdctl`.
 
-Asked through the SSH connection that stands, over etcd's JSON gateway, on a connection that is kept from one
-look to the next: to start `etcdctl` twice costs a host more than all else of a look. Where it cannot be done
-so (no certificates here, forwarding forbidden, the gateway off, etcd's auth on), or an answer is no plain one,
-nothing is said, and `etcdctl` is asked.
+Starting `etcdctl` twice costs a host more than the rest of an observation. So we use etcd's JSON gateway through the
+open SSH connection, and keep that connection between observations. If that is not possible (no certificates here,
+forwarding forbidden, the gateway off, etcd's auth on) or the answer is unusual, there is no result and the caller
+falls back to `etcdctl`.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ from .gateway import STATUS, Gateway, encoded
 from .state import Endpoint, HostState, Member
 
 SECONDS = 0.5
-"""A member has so long for each answer, and for all of them once the rest of its host was seen. Then `etcdctl` decides,
-which has a second there: both together must not make a look too old for a gate."""
+"""The timeout for each answer, and for all of them once the rest of the host has been observed. After it `etcdctl` gets
+one second. Both together must not make an observation too old for a gate."""
 MEMBERS = "/v3/cluster/member/list"
 READ = "/v3/kv/range"
 _IDS = {"ID", "cluster_id", "member_id", "leader"}
@@ -37,36 +37,36 @@ _NUMBERS = _IDS | {
     "dbSize",
     "dbSizeInUse",
 }
-"""The gateway writes numbers of 64 bits as texts."""
+"""The gateway sends 64-bit numbers as strings."""
 TROUBLE = (*gateway.TROUBLE, RecursionError)
-"""All that can come of a request: an answer may be nested as deeply as its member likes."""
+"""Everything a request can raise. A member can send JSON that is nested too deeply."""
 
 
 @dataclass(frozen=True)
 class Answers:
-    """What a member that serves says."""
+    """What a healthy member reports."""
 
     endpoint: Endpoint
     members: tuple[Member, ...]
     listed_by: tuple[int, int]
 
     def of(self, seen: HostState) -> HostState:
-        """Add it to what else was seen of its host."""
+        """Add the answers to the observation of the member's host."""
         return replace(seen, endpoint=self.endpoint, members=self.members, listed_by=self.listed_by)
 
 
 class MemberConnections:
-    """A connection to each member, kept until its etcd or the run ends."""
+    """One connection to each member, kept until its etcd exits or the run ends."""
 
     def __init__(self, context: Callable[[str], ssl.SSLContext]) -> None:
-        """`context` is what to show a node's member; it raises a `Problem` where there is nothing."""
+        """`context` returns the TLS context for a node's member, or raises a `Problem` without certificates."""
         self._context = context
         self._kept: dict[tuple[str, str, int], Gateway] = {}
         self.given_up: set[str] = set()
-        """Hosts whose members did not answer so once: `etcdctl` is asked there to the end of the run."""
+        """Hosts where the gateway failed once. `etcdctl` is used there for the rest of the run."""
 
     def asking(self, host: Host, address: str, port: int) -> Callable[[], Answers | None]:
-        """Begin to ask the member on a host; what is returned waits a moment for the answers."""
+        """Start asking the member on a host. The returned function waits briefly for the answers."""
         beside = ThreadPoolExecutor(1)
         said = beside.submit(self.ask, host, address, port)
         beside.shutdown(wait=False)
@@ -79,7 +79,7 @@ class MemberConnections:
         return answers
 
     def ask(self, host: Host, address: str, port: int) -> Answers | None:
-        """Ask it now, from any thread; None: only `etcdctl` there can tell."""
+        """Ask the member now, from any thread. None: use `etcdctl` on the host instead."""
         place = (host.name, address, port)
         if kept := self._kept.pop(place, None):
             with suppress(*TROUBLE):  # its etcd may have restarted since
@@ -101,9 +101,9 @@ class MemberConnections:
 
 
 def asked(gateway: Gateway) -> Answers:
-    """Ask for both; raises `TROUBLE`.
+    """Ask for the status and the member list; raises `TROUBLE`.
 
-    The list proves a quorum. etcd 3.4 gives it from memory, so there a linearizable read is made besides.
+    The list proves a quorum. etcd 3.4 returns it from memory, so there we also make a linearizable read.
     """
     try:
         endpoint = etcdctl.status(_numbered(gateway.ask(STATUS, {})))
@@ -112,7 +112,7 @@ def asked(gateway: Gateway) -> Answers:
         listed = _numbered(gateway.ask(MEMBERS, {} if old else {"linearizable": True}))
         return Answers(endpoint, etcdctl.listed(listed), etcdctl.source(listed))
     except (LookupError, TypeError, AttributeError) as error:
-        raise ValueError(f"not an answer of etcd's: {error}") from error
+        raise ValueError(f"not a valid etcd response: {error}") from error
 
 
 def _numbered(found: Any) -> Any:

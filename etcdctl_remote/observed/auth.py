@@ -1,6 +1,6 @@
-"""etcd's own auth, where it denies us what we ask: in words, and the way out.
+"""Explain requests that etcd's auth denies, and how to get access.
 
-etcd takes the common name of a client certificate for the name of a user.
+etcd uses the common name of a client certificate as the user name.
 """
 
 from __future__ import annotations
@@ -17,22 +17,22 @@ def user(node: str) -> str:
 
 
 def denial(node: str, host: HostState) -> str:
-    """Say what is denied, to whom, in which words of etcd's; and of a read that failed besides, why."""
+    """Describe what etcd denied to which certificate, and why a read failed, if one did."""
     what, words = "` and `".join(host.denied), next(iter(host.denied.values()))
     told = f"etcd's auth is enabled and denies `{what}` to the certificate {user(node)} ({words})"
     failed = host.members_error if "member list" not in host.denied else ""
-    return f"{told}; a read through it failed: {failed}" if failed else told
+    return f"{told}; a read through this member also failed: {failed}" if failed else told
 
 
 def advise_users(nodes: Iterable[str], etcdctl: str) -> str:
-    """Say which commands make the users that are missing; root's password is asked for, not written.
+    """Give the commands that create the missing users. They prompt for root's password.
 
-    `etcdctl` is where it is on the nodes: our wrapper lies beside it.
+    `etcdctl` is its path on the nodes; our wrapper is next to it.
     """
     first, *others = map(user, nodes)
-    also = f"; the same for {', '.join(others)}" if others else ""
+    also = f". Do the same for {', '.join(others)}" if others else ""
     return (
-        "on a node, with the password of etcd's root: "
-        f"`sudo {etcdctl}.sh --user root user add {first} --no-password` if that user is not there yet, then "
+        "on a node, with the password of etcd's root user, run "
+        f"`sudo {etcdctl}.sh --user root user add {first} --no-password` (skip this if the user exists), then "
         f"`sudo {etcdctl}.sh --user root user grant-role {first} root`{also}"
     )

@@ -1,4 +1,4 @@
-"""Which cluster is the inventory's where several answer, and what to do with the other. Pure."""
+"""When several clusters respond: find the inventory's, and advise what to do with the others. Pure."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from .state import ClusterState, Data, HostState, quorum
 
 
 def inventory_cluster_id(now: ClusterState, nodes: int) -> int | None:
-    """Return its id, where several answer; None if nothing tells, or one answers.
+    """Return the id of the inventory's cluster. None if that cannot be decided, or only one cluster responds.
 
-    A host that answers as another member than it was deployed as has gone astray, and the cluster whose members are all that
-    they were is the inventory's. Two of that kind are one cluster from before a recovery and from after it: only its keys
-    tell which is in use. Where no host knows what it was, a cluster that serves with most of the inventory's `nodes` is.
+    A cluster counts if one of its hosts still responds for the cluster in its marker, or if it is healthy on a majority
+    of the inventory's `nodes`. Two that count are one cluster before and after a recovery. Only their keys show which
+    one is in use.
     """
     if len(now.cluster_ids) < 2:
         return None
@@ -25,27 +25,27 @@ def inventory_cluster_id(now: ClusterState, nodes: int) -> int | None:
 
 
 def others(now: ClusterState) -> dict[str, str]:
-    """Say of each host that answers as a member of another cluster than the inventory's what to do; of all if untold."""
+    """Give advice for each host of another cluster; for all hosts if the inventory's cluster is unknown."""
     if len(now.cluster_ids) < 2:
         return {}
     if now.own is None:
         return {
-            name: f"answers as a member of cluster {id:x}, and nothing tells which is the inventory's: see which has your "
-            f"keys, `{_keys(name)}`; then `sudo systemctl stop etcd` on "
-            "the nodes of the other, and `status` says how they join"
+            name: f"is a member of cluster {id:x}, which may or may not be the inventory's cluster. Check which "
+            f"cluster has your keys: `{_keys(name)}`. Then run `sudo systemctl stop etcd` on "
+            "the nodes of the other cluster, and `status` to see how they can join"
             for id, names in now.cluster_ids.items()
             for name in names
         }
     served = any(host.serving for host in now.hosts.values() if host.cluster_id == now.own)
     way = (
-        "`replace-node --name {}` moves its data aside and has it join"
+        "`replace-node --name {}` to move its data aside and add it to the cluster"
         if served
-        else "`status` says how to go on"
+        else "`status` for the next step"
     )
     return {
-        name: f"answers as a member of cluster {id:x}, and the inventory's is {now.own:x}, on "
-        f"{' '.join(now.cluster_ids[now.own])}: "
-        f"`sudo systemctl stop etcd` on {name}, then {way.format(name)}"
+        name: f"is a member of cluster {id:x}, but the inventory's cluster is {now.own:x} (on "
+        f"{' '.join(now.cluster_ids[now.own])}): "
+        f"run `sudo systemctl stop etcd` on {name}, then {way.format(name)}"
         for id, names in now.cluster_ids.items()
         if id != now.own
         for name in names
@@ -53,32 +53,32 @@ def others(now: ClusterState) -> dict[str, str]:
 
 
 def another(now: ClusterState, host: HostState) -> str:
-    """Say of a host that is down whose data it has, if not its own, or not the serving cluster's: there would be two."""
+    """Warn if a stopped host has the data of another member or cluster: starting it would make two of them."""
     serving = {each.cluster_id for each in now.hosts.values() if each.serving}
     if host.unit.running or host.told is None or host.data is not Data.MEMBER or host.written_by is None:
         return ""
     if owner := _owner(now, host, host.written_by[1]):
         return (
-            f"has the data of {owner}'s member, which would run twice: put back its own data, or "
-            f"`replace-node --name {host.node}` moves that aside and has it join"
+            f"has the data of {owner}, so starting it would run that member twice. Put its own data back, or run "
+            f"`replace-node --name {host.node}` to move this data aside and add it as a new member"
         )
     if len(serving) != 1:
         return ""
     id, serves = host.written_by[0], sorted(name for name, each in now.hosts.items() if each.serving)
     if id in serving:
         return ""
-    seen = f"has the data of a member of cluster {id:x}, and {' '.join(f'{each:x}' for each in serving if each)} serves"
+    seen = f"has data of cluster {id:x}, but cluster {' '.join(f'{each:x}' for each in serving if each)} is running"
     if len(serves) < quorum(len(now.hosts) + len(now.unreachable)):
         return (
-            f"{seen} on {' '.join(serves)} alone: see whether that has your keys, `{_keys(serves[0])}`. If it has them all, "
-            f"`replace-node --name {host.node}` has {host.node} join; if not, leave the data on {host.node} as it is, and "
-            f"`sudo systemctl stop etcd` on {' '.join(serves)}"
+            f"{seen} on {' '.join(serves)} only. Check whether the running cluster has your keys: `{_keys(serves[0])}`. "
+            f"If it has them all, run `replace-node --name {host.node}` to add {host.node} to it. If not, leave the "
+            f"data on {host.node} untouched and run `sudo systemctl stop etcd` on {' '.join(serves)}"
         )
-    return f"{seen}: `replace-node --name {host.node}` moves that aside and has it join"
+    return f"{seen}: run `replace-node --name {host.node}` to move this data aside and add it as a new member"
 
 
 def _owner(now: ClusterState, host: HostState, id: int) -> str:
-    """Name the other host whose member has this id: somebody copied its data, or its disk went along."""
+    """Name the other host whose member has this id. Its data or its disk was copied."""
     if host.marker and host.marker.member_id == id:
         return ""
     others = (each for each in now.hosts.values() if each.node != host.node)
@@ -86,5 +86,5 @@ def _owner(now: ClusterState, host: HostState, id: int) -> str:
 
 
 def _keys(node: str) -> str:
-    """Spell the command that shows some keys of a member."""
+    """Return the command that shows some keys of a member."""
     return f"etcdctl --node {node} -c 'get / --prefix --keys-only --limit 9'"

@@ -1,8 +1,8 @@
 """What a data directory holds: a member, nothing, or etcd's files without a log. Pure.
 
-A member is known by a record in its log: votes and acknowledged writes go there first. etcd makes its
-database, then the head of its log, then records. So a first start that was cut off leaves no record,
-and so does a member that lost its log. The marker on the host tells the two apart.
+A member is recognised by a record in its log, because votes and acknowledged writes go there first. etcd creates its
+database, then the head of its log, then records. So an interrupted first start has no record, and neither has a member
+that lost its log. The marker on the host distinguishes the two.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from .state import Data
 
 
 def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
-    """Say what the data directory and the log's own directory hold; the latter is absent if there is none."""
+    """Return what the data directory and the log directory hold. Without a log directory, that one is absent."""
     data, *apart = [_word(line) for line in lines if " " not in line] or [Data.UNKNOWN]
     said = dict(line.split(" ", 1) for line in lines if " " in line)
     if "unread" in said:
@@ -31,7 +31,7 @@ def read_contents(lines: Sequence[str]) -> tuple[Data, Data]:
 
 
 def log_ids(lines: Sequence[str]) -> tuple[int, int] | None:
-    """Read which cluster and which member a log is of; None where the host's own files say it, or nothing does."""
+    """Read the cluster id and member id from a log. None if the host did not send the start of its log."""
     said = dict(line.split(" ", 1) for line in lines if " " in line)
     return wal.read_ids(_bytes(said.get("begins", "")))
 

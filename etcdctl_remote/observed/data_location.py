@@ -1,7 +1,7 @@
-"""Where a member's data is, if its unit sends etcd elsewhere. Pure, but for the shell that looks.
+"""Find a member's data when its unit points etcd to another directory. Pure.
 
-A unit that was edited, or a drop-in, may name a directory in which this member never was: its data lies where we put
-it, which the inventory and the unit's own guard tell. Nobody may take it for lost.
+An edited unit or a drop-in may name a directory that this member never used. The data is then still where we put it,
+which the inventory and the unit's guard show. It must not be reported as lost.
 """
 
 from __future__ import annotations
@@ -17,16 +17,16 @@ from .state import Data, HostState, WrongDataDir
 
 @dataclass(frozen=True)
 class DataLocation:
-    """One place, and what it holds."""
+    """One data directory with its log directory, and what they hold."""
 
     data: str
     wal: str
     holds: tuple[Data, Data]
     ids: tuple[int, int] | None
-    """Of cluster and member, by the log."""
+    """The cluster id and member id in the log."""
 
     def member(self, marked: tuple[int, int] | None) -> bool:
-        """Whether a member is there, data and log; and the one that the host is `marked` as, if it is."""
+        """Whether it holds a member's data and log. If the host is `marked`, it must be that member."""
         whole = self.holds[0] is Data.MEMBER and (not self.wal or self.holds[1] is Data.MEMBER)
         return whole and (marked is None or self.ids is None or self.ids == marked)
 
@@ -46,7 +46,7 @@ def _place(lines: Sequence[str]) -> DataLocation:
 def found(
     seen: Sequence[DataLocation], marked: tuple[int, int] | None, by: str
 ) -> tuple[DataLocation | None, WrongDataDir | None]:
-    """Return where the member's data is, and where etcd is sent instead; nothing if it is sent there, or has none."""
+    """Return where the data is and where the unit points instead. Nothing if they agree or there is no data."""
     if not seen or seen[0].member(marked):
         return None, None
     place = next((each for each in seen[1:] if each.member(marked) and _usable(each)), None)
@@ -57,7 +57,7 @@ def found(
 
 
 def former(seen: Sequence[DataLocation], marked: tuple[int, int] | None) -> tuple[str, ...]:
-    """Name the directories with an older state of the member that has gone on where etcd was sent."""
+    """Name the directories with an older state of a member that now uses the directory in its unit."""
     if not seen or not seen[0].member(marked):
         return ()
     first = {seen[0].data, seen[0].wal}
@@ -74,7 +74,7 @@ def former(seen: Sequence[DataLocation], marked: tuple[int, int] | None) -> tupl
 
 
 def other_data_dir(host: HostState) -> str:
-    """Return the directory that a process says it has its data in, if its unit would have it elsewhere."""
+    """Return the data directory of the running process, if its unit names another one."""
     flags = dict(flag.split("=", 1) for flag in host.unit.flags or () if "=" in flag)
     runs = flags.get("--data-dir", "").rstrip("/")
     return runs if host.told and runs and runs != host.told.data else ""

@@ -1,4 +1,4 @@
-"""Whose data is gone, and what brings a silent member back: as `deploy` and `start` see it. Pure."""
+"""Find members that lost their data, and advise how to bring back members that do not respond. Pure."""
 
 from __future__ import annotations
 
@@ -11,37 +11,40 @@ from .disk import full, unmounted
 from .rows import StatusRow
 from .state import ClusterState, Data, HostState, quorum
 
-_PAGE = page("docs/operations.md")
-GUIDE = f'{_PAGE}, "A member whose data is gone"'
-BLANK = f'its data is lost or not mounted, and must not be begun anew: {_PAGE}, "All hosts are blank"'
+_PAGE = page("docs/troubleshooting.md")
+GUIDE = f'{_PAGE}, "A member lost its data"'
+BLANK = (
+    "The cluster's data is lost or not mounted. Do not create a new cluster: "
+    f'see {_PAGE}, "All hosts lost their data"'
+)
 
-CHECK = "`check`"
-"""The way back where all members run: there is nobody to start."""
+CHECK = "run `check`"
+"""The advice when all members are running, so there is none to start."""
 
 FALLS = 2
-"""Times that an etcd may end as it starts, and come up all the same: a disk that was full for a moment, say."""
+"""How often etcd may exit during startup and still come up, for example after a briefly full disk."""
 
 YOUNG = 30.0
-"""Seconds for which a process that was started again and again counts as one that falls: systemd never forgets the times."""
+"""A process younger than this many seconds can be in a crash loop. systemd never resets its count of restarts."""
 
 HOLDS = {
-    Data.ABSENT: "is absent",
+    Data.ABSENT: "does not exist",
     Data.EMPTY: "is empty",
-    Data.NO_LOG: "holds files of etcd's, but no log with a record in it",
-    Data.OTHER: "holds files, but no log of etcd's",
+    Data.NO_LOG: "holds etcd files but no write-ahead log with records",
+    Data.OTHER: "holds files but no etcd write-ahead log",
     Data.UNKNOWN: "cannot be read",
 }
-"""What to say of a directory that shows no member."""
+"""How to describe a directory that holds no member."""
 
 NOT_OURS = (
-    "and no unit of ours has written them: if their log is on another disk, mount it; otherwise move them away, "
-    "or choose another `paths.data`"
+    "and no etcd installed by etcdctl-remote wrote these files. If their log is on another disk, mount it. Otherwise "
+    "move them away or choose another `paths.data`"
 )
-"""What to add of such files on a host that this cluster was not deployed to."""
+"""What to add about such files on a host that this cluster was not deployed to."""
 
 
 def data_paths(cluster: ClusterSpec, host: HostState) -> tuple[tuple[str, Data], ...]:
-    """Name the directories the host's data states are about: the installed etcd's, else the wanted."""
+    """Return each data directory with its state: those of the installed etcd, or else of the inventory."""
     data, wal = (
         (host.told.data, host.told.wal) if host.told else (cluster.paths.data, cluster.paths.wal or "")
     )
@@ -51,7 +54,7 @@ def data_paths(cluster: ClusterSpec, host: HostState) -> tuple[tuple[str, Data],
 def gone(cluster: ClusterSpec, host: HostState) -> str:
     """Name the directories that are proven to hold no member; empty if none is.
 
-    A host that does not tell proves nothing.
+    A directory that cannot be read proves nothing.
     """
     known = (Data.MEMBER, Data.UNKNOWN)
     return " and ".join(
@@ -60,24 +63,24 @@ def gone(cluster: ClusterSpec, host: HostState) -> str:
 
 
 def runs_without_data(cluster: ClusterSpec, host: HostState) -> bool:
-    """Whether a member of ours runs on although its data was removed: it votes until it restarts.
+    """Whether one of our members still runs although its data was removed. It votes until it restarts.
 
-    One that was never ready is starting, and has no data yet.
+    A member that was never ready is still starting, and has no data yet.
     """
     was_ready = host.endpoint is not None or host.serving or host.marker is not None
     return host.unit.running and was_ready and host.told is not None and bool(gone(cluster, host))
 
 
 def runs_without_data_advice(name: str, what: str) -> str:
-    """Say of a member that is hollow, by what `gone` told, what becomes of it and what to do."""
+    """Give the advice for a member that runs without its data. `what` comes from `gone`."""
     return (
-        f"runs, but {what}: it will not come back after a restart: do not restart it, save a `backup` and replace it now, "
-        f"while the cluster serves: `replace-node --name {name}`"
+        f"is running, but {what}. Do not restart it: it will not come back. Run `backup`, then replace it now, "
+        f"while the cluster still works: `replace-node --name {name}`"
     )
 
 
 def lost(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str:
-    """Say what is gone of a host that was a member, by its own marker or by the member list."""
+    """Describe the lost data of a host that was a member, according to its marker or the member list."""
     host = now.hosts.get(row.node or "")
     if host is None or row.role == "not a member":
         return ""
@@ -88,12 +91,12 @@ def lost(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str:
 
 
 def joining(host: HostState | None) -> str:
-    """Name the task that takes a node that is not listed: who was a member has to forget that first."""
+    """Name the task that adds a node to the cluster. A former member must drop its old state first."""
     return "replace-node" if host and (host.data is Data.MEMBER or host.marker) else "add-node"
 
 
 def never_deployed(now: ClusterState) -> tuple[str, ...]:
-    """Name the hosts where no etcd is installed, and none ever was a member."""
+    """Name the hosts that have no etcd installed and never were a member."""
     return tuple(
         name
         for name, host in now.hosts.items()
@@ -105,7 +108,7 @@ def never_deployed(now: ClusterState) -> tuple[str, ...]:
 
 
 def unowned_data(now: ClusterState) -> tuple[str, ...]:
-    """Name the hosts with a member's data and no word of whose it is, as long as no member of the cluster was ever seen."""
+    """Name the hosts with data of an unknown cluster, as long as this cluster was never seen to form."""
     return tuple(
         name
         for name, host in now.hosts.items()
@@ -114,7 +117,7 @@ def unowned_data(now: ClusterState) -> tuple[str, ...]:
 
 
 def silent(now: ClusterState) -> tuple[str, ...]:
-    """Name the members that run, are not being stopped, and do not serve, as far as they may tell."""
+    """Name the members that are running but unhealthy. Those that are stopping or deny us access do not count."""
     return tuple(
         name
         for name, host in sorted(now.hosts.items())
@@ -127,61 +130,66 @@ def silent(now: ClusterState) -> tuple[str, ...]:
 
 
 def silence(now: ClusterState, node: str) -> str:
-    """Say of a silent member what was seen and what to do: no task restarts what runs as wanted.
+    """Describe a running but unhealthy member, and what to do. No task restarts a member that needs no change.
 
-    Where the others are a quorum, restarting it by hand costs nothing.
+    If the others have a quorum, restarting it by hand is harmless.
     """
     host = now.hosts[node]
     if host.missing:
         missing = missing_parts(host)
-        return f"runs and cannot be asked: {missing}; do not restart it, it would not come back: {put_back(host)}"
+        return (
+            f"is running but cannot be checked: {missing}. Do not restart it, because it would not come back. "
+            f"Instead, {put_back(host)}"
+        )
     if room := full(host):
-        return f"runs and does not serve: {room}"
-    why = host.endpoint_error or host.members_error or f"etcd gives no answer ({host.unit.active})"
+        return f"is running but unhealthy: {room}"
+    why = host.endpoint_error or host.members_error or f"etcd does not respond ({host.unit.active})"
     if host.unit.active == "activating" and host.unit.fell > FALLS and (host.unit.age or 0) < YOUNG:
-        return f"starts, ends and is started again ({host.unit.fell} times so far): `logs --node {node}` says why"
+        return f"keeps exiting and restarting ({host.unit.fell} times so far): `logs --node {node}` shows why"
     if host.unit.active == "activating":
         return (
-            f"has been started and is not ready: {why}; loading a large database takes minutes, and without a "
-            f"quorum it waits: see `logs --node {node}` and `check`, and do not restart it"
+            f"was started but is not ready: {why}. etcd may be loading a large database, which takes minutes, or "
+            f"waiting for a quorum. Do not restart it. See `logs --node {node}` and `check`"
         )
     spare = now.has_quorum and (now.tolerates or 0) >= 0
-    way = "the others keep the quorum" if spare else "one node at a time, as it may be needed for a quorum"
+    way = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
     return (
-        f"runs and does not serve: {why}; see `logs --node {node}` and `check`, then "
-        f"`sudo systemctl restart --no-block etcd` there ({way}): no task restarts what runs as wanted"
+        f"is running but unhealthy: {why}. See `logs --node {node}` and `check`, then run "
+        f"`sudo systemctl restart --no-block etcd` on {node} ({way}). No task restarts an unhealthy "
+        "member that needs no change"
     )
 
 
 def put_back(host: HostState) -> str:
-    """Say what mends a host that lacks something; what a drop-in says is its author's to change."""
+    """Advise how to fix a host that lacks something. We never edit the operator's drop-ins."""
     astray, told = host.astray, host.told
     if astray is None or told is None:
-        return "`deploy` puts back what is missing"
+        return "run `deploy` to put back what is missing"
     if not astray.by:
-        return "`deploy` puts that right"
+        return "run `deploy` to fix the unit"
     file = shlex.quote(astray.by)
-    return f"name the right ones there, or move it away, `sudo mv {file} {file}.off` on {host.node}; then `deploy`"
+    return (
+        f"correct the directories in that file, or disable it with `sudo mv {file} {file}.off` on {host.node}, "
+        "then run `deploy`"
+    )
 
 
 def lacking(host: HostState) -> str:
-    """Say both."""
+    """Describe what is missing, and how to fix it."""
     return f"{missing_parts(host)}; {put_back(host)}"
 
 
 def missing_parts(host: HostState) -> str:
-    """Say what an installed etcd lacks to start, or for us to ask it."""
+    """Describe what an installed etcd lacks to start, or what we lack to query it."""
     if host.astray and host.told:
         place = " and ".join(filter(None, (host.told.data, host.told.wal)))
-        return (
-            f"{host.astray.by or 'etcd.service'} sends it to {host.astray.sent}, and its data is in {place}"
-        )
+        return f"{host.astray.by or 'etcd.service'} points etcd to {host.astray.sent}, but its data is in {place}"
     more = f" and {len(host.missing) - 2} more" if len(host.missing) > 2 else ""
-    return f"{', '.join(host.missing[:2])}{more} {'is' if len(host.missing) == 1 else 'are'} gone"
+    return f"{', '.join(host.missing[:2])}{more} {'is' if len(host.missing) == 1 else 'are'} missing"
 
 
 def quorum_has_data(cluster: ClusterSpec, now: ClusterState) -> bool:
-    """Whether as many members as a quorum takes are seen to have their data."""
+    """Whether enough members for a quorum are known to have their data."""
     return _alive(cluster, now) >= quorum(now.size(len(cluster.nodes)))
 
 
@@ -193,14 +201,14 @@ def _alive(cluster: ClusterSpec, now: ClusterState) -> int:
 
 
 def peer_of(host: HostState) -> str:
-    """Return the peer URL that its unit gives a host's own member; empty if it does not tell."""
+    """Return the peer URL of a host's member according to its unit; empty if the unit has none."""
     name = host.marker.name if host.marker else host.node
     listed = dict(pair.split("=", 1) for pair in host.told.listed) if host.told else {}
     return listed.get(name, "")
 
 
 def moved(cluster: ClusterSpec, now: ClusterState) -> tuple[str, ...]:
-    """Name the members that, by their units, are at another address than the inventory has for them."""
+    """Name the members whose units have another address than the inventory."""
     return tuple(
         node.name
         for node in cluster.nodes
@@ -213,30 +221,30 @@ def moved(cluster: ClusterSpec, now: ClusterState) -> tuple[str, ...]:
 
 
 def majority_readdressed(cluster: ClusterSpec, now: ClusterState) -> bool:
-    """Whether there is no quorum, and no majority of the data is where the inventory has its members."""
+    """Whether the quorum is lost and too few members with data are at their inventory address to form one."""
     away, size = moved(cluster, now), now.size(len(cluster.nodes))
     alive = [name for name, host in now.hosts.items() if host.data is Data.MEMBER]
     return not now.has_quorum and len(alive) - len(away) < quorum(size) <= len(alive)
 
 
 def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
-    """Say which task brings back members that are down."""
+    """Advise which task brings back the members that are down."""
     if waiting := [way for host in now.hosts.values() if (way := unmounted(host))]:
         return waiting[0]
     if not now.unreachable and any(host.missing and not host.serving for host in now.hosts.values()):
-        return "`deploy`"
+        return "run `deploy`"
     if now.has_quorum:
-        return "`start`" if now.unreachable or now.denied else "`deploy` or `start`"
+        return "run `start`" if now.unreachable or now.denied else "run `deploy` or `start`"
     if majority_readdressed(cluster, now):
         anew = f"`readdress --confirm {cluster.name}`"
         if all(now.hosts[name].unit.active == "inactive" for name in moved(cluster, now)):
             return (
-                "`start`, then `readdress`: the members are only stopped, and move one by one. Are the addresses gone that "
-                f"they had? Then {anew}"
+                "run `start`, then `readdress` to move the stopped members one by one. If their old addresses no "
+                f"longer exist, run {anew} instead"
             )
-        return f"{anew}: it takes the members to where the inventory has them"
+        return f"run {anew} to move the members to their addresses in the inventory"
     alive, size = _alive(cluster, now), now.size(len(cluster.nodes))
-    task = "`start`" if now.formed or now.unreachable else "`deploy`"
+    task = "run `start`" if now.formed or now.unreachable else "run `deploy`"
     waiting = [name for name, host in now.hosts.items() if host.unit.running and not host.serving]
     if alive >= quorum(size) and len(waiting) >= max(size, alive):
         return CHECK
@@ -244,24 +252,24 @@ def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
         return task
     if now.unreachable:
         if alive + len(now.unreachable) < quorum(size):
-            task = f"`recover --confirm {cluster.name}`"
+            task = f"run `recover --confirm {cluster.name}`"
         return f"make {' '.join(sorted(now.unreachable))} reachable, then {task}"
     return advise_recovery(cluster, now)
 
 
 def advise_start_or_replace(cluster: ClusterSpec, now: ClusterState) -> str:
-    """Say the same, and what to do where a host that it takes never comes back."""
+    """Like `advise_start`, and add what to do if a required host never comes back."""
     way = advise_start(cluster, now)
     if quorum_has_data(cluster, now) or not now.unreachable:
         return way
-    return f"{way}; if a host is lost for good, {INSTEAD}, then {advise_recovery(cluster, now)}"
+    return f"{way}. If a host is permanently lost, {INSTEAD}, then {advise_recovery(cluster, now)}"
 
 
-INSTEAD = "put a blank machine at its address, or take it out of the inventory"
+INSTEAD = "put a blank host at its address or remove it from the inventory"
 
 
 def advise_recovery(cluster: ClusterSpec, now: ClusterState) -> str:
-    """Say which task brings a cluster back whose quorum is lost for good."""
+    """Advise which task brings back a cluster that has permanently lost its quorum."""
     if any(host.data is Data.MEMBER for host in now.hosts.values()):
-        return f"`recover --confirm {cluster.name}`: it takes what the members that are left still have"
-    return "`restore --from latest`"
+        return f"run `recover --confirm {cluster.name}` to rebuild the cluster from the data that is left"
+    return "run `restore --from latest`"

@@ -1,7 +1,7 @@
-"""What lies beside a member's database: how much room for a copy, and copies that nobody works on any more.
+"""The free space next to a member's database, and leftover copies of the database.
 
-etcd defragments by copying. Killed in it, or with a full disk, it leaves `db.tmp.*`; 3.4 to 3.6 remove that at
-their next start, 3.7 never does (seen with 3.7.1).
+etcd defragments by copying. If it is killed meanwhile or the disk fills up, it leaves `db.tmp.*` behind. 3.4 to 3.6
+remove that file at their next start; 3.7 never does (seen with 3.7.1).
 """
 
 from __future__ import annotations
@@ -15,24 +15,24 @@ from ..remote.host import Command, Host
 
 @dataclass(frozen=True)
 class DatabaseCopies:
-    """What a host tells, in bytes."""
+    """Sizes on one host, in bytes."""
 
     free: int
-    """What the file system has left for etcd, which is not root."""
+    """The free space available to etcd, which is not root."""
     left: int = 0
-    """In copies that are left over."""
+    """The size of leftover copies."""
 
 
 def look(host: Host, data: str) -> DatabaseCopies:
-    """Ask a host; Failed if it does not tell."""
+    """Ask a host; raises Failed if the answer cannot be read."""
     text = host.run(
-        Command(scripts.load("data/defrag_room"), (data,), about=f"look for room in {data}", writes=False)
+        Command(scripts.load("data/defrag_room"), (data,), about=f"check free space in {data}", writes=False)
     ).text
     try:
         free, *left = map(int, text.split())
     except ValueError as error:
         raise Failed(
-            f"{host.name}: it does not tell how much room {data}/member/snap has: {text[:200]!r}",
-            f"is it still there? `sudo ls -l {data}/member` on {host.name}, and `status`",
+            f"{host.name}: cannot read the free space in {data}/member/snap: {text[:200]!r}",
+            f"check that the directory exists: run `sudo ls -l {data}/member` on {host.name}, and `status`",
         ) from error
     return DatabaseCopies(free, sum(left))

@@ -1,4 +1,4 @@
-"""What is wrong with each member, and the task that helps: `status` and `members` both tell it. Pure."""
+"""What is wrong with each member, and which task fixes it. `status` and `members` both show it. Pure."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ class Fault(enum.Enum):
 
     DATA_GONE = enum.auto()
     MEMBERSHIP = enum.auto()
-    """The member list and the inventory differ on it, or it never started."""
+    """The member list and the inventory disagree about it, or it never started."""
     IDENTITY = enum.auto()
     """It has another name or peer URL than the inventory gives its node."""
     DOWN = enum.auto()
-    """It cannot be reached, does not serve, or would not start again."""
+    """It is unreachable or unhealthy, or would not start again."""
     LEARNER = enum.auto()
 
 
@@ -43,7 +43,7 @@ _Found = Iterator[tuple[StatusRow, str]]
 
 
 def diagnose(cluster: ClusterSpec, now: ClusterState) -> tuple[Diagnosis, ...]:
-    """List all faults. Of those of one member, the first is the one to mend first."""
+    """List all faults. The faults of one member are in the order in which to fix them."""
     seen = rows(cluster, now, {})
     checks = {
         Fault.DATA_GONE: _data_gone,
@@ -60,7 +60,7 @@ def diagnose(cluster: ClusterSpec, now: ClusterState) -> tuple[Diagnosis, ...]:
 
 
 def has_data_only(host: HostState) -> bool:
-    """Whether a host has a member's data and nothing else of etcd: it got a new system."""
+    """Whether a host has a member's data but nothing else of etcd, as after a reinstall of the system."""
     return (
         host.told is None and host.marker is not None and host.data is Data.MEMBER and not host.unit.running
     )
@@ -74,7 +74,7 @@ def listed(now: ClusterState, row: StatusRow) -> Member | None:
 
 
 def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
-    """Members that run on come first: they look well until they restart."""
+    """Running members come first, because they look healthy until they restart."""
     found = [
         (row, now.hosts[row.node], what)
         for row in seen
@@ -87,15 +87,18 @@ def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
         if way := unmounted(host):
             yield row, f"{host.node} is down: {way}"
         elif not host.unit.running:
-            way = f"it must be replaced, never started: `replace-node --name {host.node}`"
+            way = f"Replace it with `replace-node --name {host.node}`"
             if not (now.has_quorum or now.denied):
-                way = f"it must never be started; get the quorum back first: {data_loss.advise_start(cluster, now)}"
-            mount = "if its disk is only not mounted, mount it, then `start`"
-            yield row, f"{host.node} was a member, but {what}: its data is gone, so {way}; {mount}"
+                way = f"Get the quorum back first: {data_loss.advise_start(cluster, now)}"
+            mount = "If its disk is just not mounted, mount it and run `start` instead"
+            yield (
+                row,
+                f"{host.node} has lost its data: {what}. Never start it without its data. {way}. {mount}",
+            )
 
 
 def _membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
-    """A new node that can take a lost member's place comes first: one replacement settles both."""
+    """A new node that can replace a lost member comes first: one replacement fixes both."""
     paired = {name: str(place) for place in vacancies(cluster, now, seen) for name in (place.lost, place.new)}
     names = {row: row.node or matching.name_argument(cluster, now, row.id or 0) for row in seen}
     yield from ((row, paired[name]) for row, name in names.items() if name in paired)
@@ -103,31 +106,36 @@ def _membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRo
         if name in paired:
             continue
         if row.node is None:
-            yield row, f"member {row.id or 0:x}: {row.error}; add it there, or `remove-node --name {name}`"
+            yield (
+                row,
+                f"member {row.id or 0:x}: {row.error}. Add it to the inventory, or run `remove-node --name {name}`",
+            )
         elif row.role == "unstarted" and not data_loss.lost(cluster, now, row):
             yield row, f"{name} is in the member list but never started: {_first_start(cluster, now, row)}"
         elif row.role == "not a member":
             task = data_loss.joining(now.hosts.get(name))
             yield (
                 row,
-                f"{name} is in the inventory but not in the member list: `{task} --name {name}` adds it",
+                f"{name} is in the inventory but not in the member list: run `{task} --name {name}` to add it",
             )
 
 
 def _first_start(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str:
-    """`deploy` starts a founding member, whose id comes from its URL and the token, and one that has data."""
+    """`deploy` starts a member that has data, and a founding member, whose id follows from its URL and the token."""
     host = now.hosts[row.node or ""]
     if host.holds not in (None, row.id):
-        return f"what lies there is another member's, {host.holds:x}: `replace-node --name {row.node}`"
+        return (
+            f"its host has the data of another member ({host.holds:x}). Run `replace-node --name {row.node}`"
+        )
     url = matching.peer_url(cluster, cluster.node(host.node))
     token = next((each.told.token for each in now.hosts.values() if each.told and each.told.token), "")
     if host.data is Data.MEMBER or (url and token and row.id == member_id([url], token)):
         return "run `deploy`"
-    going_on = f"`add-node --name {row.node}` goes on with it"
+    going_on = f"run `add-node --name {row.node}` to finish adding it"
     return (
         going_on
         if url and token
-        else f"run `deploy` if a deploy was cut off; if it was added later, {going_on}"
+        else f"run `deploy` if a deploy was interrupted. If the member was added later, {going_on}"
     )
 
 
@@ -137,11 +145,11 @@ def _identity(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]
             node, host = cluster.node(row.node), now.hosts.get(row.node)
             name = host.marker.name if host and host.marker else member.name
             if name not in ("", node.name):
-                yield row, f"it is the member {name}: {matching.advise_name(cluster, node.name, name)}"
+                yield row, f"its member is named {name}: {matching.advise_name(cluster, node.name, name)}"
             elif (wanted := matching.peer_url(cluster, node)) not in ("", *member.peer_urls):
                 yield (
                     row,
-                    f"the inventory gives it {wanted}: {matching.advise_peer_url(cluster, node, member)}",
+                    f"its peer URL in the inventory is {wanted}: {matching.advise_peer_url(cluster, node, member)}",
                 )
 
 
@@ -151,8 +159,11 @@ def _down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) ->
         if row.role == "unreachable":
             way = now.ways_out.get(row.node or "")
             if not way and now.has_quorum and row.node not in replaced and listed(now, row):
-                way = f"if it never comes back: a new machine at its address, then `replace-node --name {row.node}`"
-            yield row, "; ".join(filter(None, (f"nothing is known of {row.node}: {row.error}", way)))
+                way = (
+                    "if it never comes back, put a new host at its address, then run "
+                    f"`replace-node --name {row.node}`"
+                )
+            yield row, "; ".join(filter(None, (f"the state of {row.node} is unknown: {row.error}", way)))
         elif row.node and not data_loss.lost(cluster, now, row):
             host = now.hosts[row.node]
             if advice := full(host) or _ailing(cluster, now, row, host):
@@ -160,32 +171,34 @@ def _down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) ->
 
 
 def _ailing(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostState) -> str:
-    """Say why a member on a host that was seen does not serve, or would not start again; empty if neither."""
+    """Explain why a member on a reachable host is unhealthy or would not start again; empty if it is fine."""
     name, way = host.node, data_loss.advise_start(cluster, now)
     silent = name in data_loss.silent(now)
     if silent and (now.has_quorum or host.missing or (row.down and way == data_loss.CHECK)):
         return f"{name} {data_loss.silence(now, name)}"
     if not row.down:
-        return f"{name} serves, and would not start again: {data_loss.lacking(host)}" if host.astray else ""
+        return (
+            f"{name} is running but would not start again: {data_loss.lacking(host)}" if host.astray else ""
+        )
     if lacking := _lacking(now, host):
         return f"{name} {lacking}"
     if name in (blank := data_loss.never_deployed(now)):
-        first = f"get the quorum back first: {way}" if now.formed else "`deploy`"
+        first = f"get the quorum back first: {way}" if now.formed else "run `deploy`"
         return f"etcd is not installed on {name}: {first}" if len(blank) < len(now.hosts) else ""
-    state = "runs and does not serve" if silent else "is down"
+    state = "is running but unhealthy" if silent else "is down"
     return (
         ""
         if name in data_loss.unowned_data(now)
-        else f"{name} {state}: {row.error}; see `logs --node {name}`, then {way}"
+        else f"{name} {state}: {row.error}. See `logs --node {name}`, then {way}"
     )
 
 
 def _lacking(now: ClusterState, host: HostState) -> str:
-    """Say what a member that is down needs before it may start: files, its own data, or etcd itself."""
+    """Describe what a stopped member needs before it may start: files, its own data, or etcd itself."""
     if host.missing:
-        return f"is down, and would not start: {data_loss.lacking(host)}"
+        return f"is down and cannot start: {data_loss.lacking(host)}"
     return another(now, host) or (
-        "has its data, but no etcd: `deploy` installs it" if has_data_only(host) else ""
+        "has its data, but etcd is not installed: run `deploy`" if has_data_only(host) else ""
     )
 
 

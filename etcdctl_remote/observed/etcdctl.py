@@ -1,7 +1,7 @@
 """etcdctl's JSON, typed. Ids are bare uint64 there, and zero values are left out.
 
-What a member says enters here, by etcdctl and by the JSON gateway: its names and addresses come to stand in
-units of other hosts, so what no name or address looks like goes no further.
+Everything a member reports enters here, from etcdctl or the JSON gateway. Its names and addresses end up in the units
+of other hosts, so anything that is not a valid name or address is dropped.
 
 Shapes: etcd `etcdctl/ctlv3/command/printer_json.go`, 3.4 to 3.7.
 """
@@ -21,7 +21,7 @@ from ..untrusted import SIGNED
 from .state import Endpoint, Member
 
 HASH = (1 << 32) - 1
-"""The largest hash of etcd's."""
+"""The largest hash that etcd returns."""
 
 _UNITS = {"h": 3_600_000.0, "m": 60_000.0, "s": 1000.0, "ms": 1.0, "µs": 1e-3, "us": 1e-3, "ns": 1e-6}
 
@@ -70,7 +70,7 @@ def members(text: str) -> tuple[Member, ...]:
 def listed(answer: dict[str, Any]) -> tuple[Member, ...]:
     """Read the members of one answer, ordered by id; LookupError or TypeError on anything else.
 
-    Whoever calls itself by another one's id would be taken for that one: it goes by its own.
+    A member whose name is another member's id could be mistaken for it, so it gets its own id as its name.
     """
     found = sorted(map(_member, answer["members"]), key=lambda member: member.id)
     ids = {f"{member.id:x}" for member in found}
@@ -124,14 +124,14 @@ def asked(text: str) -> str:
 
 
 def healthy(text: str) -> bool:
-    """Read the same answer: whether a linearizable read went through. ValueError as above."""
+    """Read from the same answer whether a linearizable read succeeded. ValueError as above."""
     return health(text)[0]
 
 
 def hashed(text: str) -> tuple[int, int, int]:
-    """Read `endpoint hashkv -w json` of one endpoint: the revision it is at, to which it is compacted, and the hash.
+    """Read `endpoint hashkv -w json` of one endpoint: its revision, its compacted revision, and the hash.
 
-    A member that was never compacted says -1: that is 0 here. ValueError on anything that is not etcdctl's.
+    A member that was never compacted reports -1, which becomes 0. ValueError on anything that is not etcdctl's.
     """
     with _strict("endpoint hashkv"):
         (entry,) = json.loads(text)
@@ -144,12 +144,12 @@ def hashed(text: str) -> tuple[int, int, int]:
 
 @contextmanager
 def _strict(asked: str) -> Iterator[None]:
-    """Have one error for all that can be wrong with an answer: cut off, or of another shape."""
+    """Raise one kind of error for any bad answer, truncated or of another shape."""
     try:
         yield
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
         why = untrusted.line(f"{type(error).__name__}: {error}")
-        raise ValueError(f"not an answer to `{asked} -w json`: {why}") from error
+        raise ValueError(f"unexpected output from `{asked} -w json`: {why}") from error
 
 
 def _number(of: dict[str, Any], key: str, default: int | None = None, most: int = untrusted.LARGEST) -> int:
@@ -166,7 +166,7 @@ def milliseconds(took: str) -> float | None:
 
 
 VAGUE = ("", "context deadline exceeded", "unhealthy cluster")
-"""What etcdctl says at last of whatever took too long; its log may know what it tried meanwhile."""
+"""etcdctl's last line after any timeout. Its log may show the real cause."""
 
 _WRAPPING = re.compile(
     r"^(?:rpc error: code = \w+ desc = |latest balancer error: |connection error: desc = |\"|transport: |"
@@ -176,11 +176,11 @@ _WRAPPING = re.compile(
 
 
 _PLAINLY = {"all SubConns are in TransientFailure": "no connection to etcd could be made"}
-"""All that 3.4 tells of a refused connection or handshake, but for `endpoint status`."""
+"""All that 3.4 reports for a refused connection or handshake, except in `endpoint status`."""
 
 
 def error_line(stderr: str) -> str:
-    """Return the telling part of etcdctl's stderr: its last word, or where that is vague what it logged."""
+    """Return the useful part of etcdctl's stderr: its last line, or the logged cause if that line is vague."""
     lines = [line.strip() for line in stderr.split("\n") if line.strip() not in ("", "null", "[]")]
     plain = [line for line in lines if not line.startswith(("{", "[{"))]
     said = _said(plain[-1]) if plain else ""
@@ -191,7 +191,7 @@ def error_line(stderr: str) -> str:
 
 
 def _said(line: str) -> str:
-    """Return a plain line without what only names the endpoint: that is known."""
+    """Return a plain line without the endpoint's name, which the caller knows."""
     found = re.fullmatch(r"Failed to get the status of endpoint \S+ \((.*)\)", line)
     return _unwrapped(found[1] if found else line.removeprefix("Error: "))
 

@@ -8,7 +8,7 @@ from enum import StrEnum
 
 
 class Result(StrEnum):
-    """How a check ended. A warning never forbids a task, a failure may."""
+    """The result of a check. A failure may block a task; a warning never does."""
 
     PASS = "pass"  # noqa: S105 (the word, not a password)
     WARN = "warn"
@@ -33,15 +33,15 @@ _GRAVITY = {Result.PASS: 0, Result.WARN: 1, Result.FAIL: 2}
 
 
 def ordered(findings: Iterable[Finding]) -> tuple[Finding, ...]:
-    """Sort by gravity, the worst last: the end of a long table is what a terminal shows.
+    """Sort by severity, the worst last, because a terminal shows the end of a long table.
 
-    Within one gravity the order of the checks stays as they were made.
+    Findings of the same severity keep their order.
     """
     return tuple(sorted(findings, key=lambda finding: _GRAVITY[finding.result]))
 
 
 def worst(findings: Iterable[Finding]) -> Result:
-    """Return the gravest result; PASS if nothing was checked."""
+    """Return the worst result; PASS if nothing was checked."""
     return max((finding.result for finding in findings), key=_GRAVITY.__getitem__, default=Result.PASS)
 
 

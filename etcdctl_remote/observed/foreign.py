@@ -1,9 +1,9 @@
-"""An etcd that somebody else installed on a host: how it is found, what is known of it, and how that is said.
+"""Find and describe an etcd that etcdctl-remote did not install. Pure.
 
-The distribution's package, another tool, a pod of Kubernetes, somebody's own hands: its unit, its places and its
-certificates have any name. So a member that runs is known by the database that it has open, and one that does not
-by a unit or a static pod of it whose data directory holds a member, or by a member below the directory that ours
-would have. It is only looked for where no etcd of ours is installed. Pure, but for the shell that looks.
+It may come from a distribution's package, another tool, a Kubernetes pod or a manual install, so its unit, directories
+and certificates can have any name. A running member is recognised by the database that it has open. A stopped one is
+recognised by a unit or static pod whose data directory holds a member, or by a member below our data directory.
+We only look on hosts that have no etcd of ours.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from ..desired.inventory.model import ClusterSpec
 from ..quantities import size
 
 PORTS = frozenset({2379, 2380})
-"""Those of an etcd that nobody gave others: of one that could be started it is not known."""
+"""etcd's default ports, assumed for an etcd that could be started and whose ports are unknown."""
 UNIT = "etcd.service"
-STAYS = "leave it as it is, and take the node out of the inventory"
-"""What to do about an etcd, or its data, that is somebody else's: whatever else one did there might end it."""
+STAYS = "leave it untouched and remove the node from the inventory"
+"""The advice for another installation's etcd or data. Anything else might destroy it."""
 
 
 @dataclass(frozen=True)
@@ -28,37 +28,37 @@ class Foreign:
     """One etcd of another installation, which has data."""
 
     data: str
-    """As it sees it: in a container that may be a place of the container's."""
+    """The path as that etcd sees it, which may be inside a container."""
     runs: bool = False
     version: str = ""
-    """Empty if nothing tells it."""
+    """Empty if unknown."""
     unit: str = ""
     """The unit, or the manifest of a static pod, that runs it; empty if none does."""
     program: str = ""
     contained: bool = False
     elsewhere: bool = False
-    """Whether its data is in a file system of the container's own: no place on the host."""
+    """Whether its data is in the container's own file system, with no path on the host."""
     pod: bool = False
     size: int | None = None
     """Bytes of its database."""
     ports: frozenset[int] = PORTS
 
     def __str__(self) -> str:
-        """Say what it is, where, and how much it holds."""
+        """Describe what it is, where it is, and how much data it holds."""
         what = f"etcd {self.version}" if self.version else "an etcd"
-        is_ = "runs here, with data" if self.runs else "is here, with data, and does not run"
+        is_ = "is running here and has data" if self.runs else "is stopped here and has data"
         held = f" ({size(self.size)})" if self.size else ""
-        return f"{what} of another installation {is_}: {', '.join(filter(None, (self._by, f'{self.data}{held}')))}"
+        return f"{what} from another installation {is_}: {', '.join(filter(None, (self._by, f'{self.data}{held}')))}"
 
     @property
     def _by(self) -> str:
         if self.contained:
-            inside = "a pod of Kubernetes" if self.pod else "a container"
+            inside = "a Kubernetes pod" if self.pod else "a container"
             return f"{self.unit}, in {inside}" if self.unit.endswith(".service") else inside
         return " runs ".join(filter(None, (self.unit, self.program)))
 
     def in_the_way(self, cluster: ClusterSpec) -> bool:
-        """Whether ours would take its place: its unit, its data directory or one of its ports."""
+        """Whether our etcd would need its unit, its data directory or one of its ports."""
         mine = {cluster.ports.client, cluster.ports.peer}
         places = {path for path in (cluster.paths.data, cluster.paths.wal) if path}
         within = any(f"{self.data}/".startswith(f"{path}/") for path in places)
@@ -66,7 +66,7 @@ class Foreign:
 
 
 def foreign(lines: Sequence[str]) -> tuple[Foreign, ...]:
-    """Read what the shell saw; each place once, as whoever runs there has it."""
+    """Read what the shell saw. Each data directory appears once; the first record of it counts."""
     found: dict[str, Foreign] = {}
     for said in _records(lines):
         data = next(iter(said.get("data") or said.get("idle") or ()), "")

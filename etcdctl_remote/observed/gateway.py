@@ -1,4 +1,4 @@
-"""etcd's JSON gateway through an SSH connection: one TLS connection that is kept, as a client library keeps it."""
+"""etcd's JSON gateway through SSH, over one TLS connection that stays open like a client library's."""
 
 from __future__ import annotations
 
@@ -18,22 +18,22 @@ from .certificates.wire import CLOSED, DIAL_SECONDS, LIMIT, Incoming, begun
 from .state import DENIAL
 
 TROUBLE = (OSError, EOFError, http.client.HTTPException, ValueError, Problem)
-"""All that can come of a request. PermissionError: this will not be answered by asking again."""
+"""Everything a request can raise. After a PermissionError, retrying does not help."""
 WAIT = 0.25
 """Seconds a member has to answer."""
 ROUNDS = 4
-"""It has at least as long as so many handshakes took: the laptop may be far away. A quick answer tells that it is not."""
-OFF = "the JSON gateway is off there (`enable-grpc-gateway`)"
+"""Wait at least this many handshake times, because this computer may be far away. A quick answer shortens the wait."""
+OFF = "the member's JSON gateway is disabled (`enable-grpc-gateway`)"
 
 
 STATUS = "/v3/maintenance/status"
 """What a member answers by itself, without a quorum."""
 NAMELESS = "CommonName of client"
-"""What etcd says over the gateway once its auth is on: there it takes no user from a certificate."""
+"""What the gateway answers when auth is enabled, because it does not take the user from a certificate."""
 
 
 class Gateway:
-    """A connection to one member's client port; closed for good by the first trouble."""
+    """A connection to one member's client port. It is unusable after the first error."""
 
     def __init__(self, tunnel: Tunnel, context: ssl.SSLContext, address: str, wait: float = WAIT) -> None:
         self._tunnel = tunnel
@@ -51,11 +51,11 @@ class Gateway:
     def to(
         cls, host: Host, address: str, port: int, context: Callable[[], ssl.SSLContext], wait: float = WAIT
     ) -> Gateway:
-        """Connect from the host to an address; what to show there is asked for once somebody answers.
+        """Connect from the host to an address. `context` is called only once the port accepts the connection.
 
-        Where its sshd forbids that there is none: a relay that stays would take sessions from the task.
-        The first question goes out at once: a member that stops waits five seconds for connections that
-        never asked anything (`Server.Shutdown` of Go's net/http).
+        There is no fallback if sshd forbids forwarding: a permanent relay would use up the task's SSH sessions.
+        The first request is sent at once, because a stopping member waits five seconds for connections that
+        never sent one (`Server.Shutdown` of Go's net/http).
         """
         tunnel = host.dial(address, port, DIAL_SECONDS)
         try:
@@ -77,8 +77,8 @@ class Gateway:
         response = begun(Incoming(self._stream))
         text = response.read(LIMIT)
         if len(text) == LIMIT:
-            raise ConnectionError(f"its answer has more than {LIMIT >> 20} MiB")
-        if (took := 2 * (time.monotonic() - began)) < self._handshake:  # that goes there and back twice
+            raise ConnectionError(f"its response is larger than {LIMIT >> 20} MiB")
+        if (took := 2 * (time.monotonic() - began)) < self._handshake:  # a handshake is two round trips
             self._handshake = took
             self._tunnel.settimeout(self._patience)
         if response.status != http.HTTPStatus.OK:
@@ -95,18 +95,20 @@ class Gateway:
 
 
 def _refusal(status: int, text: str) -> OSError:
-    """Tell what etcd denies from what it only cannot do now."""
+    """Distinguish a permanent denial from a temporary failure."""
     if status == http.HTTPStatus.NOT_FOUND and not text.startswith("{"):
         return PermissionError(OFF)
     if NAMELESS in text:
-        return PermissionError("etcd's auth is on, and the JSON gateway takes no user from a certificate")
+        return PermissionError(
+            "etcd's auth is enabled, and the JSON gateway does not support login by certificate"
+        )
     if found := DENIAL.search(text):
-        return PermissionError(f"etcd's auth denies it: {found[0]}")
+        return PermissionError(f"etcd's auth denies the request: {found[0]}")
     return ConnectionError(f"HTTP {status}: {text[:200].strip()}")
 
 
 def encoded(text: str) -> str:
-    """Write a key or a value as the gateway takes it."""
+    """Encode a key or a value for the gateway."""
     return base64.b64encode(text.encode()).decode()
 
 

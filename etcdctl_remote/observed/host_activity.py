@@ -1,7 +1,7 @@
-"""What goes on around etcd on a host: how long it is up, whether it goes down, who installs packages.
+"""What else happens on a host: its uptime, a pending shutdown, a running package manager. Pure.
 
-A host that came up a moment ago may go down again; one with a shutdown pending will; and a package
-manager at work restarts services when it likes. Pure, but for the shell that looks.
+A host that has just booted may go down again, and one with a pending shutdown will. A package manager may restart
+services at any time.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from .. import untrusted
 
 TICKS = 100
-"""A second in /proc/PID/stat (USER_HZ): so on every machine etcd is built for."""
+"""Ticks a second in /proc/PID/stat (USER_HZ). The same on every machine that etcd is built for."""
 
 
 _ENDINGS = re.compile(r"\b((?:soft-)?reboot|halt|poweroff|kexec|shutdown)\.target\b")
@@ -22,7 +22,7 @@ _ENDINGS = re.compile(r"\b((?:soft-)?reboot|halt|poweroff|kexec|shutdown)\.targe
 
 @dataclass(frozen=True)
 class HostActivity:
-    """What `HostState` has of it; see there."""
+    """The fields of the same names in `HostState`, which documents them."""
 
     booted: float | None = None
     halting: str = ""
@@ -44,17 +44,17 @@ def read_activity(lines: Iterable[str]) -> HostActivity:
 
 
 def since(lines: Iterable[str], start: str) -> float | None:
-    """Return the seconds since `start`, which systemd tells in microseconds of the machine's clock; None if untold."""
+    """Return the seconds since `start`, which is in microseconds of the machine's clock; None if unknown."""
     up = next((line.partition("=")[2] for line in lines if line.startswith("uptime=")), "")
     now, began = _seconds(up), _seconds(start, 1_000_000)
     return now - began if now is not None and began and began <= now else None
 
 
 def _booted(said: Mapping[str, Sequence[str]]) -> float | None:
-    """Return seconds since the last start of anything below which etcd runs: kernel, PID 1, userspace.
+    """Return the seconds since the latest start of the kernel, PID 1 or userspace.
 
-    PID 1's start is the container's, userspace's a soft reboot's. A container may show an uptime
-    of its own beside the machine's clock: then PID 1 seems to start in the future.
+    PID 1 starts with a container, userspace with a soft reboot. A container may show its own uptime but the machine's
+    clock. PID 1 then seems to start in the future.
     """
     up = _seconds(_first(said, "uptime"))
     fields = _first(said, "stat").split()
@@ -75,13 +75,13 @@ def _seconds(text: str, units: int = 1) -> float | None:
 
 
 def _halting(said: Mapping[str, Sequence[str]]) -> str:
-    """Say by what the host is about to go down, or that it is at it."""
+    """Describe a pending or running shutdown of the host."""
     jobs = (_ENDINGS.search(job) for job in said.get("job", ()))
     found = [f"a job for {job[0]} is queued" for job in jobs if job]
     if _first(said, "SystemState") == "stopping":
         found.append("systemd is shutting down")
     found += _scheduled(said.get("scheduled", ()))
-    return "; ".join(found or [f"logins are shut by {text.strip()}" for text in said.get("nologin", ())])
+    return "; ".join(found or [f"logins are blocked by {text.strip()}" for text in said.get("nologin", ())])
 
 
 def _scheduled(lines: Sequence[str]) -> list[str]:
@@ -111,4 +111,4 @@ def _holders(said: Mapping[str, Sequence[str]]) -> list[str]:
 
 
 def _process(number: str, name: str) -> str:
-    return f"{name or 'a process'} (process {number})" if number.isdigit() else "a process without a number"
+    return f"{name or 'a process'} (process {number})" if number.isdigit() else "an unknown process"

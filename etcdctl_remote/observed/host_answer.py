@@ -1,6 +1,6 @@
 """Read what `scripts/observe/host.sh` prints into a `HostState`. Pure.
 
-All of it is a host's word: it is checked here, and what cannot be read is unknown.
+The output is untrusted, so it is checked here. What cannot be read is unknown.
 """
 
 from __future__ import annotations
@@ -75,9 +75,9 @@ def parse(node: str, output: str) -> HostState:
 
 
 def sections(output: str) -> dict[str, list[str]]:
-    """Split a script's answer into its `@@` sections; empty lines fall out.
+    """Split a script's output into its `@@` sections, without empty lines.
 
-    Of two that have one name the first counts: the script says each once.
+    If two sections have the same name, the first counts: the script prints each only once.
     """
     said: dict[str, list[str]] = {}
     lines: list[str] = []
@@ -99,7 +99,7 @@ def _size(text: str) -> int:
 
 
 def _releases(lines: Iterable[str]) -> frozenset[str]:
-    """Name the releases that are there; a directory that was never moved to its place has another name."""
+    """Name the installed versions. An incomplete directory has another name."""
     found = (re.fullmatch(r"/opt/etcd/v([0-9]{1,4}(?:\.[0-9]{1,4}){2})/\.complete", line) for line in lines)
     return frozenset(match[1] for match in found if match)
 
@@ -109,7 +109,7 @@ _MACHINE = re.compile(r"[a-z0-9_]{1,32}")
 
 
 def _arch(machine: str) -> str:
-    """Name it as archives do: it becomes part of a file's name on this computer."""
+    """Return the name that release archives use. It is checked because it becomes part of a local file name."""
     known = {"x86_64": "amd64", "aarch64": "arm64"}
     return known.get(machine) or untrusted.matching(_MACHINE, machine)
 
@@ -141,10 +141,10 @@ def _fields(lines: Iterable[str]) -> dict[str, str]:
 
 
 def _flags(line: list[str]) -> tuple[str, ...] | None:
-    """Return what a command line gives etcd; before it stands the program, and an emulator that runs it.
+    """Return etcd's flags from a command line, without the binary and any emulator that runs it.
 
-    An emulator's first words are its own path, then the program's once or twice (`binfmt_misc`'s flag `P`).
-    A process may write there what it likes: a word with a control character is none that we gave it.
+    With an emulator, the line starts with its path, then the binary's once or twice (`binfmt_misc`'s flag `P`).
+    A process can overwrite its command line, so control characters are replaced: we never pass any.
     """
     start = next((i for i, word in enumerate(line) if word.startswith("/") and word.endswith("/etcd")), 0)
     given = dropwhile(lambda word: word.startswith("/"), line[start + 1 :])
@@ -152,7 +152,7 @@ def _flags(line: list[str]) -> tuple[str, ...] | None:
 
 
 def _told(lines: list[str], put: DataLocation | None) -> UnitConfig | None:
-    """Read what an installed unit says. One whose paths no inventory could give is none of ours."""
+    """Read an installed unit. If its paths are not valid in an inventory, it is not ours."""
     fields = dict(line.split("=", 1) for line in lines if "=" in line)
     if not fields:
         return None
@@ -171,7 +171,7 @@ def _told(lines: list[str], put: DataLocation | None) -> UnitConfig | None:
 
 
 def _listed(members: str) -> tuple[str, ...]:
-    """Read `--initial-cluster`, which may be quoted; how many there are counts, so a strange one stays, without a name."""
+    """Read `--initial-cluster`, which may be quoted. The count matters, so an invalid entry stays, without its name."""
     pairs = [pair.partition("=") for pair in members.removesuffix('"').split(",") if pair]
     return tuple(
         f"{untrusted.matching(untrusted.MEMBER, name) or 'unknown'}={untrusted.url(peer)}"
@@ -265,21 +265,21 @@ def _answers(state: HostState, said: Mapping[str, list[str]]) -> HostState:
 
 
 def _lists_from_memory(state: HostState) -> bool:
-    """Whether the member list proves no quorum: 3.4 gives it without one. Unknown counts as that."""
+    """Whether the member list proves no quorum: 3.4 returns it without one. An unknown version counts as 3.4."""
     program = re.match(r"/opt/etcd/v([^/]+)/", state.unit.program or "")
     version = state.endpoint.version if state.endpoint else program[1] if program else ""
     return version.startswith("3.4.") or not version
 
 
 def _read(reader: Callable[[str], T | None], lines: list[str]) -> tuple[T | None, str]:
-    """Read one call's answer, or say why there is none: exit code first, then what it printed."""
+    """Read the result of one call, or the reason why there is none. `lines` is the exit code, then the output."""
     try:
         found = reader(_json(lines)) if lines[0] == "0" else None
     except ValueError:
         found = None
     if found:
         return found, ""
-    return None, etcdctl.error_line("\n".join(lines[1:])) or "no answer"
+    return None, etcdctl.error_line("\n".join(lines[1:])) or "no response"
 
 
 def _json(lines: list[str]) -> str:

@@ -28,11 +28,11 @@ from .certificates.wire import LINK_SECONDS, own
 from .state import ClusterState, HostState, clock
 
 CONNECTED = 5.0
-"""Seconds after its start in which a member connects to all peers that it reaches: it tries ten times a second."""
+"""Seconds after its start within which a member connects to all reachable peers. It tries ten times a second."""
 AGAIN = 5.0
 """Seconds until a link is tried again: a port that drops packets delays an observation by more than a second."""
 MOST = 9
-"""Members among which all reported links are tried: their number grows with the square, and etcd advises seven."""
+"""The largest cluster in which all reported links are tried. Their number grows with the square; etcd advises seven."""
 ATTEMPTS = 2
 """Connections that have to time out: a busy host or one lost packet looks like a firewall."""
 
@@ -59,7 +59,7 @@ class Trial:
 
 
 def questionable(now: ClusterState) -> Iterator[Link]:
-    """List the links between serving members that are worth a try: a missing one once both had time to connect."""
+    """List the links between healthy members to try. A missing link is tried once both ends had time to connect."""
     urls = {member.id: member.peer_urls for member in now.members}
     serving = [host for host in now.hosts.values() if host.serving and host.member_id in urls]
     for host, other in permutations(serving, 2):
@@ -96,7 +96,7 @@ class LinkProbe:
         return link.node in self.fleet.hosts and (link.reported or bool(own(held, (link.node, Kind.PEER))))
 
     def _due(self, link: Link) -> bool:
-        """Whether to try it now. A link that counts against the metrics is proven anew each time."""
+        """Whether to try it now. A link that is up although the metrics say down is tried every time."""
         last = self.trials.get(link)
         return last is None or clock() - last.at >= AGAIN or (last.up and not link.reported)
 
@@ -108,7 +108,7 @@ def _up(host: Host, link: Link, held: Generation) -> bool:
 
 
 def _accepted(host: Host, url: str, held: Generation) -> bool:
-    """Whether the peer takes the host's certificate, and shows a good one."""
+    """Whether the peer accepts the host's certificate and presents a valid one."""
     parts = urlsplit(url)
     with suppress(Problem, OSError, EOFError):
         tunnel = host.dial(parts.hostname or "", parts.port or 2380, LINK_SECONDS)
@@ -131,7 +131,7 @@ def _closed(host: Host, url: str) -> bool:
         except (Problem, PermissionError, EOFError):
             return False
         except TimeoutError:
-            if clock() - began <= LINK_SECONDS * 0.9:  # so early it is another channel's answer
+            if clock() - began <= LINK_SECONDS * 0.9:  # this early, the timeout was another channel's
                 return False
         except OSError:
             return True

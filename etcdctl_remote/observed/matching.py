@@ -1,7 +1,7 @@
-"""Which member is which node's, and what puts a wrong name or address right. Pure.
+"""Match members to nodes, and advise how to fix a wrong name or address. Pure.
 
-A member is known by the id its host reports or is marked with, else by its whole peer URL: never by
-a part of an address, and by its name only where nothing else tells.
+A member is matched by the id that its host reports or is marked with, or else by its whole peer URL. A part of an
+address never counts, and the name counts only as a last resort.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ def peer_url(cluster: ClusterSpec, node: NodeSpec) -> str:
 
 
 def at(members: Sequence[Member], url: str) -> Member | None:
-    """Find who is listed at a whole peer URL."""
+    """Find the member with exactly this peer URL."""
     return next((member for member in members if url and url in member.peer_urls), None)
 
 
 def member_of(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member | None:
     """Find a node's entry in the member list; None if it has none.
 
-    What marks a host as another node's member, as a copy of that one's disk does, says nothing.
+    A marker of another node's member, as on a copied disk, is ignored.
     """
     host, listed = now.hosts.get(node.name), {member.id: member for member in now.members}
     if host and host.member_id is not None:
@@ -41,14 +41,14 @@ def member_of(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member
 
 
 def _namesake(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member | None:
-    """Find the one member of a node's name that is at no other node's address."""
+    """Find the only member that has the node's name and is not at another node's address."""
     others = {peer_url(cluster, other) for other in cluster.nodes if other.name != node.name}
     same = [m for m in now.members if m.name == node.name and not others & set(m.peer_urls)]
     return same[0] if len(same) == 1 else None
 
 
 def name_argument(cluster: ClusterSpec, now: ClusterState, id: int) -> str:
-    """Name a member of no node for `--name`: by its own name, or by its id where that name is not its alone."""
+    """Return the `--name` for a member that is not in the inventory: its name, or its id if the name is ambiguous."""
     name = next((member.name for member in now.members if member.id == id), "")
     taken = {
         "",
@@ -66,21 +66,21 @@ def other_port(cluster: ClusterSpec, node: NodeSpec, member: Member) -> bool:
 
 
 def advise_peer_url(cluster: ClusterSpec, node: NodeSpec, member: Member) -> str:
-    """Say what to do about a member that is listed at another URL than the inventory gives its node."""
+    """Advise what to do when a member's peer URL differs from the inventory's."""
     if other_port(cluster, node, member):
-        return "`deploy` moves the members to another peer port, one at a time" + (
-            f"; `promote --name {node.name}` first" if member.learner else ""
+        return "`deploy` moves the members to the new peer port, one at a time" + (
+            f", but run `promote --name {node.name}` first" if member.learner else ""
         )
     first = f"`promote --name {node.name}`, then " if member.learner else ""
-    return f"{first}`readdress` takes the members to where the inventory has them"
+    return f"run {first}`readdress` to move the members to their addresses in the inventory"
 
 
 def advise_name(cluster: ClusterSpec, node: str, name: str) -> str:
-    """Say what to do about a node whose host is the member of another name: no member changes its own."""
+    """Advise what to do when a node's host runs a member of another name. A member cannot be renamed."""
     where = f"{editing.line_of(cluster.source, node)}, `{name}` instead of `{node}`"
     if name in [other.name for other in cluster.nodes]:
         return (
-            f"were names of the inventory swapped? Put the old ones back ({where}). A copy of that one's disk? "
-            "Then take it out of the inventory by hand"
+            f"if names were swapped in the inventory, put the old ones back ({where}). If the host has a copy of "
+            "that member's disk, remove the host from the inventory by hand"
         )
-    return f"was the inventory renamed? Put the old name back: {where}"
+    return f"if the node was renamed in the inventory, put the old name back ({where})"

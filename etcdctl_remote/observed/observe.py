@@ -17,8 +17,8 @@ from .host_answer import parse
 from .state import HostState
 
 ETCDCTL_TIMEOUT = 1.0
-"""Seconds for one etcdctl call: a local read takes milliseconds, and a hung one must not make the whole
-observation too old for a gate (`plan.execute.FRESH`), on a busy host neither: half the time is for all else."""
+"""Seconds for one etcdctl call. A local read takes milliseconds. A hung call must not make the observation too old for
+a gate (`plan.execute.FRESH`), even on a busy host, so it gets half of that time."""
 
 
 END = "\n@@end\n"
@@ -27,12 +27,12 @@ END = "\n@@end\n"
 
 @dataclass(frozen=True)
 class Question:
-    """What to ask one host: the wish it is compared with names the paths."""
+    """What to ask one host. The paths are those of its desired state."""
 
     node: NodeSpec
     paths: tuple[str, ...]
     etcdctl: bool = True
-    """Whether the member is asked by `etcdctl` there; `answers` does it for less."""
+    """Whether to query the member with `etcdctl` on the host. `answers` is cheaper."""
 
 
 def command(cluster: ClusterSpec, question: Question) -> Command:
@@ -55,13 +55,13 @@ def command(cluster: ClusterSpec, question: Question) -> Command:
 
 
 def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
-    """Ask one host for everything we need to know; Failed if its answer was cut off."""
+    """Ask one host for everything we need to know; raises Failed if the output is incomplete."""
     before = time.time()
     result = host.run(command(cluster, question))
     if not result.text.endswith(END):
         raise Failed(
-            f"{question.node.name}: observe: the answer was cut off after {len(result.stdout)} bytes",
-            "run the task again; if it stays so, run `sh -c true` there by hand",
+            f"{question.node.name}: observe: the output ended early, after {len(result.stdout)} bytes",
+            "run the task again; if it fails again, check that `sh -c true` works on that host",
         )
     output = result.text + "\n" + result.stderr.decode("utf-8", "replace")
     return replace(parse(question.node.name, output), asked_at=(before + time.time()) / 2)

@@ -1,4 +1,4 @@
-"""Where a member listens now, whatever is wanted: another address or port comes with its restart. Pure."""
+"""Where a member listens now. A new address or port takes effect only when it restarts. Pure."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ def listening(host: HostState) -> dict[str, int]:
 
 
 def ports_of(host: HostState, wanted: PortsSpec) -> PortsSpec:
-    """Return the ports that it has; where they are not known, the wanted ones."""
+    """Return the ports that it uses, or the desired ones where they are unknown."""
     now = listening(host)
     return PortsSpec(now.get("client", wanted.client), now.get("peer", wanted.peer), wanted.metrics)
 
 
 def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
-    """Return the cluster with this host's member where it runs now; where that is not known, where it is wanted."""
+    """Return the cluster with the current address and ports of this host's member, as far as they are known."""
     bound, dialled = (_address(host, flag) for flag in (_PEERS, _DIALLED))
     found = replace(cluster, ports=ports_of(host, cluster.ports))
     if not bound:
@@ -44,6 +44,6 @@ def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
 
 
 def _address(host: HostState, flag: str) -> str:
-    """Read an address from the running process's command line; empty if it is not told."""
+    """Read an address from the running process's command line; empty if it has none."""
     given = next((each for each in host.unit.flags or () if each.startswith(flag)), "")
     return urlsplit(untrusted.url(given.partition("=")[2].partition(",")[0])).hostname or ""

@@ -17,7 +17,7 @@ DEFAULT_QUOTA = 2 * 1024**3
 """Bytes; etcd's `DefaultQuotaBytes`, for a setting of 0 or none."""
 
 LARGEST = 3 << 19
-"""Bytes of the largest write that etcd takes, unless it is told otherwise (`max-request-bytes`)."""
+"""Bytes of the largest write that etcd accepts by default (`max-request-bytes`)."""
 
 
 def quota(setting: str) -> int | None:
@@ -32,13 +32,13 @@ def quota_of(node: NodeSpec, host: HostState) -> int | None:
 
 
 def filled(node: NodeSpec, host: HostState) -> float:
-    """Tell which share of its quota the file of a member's database takes; 0 where there is no limit."""
+    """Return the share of its quota that a member's database file takes; 0 if there is no limit."""
     limit = quota_of(node, host)
     return host.endpoint.db_size / limit if host.endpoint and limit else 0.0
 
 
 def full(node: NodeSpec, host: HostState) -> bool:
-    """Whether the next write may raise the alarm: etcd adds its size to that of the file before it takes it."""
+    """Whether the next write may raise the alarm. etcd checks the size of the file plus that of the write."""
     limit = quota_of(node, host)
     return limit is not None and host.endpoint is not None and host.endpoint.db_size + LARGEST >= limit
 

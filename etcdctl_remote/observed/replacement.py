@@ -1,4 +1,4 @@
-"""A member whose host is gone, and a node that is none yet: the one is to come in the place of the other. Pure."""
+"""Pair a member whose host is gone with a new node that can replace it. Pure."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .state import ClusterState, Data
 
 @dataclass(frozen=True)
 class Vacancy:
-    """Whose place is free, and for whom."""
+    """A lost member, and the node that can replace it."""
 
     lost: str
     """A node that cannot be reached, or a member that no node of the inventory runs, by its name or its id."""
@@ -23,24 +23,24 @@ class Vacancy:
 
     @property
     def command(self) -> str:
-        """Spell what does it."""
+        """The command that replaces it."""
         return f"`replace-node --name {self.lost} --with {self.new}`"
 
     def __str__(self) -> str:
-        """Say it as advice."""
+        """Format the pair as a line of advice."""
         if self.named:
             return (
-                f"{self.new} is in the inventory and no member, and {self.lost} cannot be reached: is that lost for good? "
-                f"{self.command}; else bring it back first"
+                f"{self.new} is in the inventory but is not a member, and {self.lost} is unreachable. If {self.lost} is "
+                f"permanently lost, run {self.command}. Otherwise bring it back first"
             )
         return (
-            f"{self.new} is in the inventory and no member, and {self.lost} is a member and not in the inventory: "
-            f"{self.command}; or name {self.lost} there again"
+            f"{self.new} is in the inventory but is not a member, and {self.lost} is a member but is not in the "
+            f"inventory. Run {self.command}, or add {self.lost} to the inventory again"
         )
 
 
 def vacancies(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow] = ()) -> tuple[Vacancy, ...]:
-    """Find them, in the inventory's order; nothing where nobody tells who is a member."""
+    """Find the pairs, in the inventory's order; none without a member list."""
     if not now.members:
         return ()
     found = seen or rows(cluster, now, {})

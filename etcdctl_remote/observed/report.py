@@ -1,4 +1,4 @@
-"""What `status` and `health` tell, computed from one observation. Pure."""
+"""What `status` and `health` report, computed from one observation. Pure."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ class Status:
     cluster: str
     cluster_id: int | None
     version: str | None
-    """The lowest version that answers: the cluster can do no more than that one."""
+    """The lowest version among the members that respond. It limits what the cluster can do."""
     leader: str | None
     tolerates: int | None
-    """How many more voters may be lost; -1 if writes have stopped, None if nobody can tell."""
+    """How many more voters may be lost; -1 if writes have stopped, None if unknown."""
     members: tuple[StatusRow, ...]
     advice: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
 class EndpointHealth:
-    """One linearizable read through one member. `took_ms` None: it did not come to that."""
+    """One linearizable read through one member. `took_ms` is None if no read was made."""
 
     node: str
     endpoint: str
@@ -38,7 +38,7 @@ class EndpointHealth:
     took_ms: float | None = None
     error: str = ""
     asked: bool = True
-    """False where its host let nobody ask: of the member nothing is known."""
+    """False if its host was unreachable, so that the member's health is unknown."""
 
 
 @dataclass(frozen=True)
@@ -50,7 +50,7 @@ class Health:
 
     @property
     def healthy(self) -> bool:
-        """Whether every endpoint is; a cluster of none is not."""
+        """Whether there are endpoints and all are healthy."""
         return bool(self.endpoints) and all(endpoint.healthy for endpoint in self.endpoints)
 
 
@@ -75,12 +75,12 @@ def status(
 
 
 def _out_of_sight(cluster: ClusterSpec, now: ClusterState) -> bool:
-    """Whether the hosts that cannot be reached may serve on without those that can."""
+    """Whether the unreachable hosts could have a quorum on their own."""
     return not now.has_quorum and len(now.unreachable) >= quorum(now.size(len(cluster.nodes)))
 
 
 def _leader(now: ClusterState) -> str | None:
-    """Name the leader: the node, else the stranger by its member name or id."""
+    """Name the leader by its node, or by its member name or id if it is not in the inventory."""
     if now.leader:
         return now.leader
     ids = {endpoint.leader for endpoint in endpoints(now).values() if endpoint.leader}

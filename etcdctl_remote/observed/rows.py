@@ -29,7 +29,7 @@ class StatusRow:
     raft_term: int | None = None
     raft_index: int | None = None
     applied_lag: int | None = None
-    """Entries between the furthest raft index anybody reports and what this member applied."""
+    """Entries between the furthest reported raft index and what this member has applied."""
     alarms: tuple[str, ...] = ()
     cert_days: int | None = None
     """Whole days to the first expiry of the node's certificates."""
@@ -55,7 +55,7 @@ def rows(
 
 
 def raised(now: ClusterState) -> dict[int, tuple[str, ...]]:
-    """Return every alarm by the member that raised it, from whoever answers."""
+    """Return every alarm that any member reports, by the member that raised it."""
     found: dict[int, tuple[str, ...]] = {}
     for endpoint in endpoints(now).values():
         for member, alarm in endpoint.alarms:
@@ -64,12 +64,12 @@ def raised(now: ClusterState) -> dict[int, tuple[str, ...]]:
 
 
 def endpoints(now: ClusterState) -> dict[str, Endpoint]:
-    """Return who answers, by node."""
+    """Return the status of each member that responds, by node."""
     return {node: host.endpoint for node, host in now.hosts.items() if host.endpoint}
 
 
 def why_down(node: str, now: ClusterState) -> str:
-    """Say why a node's member gives no answer."""
+    """Explain why a node's member does not respond."""
     host = now.hosts.get(node)
     if host is None:
         return now.unreachable.get(node, "not observed")
@@ -78,7 +78,7 @@ def why_down(node: str, now: ClusterState) -> str:
         return f"etcd is {host.unit.active} ({result})"
     if host.denied:
         return denial(node, host)
-    return host.endpoint_error or "etcd gives no answer"
+    return host.endpoint_error or "etcd does not respond"
 
 
 # -- rows ------------------------------------------------------------------------------------
@@ -140,7 +140,7 @@ def _role(host: HostState | None, member: Member | None, *, listed: bool) -> Rol
 
 
 def _complaint(host: HostState | None) -> str:
-    """What a member that answers says of itself, alarms apart: they have their own column."""
+    """Return the errors that a member reports about itself, except alarms, which have their own column."""
     if host is None or host.endpoint is None:
         return ""
     said = [*host.endpoint.complaints]

@@ -1,4 +1,4 @@
-"""What is: one observation of every host and of the cluster, as frozen data.
+"""One observation of every host and of the cluster, as frozen data.
 
 None always means "not seen", never "no": unknown is not healthy, absent is not new.
 Ids are integers here and hex strings wherever a person or a script reads them.
@@ -31,24 +31,24 @@ class PathState:
     """The content of files that hold no secret, for diffs."""
     target: str | None = None
     content: bytes | None = None
-    """Of the lists of revoked certificates in use only."""
+    """Filled only for the revocation lists in use."""
     others: tuple[str, ...] = ()
-    """Of a directory: some names in it that no task of ours gives."""
+    """For a directory: some of its entries that none of our tasks creates."""
 
     @property
     def orphan(self) -> bool:
-        """Whether its owner or group was deleted: whoever is made anew gets it."""
+        """Whether its owner or group was deleted. A newly created user or group may then get it."""
         return "UNKNOWN" in (self.owner, self.group)
 
     def takes_files_of(self, user: str) -> bool:
-        """Whether a user, with a group of the same name, can make files there; of a link it is not known."""
+        """Whether a user, with a group of the same name, can create files there. A link is assumed to allow it."""
         shift = 6 if self.owner == user else 3 if self.group == user else 0
         return self.kind == "link" or (
             self.kind == "directory" and (self.orphan or self.mode >> shift & 0o3 == 0o3)
         )
 
     def holds_files_for(self, user: str) -> bool:
-        """Whether files that root puts there are safe, and a user, with a group of the same name, gets at them."""
+        """Whether root's files there are safe, and a user with a group of the same name can reach them."""
         shift = 3 if self.group == user else 0
         writable = self.mode & (0o002 if self.group == "root" else 0o022)
         return self.owner == "root" and not writable and bool(self.mode >> shift & 0o1)
@@ -66,9 +66,9 @@ class UnitState:
     result: str = ""
     pid: int = 0
     job: int = 0
-    """What systemd has queued for the unit or is at; 0 for nothing."""
+    """The job that systemd has queued or is running for the unit; 0 for none."""
     age: float | None = None
-    """Seconds since the main process was started; None if that is not told."""
+    """Seconds since the main process was started; None if unknown."""
     digest: str | None = None
     """The digest in the *running process's* environment: what etcd really started with."""
     program: str | None = None
@@ -76,7 +76,7 @@ class UnitState:
     flags: tuple[str, ...] | None = None
     """The running process's command line, `--name=value` each; None where a drop-in of the operator's gives it."""
     fell: int = 0
-    """How often it has ended by itself, and was started again for that, since somebody started it."""
+    """How often systemd has restarted it after a crash since it was last started explicitly."""
 
     @property
     def running(self) -> bool:
@@ -85,18 +85,18 @@ class UnitState:
 
     @property
     def preparing(self) -> bool:
-        """Whether systemd is at what comes before the process: an `ExecStartPre=` of the operator's may take its time."""
+        """Whether systemd is running `ExecStartPre=`. The operator's own commands there may be slow."""
         return self.sub == "start-pre"
 
     @property
     def ending(self) -> bool:
-        """Whether the process that runs is about to end, or is at it: what it runs with says nothing of what comes."""
+        """Whether the process is stopping or about to stop. The next process may have other settings."""
         return self.running and (self.active == "deactivating" or (self.active == "active" and self.job > 0))
 
 
 @dataclass(frozen=True)
 class UnitConfig:
-    """What the unit of the etcd that is installed says: where it keeps things, and whose it is."""
+    """What the installed unit says: etcd's paths, and which cluster it belongs to."""
 
     data: str
     wal: str
@@ -104,9 +104,9 @@ class UnitConfig:
     etcdctl: str
     endpoint: str
     token: str = ""
-    """`--initial-cluster-token`: random, made once a cluster."""
+    """`--initial-cluster-token`: random, created once for each cluster."""
     listed: tuple[str, ...] = ()
-    """The members in `--initial-cluster`, `NAME=URL`, which tasks keep as the list is; none: not told."""
+    """`--initial-cluster` as `NAME=URL` entries; empty if unknown. Tasks keep it equal to the member list."""
 
     @property
     def argv(self) -> tuple[str, ...]:
@@ -136,7 +136,7 @@ class Member:
     client_urls: tuple[str, ...]
     learner: bool = False
     odd: bool = False
-    """Whether it is listed at an address that no member has: that one is left out."""
+    """Whether one of its peer URLs is invalid. That URL is left out of `peer_urls`."""
 
     @property
     def started(self) -> bool:
@@ -148,11 +148,11 @@ _ALARM = re.compile(r"(?:memberID:([0-9]{1,20})\s+)?alarm:(\w+)")
 """`endpoint status` has alarms only as Go's text form of AlarmMember, every member's in each
 answer: `memberID:1234 alarm:NOSPACE`; 3.7 puts one or two spaces between, at random
 (`Status` in server/etcdserver/api/v3rpc/maintenance.go). Where members differ and no majority
-agrees, and before 3.6 always, it is nobody's: `alarm:CORRUPT` (`corrupt.go`)."""
+agrees, and before 3.6 always, it names no member: `alarm:CORRUPT` (`corrupt.go`)."""
 CORRUPT = "CORRUPT"
 """The alarm of a member whose data differs from the others'."""
 NOBODY = 0
-"""The id of a member that is not told."""
+"""The member id of an alarm that names no member."""
 
 
 @dataclass(frozen=True)
@@ -174,7 +174,7 @@ class Endpoint:
     storage: str = ""
     """Version of the format of its database; empty before 3.6."""
     downgrade: str = ""
-    """To which release a downgrade of the cluster is under way; empty for none, and before 3.6."""
+    """The target version of a downgrade in progress; empty if there is none, and before 3.6."""
 
     @property
     def alarms(self) -> tuple[tuple[int, str], ...]:
@@ -183,12 +183,12 @@ class Endpoint:
 
     @property
     def complaints(self) -> tuple[str, ...]:
-        """What it says of itself besides alarms."""
+        """The errors that it reports about itself, except alarms."""
         return tuple(error for error in self.errors if not _ALARM.search(error))
 
 
 def clock() -> float:
-    """Seconds of a clock that only goes on, and goes on while this laptop sleeps (Linux)."""
+    """Seconds of a monotonic clock that, on Linux, also counts while this computer sleeps."""
     return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
 
 
@@ -200,11 +200,11 @@ class Data(StrEnum):
     MEMBER = "member"
     """A log with records: etcd has run here."""
     NO_LOG = "without a log"
-    """Files of etcd's, but no record in a log. Without a marker an unfinished first start; with one, a lost log."""
+    """etcd files, but no record in a log. With a marker the log is lost; without one the first start is unfinished."""
     OTHER = "other"
     """Files, but none of etcd's."""
     UNKNOWN = "unknown"
-    """The host did not tell: never taken for empty."""
+    """The host did not report it. Never treated as empty."""
 
     @property
     def blank(self) -> bool:
@@ -213,7 +213,7 @@ class Data(StrEnum):
 
 
 DENIAL = re.compile(r"etcdserver: (user name not found|user name is empty|permission denied)")
-"""What etcd's own auth says to a certificate whose common name is no user, or one without the role."""
+"""What etcd's auth answers when a certificate's common name is not a user, or the user lacks the role."""
 
 
 @dataclass(frozen=True)
@@ -223,16 +223,16 @@ class Served:
     certificate: bytes = b""
     """PEM of the leaf; empty if none was seen."""
     accepted: bool = False
-    """Whether it took the certificate we showed, and answered."""
+    """Whether it accepted our certificate and responded."""
     error: str = ""
     carried: bytes | None = None
-    """PEM of what it showed behind the leaf; None where that cannot be told."""
+    """PEM of the chain that it sent after the leaf; None if unknown."""
     closed: bool = False
-    """Whether it closed the connection without a word."""
+    """Whether it closed the connection without sending anything."""
 
     @property
     def refused(self) -> bool:
-        """Whether it was there and turned us away: in TLS 1.2 before its certificate is known."""
+        """Whether it responded but rejected us. In TLS 1.2 that happens before we know its certificate."""
         return not self.accepted and (bool(self.certificate) or "alert" in self.error)
 
     @property
@@ -249,11 +249,11 @@ class Wire:
     client: Served
     peer: Served
     links: frozenset[int] | None = None
-    """Ids of the peers to which its links stand, by its metrics or a new connection (`observed.links`).
+    """Ids of the peers that it is connected to, by its metrics or a new connection (`observed.links`).
 
-    None if it does not tell."""
+    None if unknown."""
     cluster_version: str = ""
-    """The version the members have agreed on: the lowest line among them once all are known; empty if not told."""
+    """The version the members agreed on: their lowest minor version, once all are known. Empty if unknown."""
 
 
 @dataclass(frozen=True)
@@ -267,7 +267,7 @@ class Disk:
 
 @dataclass(frozen=True)
 class Mount:
-    """A file system that systemd is to mount, and has not."""
+    """A file system that systemd should mount but has not mounted."""
 
     unit: str
     path: str
@@ -275,7 +275,7 @@ class Mount:
 
 @dataclass(frozen=True)
 class WrongDataDir:
-    """Where etcd would go when it starts, though its member's data is elsewhere."""
+    """The directories that etcd would start with, although its member's data is elsewhere."""
 
     sent: str
     """The directories that it is given."""
@@ -283,7 +283,7 @@ class WrongDataDir:
     """The drop-in that gives them; empty where the unit itself was edited."""
 
     def __str__(self) -> str:
-        """Name what is missing for it to start, as programs and certificates may be."""
+        """Name it as an entry of `HostState.missing`, next to binaries and certificates."""
         return f"the right --data-dir or --wal-dir in {self.by or 'etcd.service'}"
 
 
@@ -300,7 +300,7 @@ class ClearedKey:
 
 @dataclass(frozen=True)
 class HostState:
-    """Everything one round trip to a host tells."""
+    """Everything that one round trip to a host returns."""
 
     node: str
     arch: str = ""
@@ -318,25 +318,25 @@ class HostState:
     dropins_hash: str = ""
     """Digest of the operator's drop-ins, empty if there are none."""
     dropins: tuple[str, ...] = ()
-    """Their paths, as they lie on disk."""
+    """Their paths on disk."""
     missing: tuple[str, ...] = ()
-    """Programs and certificates of the installed etcd that are not there: it runs on, and would not start again."""
+    """Missing binaries and certificates of the installed etcd. It keeps running, but would not start again."""
     astray: WrongDataDir | None = None
-    """Set where the unit, or a drop-in, sends etcd where its data is not: `told` and `data` are about where that is."""
+    """Set if the unit or a drop-in points etcd away from its data. `told` and `data` then describe the real data."""
     former: tuple[str, ...] = ()
-    """Directories with an older state of this member: it was sent elsewhere once, and has gone on there."""
+    """Directories with an older state of this member, from before it continued in another directory."""
     emptied: tuple[ClearedKey, ...] = ()
-    """What drop-ins clear of the keys that mark a member, guard its data, or tell etcd of its first start."""
+    """The keys cleared by drop-ins, among those that mark a member, guard its data, or configure its first start."""
     data: Data = Data.ABSENT
     wal: Data = Data.ABSENT
     foreign: tuple[Foreign, ...] = ()
-    """Members of other installations; where one of ours is installed nobody looks for them."""
+    """Members of other installations. Not looked for where our etcd is installed."""
     disk: Disk | None = None
-    """None: not told."""
+    """None: unknown."""
     unmounted: tuple[Mount, ...] = ()
-    """What is not mounted of where a member's data should be; only looked for where it is not."""
+    """Unmounted file systems that should hold the member's data. Only looked for if the data is missing."""
     taken_in: int = 0
-    """Bytes of its largest snapshot or database while etcd starts: whoever joins is sent all of it before it answers."""
+    """Bytes of its largest snapshot or database during startup. A joining member receives it all before it responds."""
     marker: Marker | None = None
     written_by: tuple[int, int] | None = None
     """The ids of cluster and member that its log names; only looked for where there is no marker, or no etcd runs."""
@@ -346,9 +346,9 @@ class HostState:
     """The member list by a linearizable read through this member; None if that read failed."""
     members_error: str = ""
     listed_by: tuple[int, int] | None = None
-    """The cluster id and the member id of whoever gave that list."""
+    """The cluster id and member id of the member that returned that list."""
     wire: Wire | None = None
-    """None: nobody dialled."""
+    """None: no connection was tried."""
     booted: float | None = None
     """Seconds since the host, or its container, came up; None is unknown, not long ago."""
     halting: str = ""
@@ -356,13 +356,13 @@ class HostState:
     packaging: str = ""
     """Which process has a package manager's lock; empty if none has."""
     up: float | None = None
-    """The machine's uptime when it was looked at, in seconds: a clock that nobody sets."""
+    """The machine's uptime at the observation, in seconds. Unlike the time of day, it cannot be set."""
     systemd: int = 0
-    """Its release; 0 if that is not told."""
+    """The version of systemd; 0 if unknown."""
 
     @property
     def denied(self) -> Mapping[str, str]:
-        """What etcd's own auth denies us, and in which words."""
+        """The requests that etcd's auth denies, with etcd's message for each."""
         asked = (
             ("endpoint status", self.endpoint, self.endpoint_error),
             ("member list", self.members, self.members_error),
@@ -385,12 +385,12 @@ class HostState:
 
     @property
     def well(self) -> bool:
-        """Whether it does all that its member can: a learner follows a leader, and etcd answers it no more than that."""
+        """Whether it is healthy for its role. A learner only has to follow a leader: it serves no reads."""
         return self.serving or self.learns
 
     @property
     def learns(self) -> bool:
-        """Whether it says of itself that it is a learner with a leader."""
+        """Whether it reports that it is a learner and has a leader."""
         return self.endpoint is not None and self.endpoint.learner and self.endpoint.leader != 0
 
     @property
@@ -405,7 +405,7 @@ class HostState:
 
     @property
     def holds(self) -> int | None:
-        """The id of the member whose data lies there; None if there is none, or nobody tells."""
+        """The id of the member whose data is on the host; None if there is no data or the id is unknown."""
         if self.data is not Data.MEMBER:
             return None
         written = self.written_by[1] if self.written_by else None
@@ -423,22 +423,22 @@ class ClusterState:
     taken_at: float = 0.0
     """Monotonic seconds at the *start* of the observation."""
     ways_out: Mapping[str, str] = field(default_factory=dict)
-    """What to do about hosts that gave none, where it is known."""
+    """Advice for unreachable hosts, where there is any."""
     theirs: frozenset[str] = frozenset()
-    """Those of them that are somebody else's: no task looks there."""
+    """The unreachable hosts that belong to another cluster or installation. No task observes them."""
     own: int | None = None
     """Which of several clusters that answer is the inventory's; None if that cannot be told, or one answers."""
 
     @property
     def members(self) -> tuple[Member, ...]:
-        """The member list as most of those give it that have a quorum behind them; empty without one."""
+        """The member list that most healthy members report; empty without a quorum."""
         lists = [host.members for host in self.hosts.values() if host.serving and host.members]
         return max(lists, key=lists.count, default=())
 
     def size(self, nodes: int) -> int:
-        """How many members the cluster has: by its own list, or where nobody gives one, by what the units of members say.
+        """How many members the cluster has, by its member list or else by the units of its members.
 
-        The inventory, with so many `nodes`, may be ahead of it: whoever is to join is named there first.
+        The inventory's count, `nodes`, is the last resort: a node is in the inventory before it joins.
         """
         told = [
             len(host.told.listed) for host in self.hosts.values() if host.told and host.data is Data.MEMBER
@@ -452,7 +452,7 @@ class ClusterState:
 
     @property
     def formed(self) -> bool:
-        """Whether this cluster has ever had a leader: from then on nobody is new.
+        """Whether this cluster has ever had a leader. From then on no host counts as new.
 
         systemd marks a host the first time etcd is ready there, which needs a quorum. So data
         without a marker means: started, and still waiting for its first quorum.
@@ -463,8 +463,8 @@ class ClusterState:
     def uncertain(self) -> tuple[str, ...]:
         """Nodes that may have a quorum behind them although we cannot see it.
 
-        systemd calls them ready, so they once had one; whoever has lost it says so by naming
-        no leader. Anything else (a refused login, a late answer) is unknown.
+        systemd reports them ready, so they once had one. A member that has lost its quorum reports no leader.
+        Anything else (a refused login, a late answer) is unknown.
         """
         return tuple(
             name
@@ -482,7 +482,7 @@ class ClusterState:
 
     @property
     def leader(self) -> str | None:
-        """The node that leads, or None if none of ours says so of itself."""
+        """The leader's node, or None if none of our nodes reports that it is the leader."""
         for node, host in self.hosts.items():
             if host.endpoint and host.endpoint.leader and host.endpoint.leader == host.endpoint.member_id:
                 return node
@@ -504,9 +504,9 @@ class ClusterState:
 
     @property
     def furthest(self) -> int:
-        """The last entry of the log that is committed, as voters tell: one alone may say anything.
+        """The last committed log entry according to the voters. A single voter could report anything.
 
-        Every such entry is with a quorum. So where more voters than that answer, two of them at least know of it.
+        A quorum has every committed entry. So if more voters than a quorum respond, at least two of them have it.
         """
         voters = {member.id for member in self.voters}
         ends = (host.endpoint for host in self.hosts.values())
@@ -518,13 +518,13 @@ class ClusterState:
         return told[-2] if voters and len(told) > quorum(len(voters)) else max(told, default=0)
 
     def apart(self, node: str) -> int:
-        """How many entries a node is from there, behind or ahead: who claims to be far ahead is no better than others."""
+        """How many entries a node is from `furthest`. Claiming to be far ahead is as bad as being behind."""
         end = self.hosts[node].endpoint
         return abs(self.furthest - end.raft_applied) if end else self.furthest
 
     @property
     def tolerates(self) -> int | None:
-        """How many more voters may be lost before writes stop; -1 if they have, None if nobody may tell."""
+        """How many more voters may be lost before writes stop; -1 if they have stopped, None if unknown."""
         if not self.has_quorum:
             return None if self.denied else -1
         serving = {host.member_id for host in self.hosts.values() if host.serving}
