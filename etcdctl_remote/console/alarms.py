@@ -19,8 +19,8 @@ def alarms_table(found: Alarms) -> Table:
         )
         for each in found.standing
     )
-    after = () if rows else (Cell("no alarm stands", "green"),)
-    unknown = Cell("no member answers: whether an alarm stands is not known; see `status`", "red")
+    after = () if rows else (Cell("no alarm is active", "green"),)
+    unknown = Cell("the alarms are unknown: no member responds; see `status`", "red")
     return Table(HEADINGS, rows, after=after if found.told else (unknown,))
 
 

@@ -42,7 +42,7 @@ def _made(handed: Issuance) -> str:
     usages = " and ".join(one.leaf.usages)
     lines = [
         f"{usages} certificate for {one.name}: {describe_subject(one.leaf.subject)}, serial {one.leaf.serial}, "
-        f"until {one.leaf.not_after:%Y-%m-%d}, by {one.leaf.issuer}"
+        f"valid until {one.leaf.not_after:%Y-%m-%d}, issued by {one.leaf.issuer}"
     ]
     dialled = sorted(name for name in one.leaf.names if not name.startswith("urn:"))
     lines += [f"names: {', '.join(dialled)}"] if dialled else []
@@ -51,15 +51,15 @@ def _made(handed: Issuance) -> str:
 
 
 def _kept(handed: Issuance) -> str:
-    """Say where it lies, and how the application gets it."""
+    """Say where the certificate is stored, and how the application gets it."""
     return (
-        f"{handed.kept}\n`certs.export --name {handed.certificate.name} --out FOLDER` writes what the application "
-        "reads: this, and the CA's certificate"
+        f"{handed.kept}\n`certs.export --name {handed.certificate.name} --out FOLDER` writes the files for the "
+        "application, including the CA certificate"
     )
 
 
 def exported(cluster: ClusterSpec, handed: Issuance) -> tuple[str, dict[str, object]]:
-    """What was given out, with a line for etcdctl and what its kind is told by; as text, and as a document."""
+    """Describe the export, with an etcdctl command and configuration for its kind; as text and as a document."""
     one = handed.certificate
     line, snippets = etcdctl(cluster, handed), sections(cluster, handed)
     if one.name == OPERATOR:

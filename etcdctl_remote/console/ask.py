@@ -25,12 +25,12 @@ class Asker:
 
     @property
     def present(self) -> bool:
-        """Whether somebody sees the question and can answer it."""
+        """Whether there is a terminal to show the question and read the answer."""
         return self.stdin.isatty() and self.output.stderr.isatty()
 
     def confirm(self, question: str) -> bool:
-        """Ask yes or no; anything but yes means no, and is said to."""
-        self._insist(question, "look at the plan first (`plan`, `--dry-run`), then give --yes")
+        """Ask yes or no. Anything but yes means no, and the user is told so."""
+        self._insist(question, "check the plan first (`plan` or `--dry-run`), then give --yes")
         answer = self._answer(f"{one_line(question)} [y/N]: ")
         if answer.lower() in ("y", "yes"):
             return True
@@ -38,11 +38,11 @@ class Asker:
         return False
 
     def typed(self, cluster: str, cost: str) -> bool:
-        """Have the cluster's name typed where data can be lost; --yes is never enough."""
+        """Ask for the cluster's name before a risky plan; --yes is never enough."""
         if not self.present:
             raise UsageError(
-                f"there is no terminal to ask on; nothing was changed. What you would agree to: {one_line(cost)}",
-                f"to agree, give --confirm {cluster}",
+                f"cannot ask without a terminal; nothing was changed. You would confirm this: {one_line(cost)}",
+                f"to confirm, give --confirm {cluster}",
             )
         self._leave()
         self.output.warn(cost)
@@ -64,12 +64,12 @@ class Asker:
     def _insist(self, question: str, hint: str) -> None:
         if not self.present:
             asked = one_line(question)
-            end = " There" if asked.endswith("?") else ": there"
-            raise UsageError(f"{asked}{end} is no terminal to ask on", hint)
+            end = " Cannot" if asked.endswith("?") else ": cannot"
+            raise UsageError(f"{asked}{end} ask without a terminal", hint)
         self._leave()
 
     def _leave(self) -> None:
-        """Have a display that draws leave the terminal to a question."""
+        """Make a live display release the terminal for a question."""
         if self.output.leave:
             self.output.leave()
 

@@ -1,4 +1,4 @@
-"""`backup`: what was saved, what it holds, and where it lies."""
+"""`backup`: what was saved, what it contains, and where it is stored."""
 
 from __future__ import annotations
 
@@ -13,32 +13,32 @@ from .tables import Cell, Table
 
 
 def saved(found: Saved) -> str:
-    """Say it in a few lines, the proof first."""
+    """Describe the backup in a few lines, with the result of its drill first."""
     one = found.manifest
     drill = one.drills[-1] if one.drills else None
     if drill is None:
-        proof = "not drilled: nobody knows whether it can be restored"
+        proof = "not drilled: no test restore has shown that it can be restored"
     elif drill.ok:
-        where = "here" if drill.where == "laptop" else f"on {drill.where}"
-        proof = f"restored once {where} in {seconds(drill.seconds)}"
-        proof += "" if drill.said else f", and it holds what {one.node} does"
+        where = "this computer" if drill.where == "laptop" else drill.where
+        proof = f"test restore passed on {where} in {seconds(drill.seconds)}"
+        proof += "" if drill.said else f", and the data matches {one.node}"
     else:
-        proof = f"NOT GOOD: {drill.said}"
+        proof = f"TEST RESTORE FAILED: {drill.said}"
     lines = [f"{one.name}: {size(one.size)} from {one.node}; {proof}"]
     if one.content:
         lines.append(describe(one.content))
     if drill and drill.ok and drill.said:
         lines.append(drill.said)
-    places = [f"stored in {place}" for place in found.stored] or ["stored nowhere: there is no new backup"]
+    places = [f"stored in {place}" for place in found.stored] or ["not stored: there is no new backup"]
     new = [
-        f"{place} is a new folder: if a disk or a share should be mounted there, it is not"
+        f"created the folder {place}; if you expected a disk or share there, it is not mounted"
         for place in found.made
     ]
     return "\n".join([*lines, *places, *new])
 
 
 def saved_document(found: Saved) -> dict[str, object]:
-    """Return the manifest, and where it lies."""
+    """Return the manifest, and where the backup is stored."""
     return {
         **manifest_document(found.manifest),
         "stored": list(found.stored),
@@ -48,20 +48,20 @@ def saved_document(found: Saved) -> dict[str, object]:
 
 
 def verified(found: Verification) -> Table:
-    """Show one row a backup and store."""
+    """Show one row for each backup in each backup location."""
     rows = []
     for each in found.backups:
         one, drill = each.manifest, each.manifest.drills[-1] if each.manifest.drills else None
         took = seconds(drill.seconds) if drill and not each.problem else "-"
         rows.append((one.name, each.store, size(one.size), took, _result(each)))
-    return Table(("BACKUP", "IN", "SIZE", "TOOK", "RESULT"), tuple(rows))
+    return Table(("BACKUP", "LOCATION", "SIZE", "TOOK", "RESULT"), tuple(rows))
 
 
 def _result(found: Verified) -> Cell:
     if found.problem:
         return Cell(found.problem, "red")
     if found.doubt:
-        return Cell("restored; nothing proves who made it", "yellow")
+        return Cell("restored; its origin is not verified", "yellow")
     return Cell("restored", "green")
 
 

@@ -15,13 +15,13 @@ from .style import Paint
 from .tables import Cell, Table
 
 SHOWN = 3
-"""How many backups are named of which nothing proves who made them."""
+"""How many backups of unverified origin are named."""
 HEADINGS = ("BACKUP", ">AGE", ">SIZE", ">REVISION", ">KEYS", "DRILLED", "KEPT FOR")
 
 
 @dataclass(frozen=True)
 class BackupsView:
-    """One table a place, with its verdict; `going`: only what `backup.prune` deletes."""
+    """One table for each backup location, with its verdict. With `going`, only what `backup.prune` deletes."""
 
     report: Report
     going: bool = False
@@ -52,7 +52,7 @@ def _facts(verdict: Verdict, now: datetime) -> tuple[Cell | str, ...]:
 
 
 def _kept(verdict: Verdict) -> Cell:
-    """Say what of the policy keeps it; of what stays in any case only where nothing else does."""
+    """Name the rules that keep a backup. The `ALWAYS` rules are named only if no other applies."""
     policy = [rule for rule in verdict.why if rule not in ALWAYS]
     if not verdict.why:
         return Cell("nothing: `backup.prune` deletes it", "yellow")
@@ -68,12 +68,12 @@ def _drilled(found: Manifest) -> Cell:
 
 
 def _said(report: Report, place: StoreListing) -> Iterator[Cell]:
-    """Say what does not count as a backup, and how a place stands to the policy."""
+    """List what does not count as a backup, then the location's verdict."""
     if place.problem:
         yield Cell(place.problem.message, "red")
         return
     for name, why in place.listing.unknown.items():
-        yield Cell(f"no backup: {name}: {why}", "yellow")
+        yield Cell(f"not a backup: {name}: {why}", "yellow")
     if place.listing.doubts:
         yield Cell(_doubted(place), "yellow")
     for each in place.verdicts:
@@ -83,25 +83,26 @@ def _said(report: Report, place: StoreListing) -> Iterator[Cell]:
 
 
 def _doubted(place: StoreListing) -> str:
-    """Name the newest of those of which nothing proves who made them."""
+    """Name the newest backups of unverified origin."""
     names = sorted(place.listing.doubts, reverse=True)
     more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
-    told = f"nothing proves who made {', '.join(names[:SHOWN])}{more}"
+    told = f"cannot verify the origin of {', '.join(names[:SHOWN])}{more}"
     if not place.strange:
         return told
     newer = place.drilled and max(place.strange) > place.drilled.name
-    return f"does not count: {told}{'; while it is the newest, `latest` refuses to choose' * bool(newer)}"
+    refused = "; `latest` is refused while such a backup is the newest"
+    return f"does not count: {told}{refused * bool(newer)}"
 
 
 def verdict(report: Report, place: StoreListing) -> str:
-    """Hold a place against the policy, in a sentence."""
+    """Compare a location's newest drilled backup with `backup.max_age`, in one sentence."""
     if place.problem:
         return "cannot be read"
     if place.drilled is None:
-        ours = " that our key has signed" if place.strange else ""
-        return f"there is no drilled backup{ours}, policy {age(report.max_age)}"
+        ours = " signed with this cluster's key" if place.strange else ""
+        return f"there is no drilled backup{ours} (maximum age: {age(report.max_age)})"
     old = age(report.taken - place.drilled.taken_at)
-    return f"newest drilled backup is {old} old, policy {age(report.max_age)}"
+    return f"newest drilled backup is {old} old (maximum age: {age(report.max_age)})"
 
 
 def document(report: Report) -> dict[str, object]:

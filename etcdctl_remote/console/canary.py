@@ -8,19 +8,19 @@ from dataclasses import asdict
 from ..plan.canary import Report
 
 CRASHED = 5.0
-"""Seconds without an answer from which on it is told of a member that nobody stopped, too: systemd starts a crashed one
-after five. What is shorter may be a busy computer's own."""
+"""Seconds without a response after which a member is reported even if no step stopped it. systemd restarts a
+crashed member after five seconds; a shorter gap may just be a busy computer."""
 
 
 def summary(report: Report, stopped: Collection[str]) -> str:
     """Say what applications saw, as one line; `stopped` are the nodes whose etcd a step stopped."""
     if not report.acknowledged:
-        return f"canary: none: {report.why}"
+        return f"canary: no measurement: {report.why}"
     stops = [
         f"{node} {seconds:.2f} s" for node, seconds in report.stops.items() if seconds and node in stopped
     ]
     silent = [
-        f"{node} silent for {seconds:.2f} s, and no step stopped it"
+        f"{node} did not respond for {seconds:.2f} s, although no step stopped it"
         for node, seconds in report.stops.items()
         if seconds and seconds >= CRASHED and node not in stopped
     ]
@@ -28,7 +28,7 @@ def summary(report: Report, stopped: Collection[str]) -> str:
     changes = report.leader_changes
     parts = [
         f"{report.acknowledged} writes acknowledged, {_lost(report)}",
-        *([f"{report.stale} READS WITHOUT A WRITE ACKNOWLEDGED BEFORE"] if report.stale else []),
+        *([f"{report.stale} STALE READS THAT MISSED AN ACKNOWLEDGED WRITE"] if report.stale else []),
         f"longest gap {report.longest_gap:.2f} s, {_within(report)}",
         f"{changes or 'no'} leader change{'s' if changes > 1 else ''}",
         *([f"longest stop: {', '.join(stops)}" if stops else "no stop of a member seen"] if stopped else []),
@@ -39,7 +39,7 @@ def summary(report: Report, stopped: Collection[str]) -> str:
 
 
 def document(report: Report) -> dict[str, object]:
-    """Return what JSON has beside a plan; `election_timeouts` is within how many the gap stayed."""
+    """Return the canary's JSON. `election_timeouts` is the longest gap, counted in election timeouts."""
     more = {"election_timeouts": report.timeouts} if report.acknowledged else {}
     return {"canary": {**asdict(report), **more}}
 

@@ -33,13 +33,15 @@ _CA_ROLES = {
     PEER_INTERMEDIATE: "peer intermediate",
 }
 """The roles as the table of CAs shows them."""
-_HEAD = ("NODE", "ROLE", "WHERE", "ENDS", ">DAYS", "SHA256", "VERDICT")
-_AUTHORITIES = ("CA", "FOR", "WHERE", "ENDS", ">DAYS", "SHA256", "VERDICT")
+_SHOWN = {Verdict.OPEN_KEY: "exposed key"}
+"""Verdicts that the table words differently. JSON has the verdict itself."""
+_HEAD = ("NODE", "ROLE", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
+_AUTHORITIES = ("CA", "FOR", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
 
 
 @dataclass(frozen=True)
 class CertificatesView:
-    """CAs, then the nodes' certificates, what to do, and what ends first."""
+    """CAs, then the nodes' certificates, what to do, and what expires first."""
 
     report: Report
     limit: timedelta | None = None
@@ -50,9 +52,7 @@ class CertificatesView:
         report = self.report
         notes = tuple(Cell(f"note: {note}", "yellow") for note in report.notes)
         if not report.deployed:
-            line = Cell(
-                f"{report.cluster} is not deployed yet: there is no certificate anywhere. Next: `deploy`"
-            )
+            line = Cell(f"{report.cluster} is not deployed yet, so it has no certificates. Next: `deploy`")
             return Table((), (), before=(line,)).text(paint, width)
         authorities = tuple(row for row in report.rows if row.authority)
         leaves = tuple(row for row in report.rows if not row.authority)
@@ -98,8 +98,8 @@ def _leaf_rows(rows: tuple[Row, ...]) -> tuple[tuple[Cell | str, ...], ...]:
 
 
 def _fine(row: Row) -> str:
-    """Name the CA of an application's: nothing else in the table tells which of two it is."""
-    return f"ok, by {row.leaf.issuer}" if row.role == APPLICATION and row.leaf else "ok"
+    """Name the CA of an application's certificate: nothing else in the table shows which one it is."""
+    return f"ok, issued by {row.leaf.issuer}" if row.role == APPLICATION and row.leaf else "ok"
 
 
 def _grouped(rows: Iterable[Row], key: Callable[[Row], object]) -> list[list[Row]]:
@@ -131,15 +131,15 @@ def _digest(row: Row) -> str:
 
 
 def _seen(row: Row) -> str:
-    """Say all that was found at one place, the gravest with what was seen of it."""
+    """List all faults at one place. The most serious comes first, with its details."""
     if not row.faults:
         return ""
-    first, *others = row.faults
-    return "; ".join([f"{first.verdict}: {first.seen}", *(str(fault.verdict) for fault in others)])
+    first, *others = (_SHOWN.get(fault.verdict, str(fault.verdict)) for fault in row.faults)
+    return "; ".join([f"{first}: {row.faults[0].seen}", *others])
 
 
 def _cures(rows: Iterable[Row]) -> Iterable[Cell]:
-    """Say what to do, each thing once, with whom it concerns; the gravest first."""
+    """List each fix once, with the certificates it concerns; the most serious first."""
     found: list[tuple[Fault, Row]] = [(fault, row) for row in rows for fault in row.faults if fault.do]
     order = {fault: number for number, fault in enumerate(gravest_first(fault for fault, _ in found))}
     concerned: dict[str, list[Row]] = {}
@@ -158,7 +158,7 @@ def _names(rows: Iterable[Row]) -> str:
 
 
 def _failing(report: Report, limit: timedelta) -> Iterable[Cell]:
-    """Say who fails by what is wrong, then who fails by the date alone, and what to do about that."""
+    """List the certificates that fail with a fault, then those that only expire too soon, with the fix."""
     bad: list[Row] = []
     ending: dict[str, list[Row]] = {}
     for row in report.failing(limit):
@@ -166,21 +166,23 @@ def _failing(report: Report, limit: timedelta) -> Iterable[Cell]:
     if bad:
         yield Cell(f"fails: {_names(bad)}", "red")
     for renew, some in ending.items():
-        yield Cell(f"fails: {_names(some)}: ends within {duration(limit)}: {renew}", "red")
+        yield Cell(f"fails: {_names(some)}: expires within {duration(limit)}: {renew}", "red")
 
 
 def _renewal(report: Report, row: Row, limit: timedelta) -> str:
-    """Say what gives one that lasts longer than the limit; or that none would."""
+    """Name the command that issues a certificate valid beyond the limit, or say that none can."""
     if row.anew:
         return f"`{row.anew}`"
     key, days = ("ca_days", report.ca_days) if row.authority else ("leaf_days", report.leaf_days)
     if days and limit >= timedelta(days=days):
-        return f"no new one lasts so long, for `pki.{key}` is {days}: ask for less, or raise that"
+        return (
+            f"a new one would too, because `pki.{key}` is {days}; lower --fail-within, or raise that setting"
+        )
     return "`rotate-certs --ca`" if row.authority else f"`rotate-certs --within {duration(limit)}`"
 
 
 def _first(row: Row) -> str:
-    """Say what ends first, and when. What to do once it is due stands above."""
+    """Say which certificate expires first, and when. The advice for it is shown above this line."""
     if row.leaf is None or row.days is None:
         return ""
     whose = "" if row.node == "-" else f" of {row.node}"

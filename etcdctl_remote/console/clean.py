@@ -28,7 +28,7 @@ def clean(text: str) -> str:
 
 
 def escaped(document: str) -> str:
-    """Write what `clean` would remove from a JSON document as JSON escapes: its strings stay what they are."""
+    """Escape the control characters in a JSON document, so it is safe to show and its strings keep their values."""
     return _CONTROLS.sub(lambda found: f"\\u{ord(found[0]):04x}", document)
 
 

@@ -18,7 +18,7 @@ class Failure:
     problem: Problem
 
     def text(self, paint: Paint = plain, width: int | None = None) -> str:
-        """Render the message, one line a host, and the way out."""
+        """Render the message, one line for each host, and the hint."""
         lines = [f"{paint('error:', 'red')} {_indented(self.problem.message, '  ')}"]
         for host, seen in self.problem.hosts.items():
             lines.append(f"  {paint(host, 'cyan')}: {_indented(seen, '    ')}")
@@ -31,7 +31,7 @@ def show(output: Output, problem: Problem) -> None:
     """Write the failure for the person and, with JSON, as the run's document."""
     output.inform(Failure(problem))
     if output.format == "json" and not output.documented:
-        with suppress(Failed, SystemExit):  # where it cannot be written, the person has read it above
+        with suppress(Failed, SystemExit):  # if this write fails, the error was already shown above
             output.result("", document(problem))
 
 

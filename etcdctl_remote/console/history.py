@@ -24,9 +24,9 @@ OLDER = "there are older runs: `--last N` lists more of them"
 SHOWN = 20
 """Runs that are listed unless asked otherwise."""
 _OTHERWISE = "undo", "ca"
-"""Flags that make another task of one."""
+"""Flags that turn a task into a different operation."""
 UNFINISHED = "unfinished"
-"""No last entry: the run goes on, or was killed."""
+"""The run has no final entry: it is still running, or was killed."""
 
 
 @dataclass(frozen=True)
@@ -38,7 +38,7 @@ class Run:
     who: str = ""
     task: str = ""
     asked: str = ""
-    """The task with the flag that makes another one of it: `restore --undo`."""
+    """The task, with any flag of `_OTHERWISE`: `restore --undo`."""
     outcome: str = UNFINISHED
     steps: int = 0
     """Steps that succeeded."""
@@ -47,7 +47,7 @@ class Run:
 
 
 def newest_first(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Run]:
-    """Read runs from a journal's lines, which come last line first. Only the runs under way are in memory."""
+    """Read runs from journal lines given last line first. Only runs that are not fully read stay in memory."""
     under_way: dict[str, list[Entry]] = {}
     for entry in entries(lines, tell):
         under_way.setdefault(entry["run"], []).append(entry)
@@ -94,12 +94,12 @@ def _outcome(end: Entry | None) -> str:
 
 
 def one(lines: Iterable[str], id: str) -> Run:
-    """Find a run by its id or an unambiguous beginning of it, in lines that come last first; else UsageError."""
+    """Find a run by its id or a unique prefix of it, in lines given last line first; else raise UsageError."""
     found = newest_first(line for line in lines if id in line)
     hits = list(islice((run for run in found if run.id.startswith(id)), 2))
     if len(hits) != 1:
         seen = "several runs" if hits else "no run"
-        raise UsageError(f"{seen} in the journal with the id {id}", "`audit` lists the runs and their ids")
+        raise UsageError(f"the journal has {seen} with the id {id}", "`audit` lists the runs and their ids")
     return hits[0]
 
 
@@ -108,7 +108,7 @@ def runs_table(found: Iterable[Run], *, older: bool = False) -> Table:
     rows = tuple(
         (run.id, _when(run.at), run.who, run.asked, _coloured(run.outcome), str(run.steps)) for run in found
     )
-    headings = ("RUN", "WHEN", "WHO", "TASK", "OUTCOME", ">STEPS")
+    headings = ("RUN", "WHEN", "USER", "TASK", "OUTCOME", ">STEPS")
     after = () if rows else (Cell("no runs yet", "dim"),)
     return Table(headings, rows, after=(Cell(OLDER, "dim"),) if older else after)
 
@@ -124,7 +124,7 @@ def run_document(run: Run) -> dict[str, object]:
 
 
 def _published(fields: Entry) -> Entry:
-    """Leave out the run, and what the journal has gained since the shape of this document was fixed."""
+    """Leave out the run id, and fields added to the journal after this document's shape was fixed."""
     shown = {key: value for key, value in fields.items() if key not in ("run", "kind", "code")}
     return {**shown, "stages": [*map(_published, shown["stages"])]} if shown.get("stages") else shown
 
@@ -145,7 +145,7 @@ def _summary(run: Run) -> dict[str, object]:
 def run_table(run: Run) -> Table:
     """Show what one run did, entry by entry."""
     rows = tuple(_row(entry) for entry in run.entries)
-    head = f"{run.asked or 'a task'} by {run.who or 'somebody'}, {run.outcome}, {run.steps} steps done"
+    head = f"{run.asked or 'a task'} by {run.who or 'an unknown user'}, {run.outcome}, {run.steps} steps done"
     return Table(("WHEN", "WHERE", "WHAT"), rows, before=(Cell(f"run {run.id}: {head}", "bold"),))
 
 
@@ -173,7 +173,7 @@ def _row(entry: Entry) -> tuple[Cell | str, ...]:
             return when, "", f"all members run etcd {entry.get('release', '')}"
         case "defragmented":
             freed = f"{size(entry.get('before') or 0)} → {size(entry.get('after') or 0)}"
-            return when, host, f"{freed}, no answer for {seconds(float(entry.get('seconds') or 0))}"
+            return when, host, f"{freed}, unavailable for {seconds(float(entry.get('seconds') or 0))}"
         case "revision":
             return when, "", f"the cluster is at revision {entry.get('revision')}"
         case "end":
@@ -185,7 +185,7 @@ def _row(entry: Entry) -> tuple[Cell | str, ...]:
 
 def _canary(entry: Entry) -> str:
     if not entry.get("acknowledged"):
-        return f"none: {entry.get('why', '')}"
+        return f"no measurement: {entry.get('why', '')}"
     lost = "not read back" if entry.get("lost") is None else f"{entry['lost']} lost"
     gap = seconds(float(entry.get("longest_gap") or 0))
     return f"{entry['acknowledged']} writes acknowledged, {lost}, longest gap {gap}"

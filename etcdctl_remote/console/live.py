@@ -32,7 +32,7 @@ BAR = 14
 """Cells of a transfer's bar: on 80 columns the step and the figures need the rest."""
 
 LONG = 2.0
-"""Seconds after which a step that transfers nothing says for how long it is at work."""
+"""Seconds after which a step without a transfer shows its running time."""
 
 _MARKS = {"idle": ("·", "dim"), "done": ("✓", "green"), "failed": ("✗", "red")}
 
@@ -50,9 +50,9 @@ class Node:
     done: int = 0
     total: int = 0
     full: float = 0.0
-    """When all that is transferred was there; 0 before that, and where nothing is."""
+    """When the transfer finished; 0 before that, or if there is no transfer."""
     things: bool = False
-    """Whether these are no bytes."""
+    """Whether `done` and `total` count items instead of bytes."""
 
     def speed(self, now: float) -> float:
         """Bytes a second since the step began."""
@@ -62,8 +62,8 @@ class Node:
 class Live:
     """A listener that redraws itself. Safe to call from several threads.
 
-    It takes the terminal with a stage, and leaves it to each question: a redraw would wipe the line
-    the person types on.
+    It takes the terminal when a stage starts, and releases it for each question: a redraw would
+    erase the line that the user types on.
     """
 
     def __init__(
@@ -91,7 +91,7 @@ class Live:
         self._screen = self._blank()
 
     def _blank(self) -> Screen:
-        """Make a display that has drawn nothing: one that is started again would wipe what was written since."""
+        """Create a new display. Restarting an old one would erase what was printed since it stopped."""
         return Screen(
             console=self._console,
             get_renderable=self.frame,
@@ -211,7 +211,7 @@ def _lasts(node: Node, now: float) -> bool:
 
 
 def _bar(node: Node, now: float) -> RenderableType:
-    """Draw how far a transfer is; where nobody can tell how far a step is, something that moves."""
+    """Draw a transfer's progress, or a pulsing bar if the progress is unknown."""
     if not _lasts(node, now):
         return ""
     if node.full or not node.total:
@@ -220,7 +220,7 @@ def _bar(node: Node, now: float) -> RenderableType:
 
 
 def _figures(node: Node, now: float) -> Text:
-    """Say how far a transfer is and how fast, how long a step is at what follows, or how long a finished one took."""
+    """Show a transfer's progress and speed, a running step's time so far, or a finished step's duration."""
     if node.state == "done":
         return Text(seconds(node.took), "dim")
     if not _lasts(node, now):
@@ -228,7 +228,7 @@ def _figures(node: Node, now: float) -> Text:
     if node.things:
         return Text(f"{node.done} of {node.total}", "dim")
     if node.full or not node.done:
-        there = f"{size(node.done)} there, at work for " if node.full else "for "
+        there = f"{size(node.done)} transferred, working for " if node.full else "for "
         return Text(f"{there}{seconds(now - (node.full or node.began))}", "dim")
     whole = f" of {size(node.total)}" if node.total else ""
     return Text(f"{size(node.done)}{whole}, {size(node.speed(now))}/s", "dim")

@@ -35,7 +35,7 @@ class Entry:
 
 
 _Item = Entry | str
-"""An entry of a journal; or at its end why it broke, empty if it did not."""
+"""A journal entry, or the end of a journal: the error that ended it, or "" if there was none."""
 
 
 def merge(streams: Iterable[Iterable[Entry]]) -> Iterator[Entry]:
@@ -48,7 +48,7 @@ def follow(
     warn: Callable[[str], None],
     sleep: Callable[[float], None] = time.sleep,
 ) -> Iterator[Entry]:
-    """Merge journals that go on, until all have ended; `warn` hears of each that broke.
+    """Merge followed journals until all have ended. `warn` is called for each one that fails.
 
     What arrives within one `WINDOW` comes out in time order. The readers are daemon threads: they end with
     their streams, which their owner closes.
@@ -71,7 +71,7 @@ def _read(node: str, stream: Iterable[Entry], arrived: queue.Queue[_Item]) -> No
     try:
         for entry in stream:
             arrived.put(entry)
-    except Exception as error:  # the thread's edge: whatever it was, the reader is told
+    except Exception as error:  # top of the thread: pass any error on to the reader
         arrived.put(f"{node}: {error}")
     else:
         arrived.put("")

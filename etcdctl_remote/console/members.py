@@ -13,20 +13,23 @@ _STYLES = {
     "ghost": "red",
     "not a member": "yellow",
 }
+_SHOWN = {"ghost": "not in inventory"}
+"""Roles that the table spells out. JSON has the role itself."""
 
 
 def members_table(found: Members) -> Table:
-    """Show one row a member, then nodes that are none."""
-    after = [Cell(f"{name} is out of reach", "yellow") for name in found.unreachable]
+    """Show one row for each member, and for each node that is not a member."""
+    after = [Cell(f"{name} is unreachable", "yellow") for name in found.unreachable]
     if not found.told:
         after.append(
-            Cell("no member answers a linearizable read: who is a member is not known; see `status`", "red")
+            Cell("the member list is unknown: no member responds to a linearizable read; see `status`", "red")
         )
     return Table(HEADINGS, tuple(_row(row) for row in found.rows), after=tuple(after))
 
 
 def _row(row: Row) -> tuple[Cell | str, ...]:
-    role = f"{row.role} (learner)" if row.learner and row.role != "learner" else row.role
+    role = _SHOWN.get(row.role, row.role)
+    role += " (learner)" if row.learner and row.role != "learner" else ""
     return (
         row.node or "-",
         "-" if row.id is None else f"{row.id:x}",

@@ -39,7 +39,7 @@ class Output:
     above: Callable[[str], None] | None = None
     """Set while a live display owns the terminal: prints a line above it."""
     leave: Callable[[], None] | None = None
-    """Set at the same time: has it leave the terminal to a question."""
+    """Set while a live display owns the terminal: makes it release the terminal for a question."""
     documented: bool = False
     """Whether the one document has been written."""
     _lock: threading.RLock = field(default_factory=threading.RLock, repr=False)
@@ -59,7 +59,7 @@ class Output:
         return self.stdout if self.format == "text" else self.stderr
 
     def emit(self, line: str) -> None:
-        """Write a line of the result that its maker has cleaned and coloured."""
+        """Write a result line that the caller has already cleaned and coloured."""
         self._write(self._results, line)
 
     def note(self, line: str, style: str = "") -> None:
@@ -99,7 +99,7 @@ class Output:
             self._put(stream, redacted(text))
 
     def _put(self, stream: TextIO, text: str) -> None:
-        """Write what has no logins in it."""
+        """Write text whose logins are already redacted."""
         with self._lock:
             if self.above and is_terminal(stream, self.environ):
                 self.above(text)
@@ -110,7 +110,7 @@ class Output:
 
 
 def _write_note(stream: TextIO, text: str) -> None:
-    """Nobody reading the notes is no reason to stop a change half-way."""
+    """Ignore write errors: a closed standard error must not stop a change half-way."""
     try:
         _write_line(stream, text)
     except OSError:
@@ -118,7 +118,7 @@ def _write_note(stream: TextIO, text: str) -> None:
 
 
 def _write_result(stream: TextIO, text: str) -> None:
-    """End quietly when the reader of a pipe has gone (`logs | head`), as SIGPIPE would; tell of a full disk."""
+    """Exit quietly if a pipe's reader has gone (`logs | head`), as on SIGPIPE. Report a full disk."""
     try:
         _write_line(stream, text)
     except BrokenPipeError:

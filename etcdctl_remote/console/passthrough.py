@@ -1,4 +1,4 @@
-"""Hand on what a program on a node says as it comes: byte for byte into a file or a pipe, made safe on a terminal."""
+"""Pass on a remote program's output as it arrives: unchanged to a file or pipe, cleaned on a terminal."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from .clean import clean
 
 
 def passthrough(stream: TextIO) -> Callable[[bytes], None]:
-    """Return what writes a piece at once.
+    """Return a function that writes each piece at once.
 
-    Whoever has the node, or may write a key, could else retitle a terminal, hide lines on it, or type into it.
+    Without cleaning, a hostile node or key could retitle the terminal, hide lines, or type into it.
     """
     decoder = codecs.getincrementaldecoder("utf-8")("replace")
     terminal = stream.isatty()

@@ -11,7 +11,7 @@ from .clean import clean, one_line
 from .style import Paint, plain
 
 SHORT = 12
-"""Changed lines: a diff up to this long is shown in the question too, a longer one counted."""
+"""The question shows a diff with up to this many changed lines. For a longer one it shows only the counts."""
 
 _STYLES = {"+": "green", "-": "red", "@": "cyan"}
 
@@ -53,11 +53,11 @@ class PlanView:
 
 
 def costs(plan: Plan) -> Iterator[str]:
-    """Say what a plan may cost, as far as its notes do not, and what agreeing to that takes."""
+    """Yield the plan's risks that its notes do not mention, and how to confirm them."""
     found = risks(plan)
     yield from (risk.value for risk in found if risk.value not in plan.notes)
     if plan.named or any(risk.named for risk in found):
-        yield "agreeing to it takes `--confirm CLUSTER`, or the cluster's name typed"
+        yield "to confirm this plan, type the cluster's name when asked, or give `--confirm CLUSTER`"
 
 
 def summary(plan: Plan) -> str:
@@ -65,9 +65,9 @@ def summary(plan: Plan) -> str:
     if not plan and plan.left_out:
         return f"nothing can be done yet; left out: {' '.join(plan.left_out)}"
     if not plan and plan.incomplete:
-        return "nothing to do, but not every member serves"
+        return "nothing to do, but not every member is healthy"
     if not plan:
-        return "nothing to do: every host is as the inventory says"
+        return "nothing to do: every host matches the inventory"
     hosts = {step.host for stage in plan.stages for step in stage.steps}
     return f"{_many(plan.changes, 'change')} on {_many(len(hosts), 'host')}"
 

@@ -1,4 +1,4 @@
-"""Show a running plan: a live display for a person, timestamped lines for everybody else."""
+"""Show a running plan: a live display on a terminal, timestamped lines elsewhere."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .clean import one_line
 from .output import Output
 
 CALM = 1.0
-"""Seconds between two lines about waiting, at least; a tenth of the wait so far where that is more."""
+"""Minimum seconds between two "waiting" lines. It grows to a tenth of the wait so far."""
 
 
 def progress(output: Output) -> AbstractContextManager[Listener]:
@@ -59,7 +59,7 @@ class Lines:
                     self._line(f"waiting: {reason}")
 
     def _news(self, reason: str) -> bool:
-        """Whether the reason is another one, and the last line about it old enough."""
+        """Whether the reason has changed, and the last "waiting" line is old enough."""
         with self._lock:
             now = self._monotonic()
             if reason == self._reason or now - self._waited < max(CALM, (self._waited - self._began) / 10):

@@ -30,7 +30,7 @@ _RESULTS = {Result.PASS: "green", Result.WARN: "yellow", Result.FAIL: "red"}
 
 
 def status_table(status: Status) -> Table:
-    """Show one row a member, then what may still be lost, then what to do."""
+    """Show one row for each member, then how many more may fail, then what to do."""
     return Table(
         HEADINGS,
         tuple(_status_row(row) for row in status.members),
@@ -75,13 +75,13 @@ def _tolerance(status: Status) -> Cell:
     tolerates = status.tolerates
     if tolerates is None:
         unseen = [row.node for row in status.members if row.role == "unreachable" and row.node]
-        why = f"{', '.join(unseen)} cannot be reached" if unseen else "etcd's auth denies the answer"
-        return Cell(f"it cannot be told whether there is a quorum: {why}", "yellow")
+        why = f"{', '.join(unseen)} cannot be reached" if unseen else "etcd's auth denies the request"
+        return Cell(f"cannot tell whether there is a quorum: {why}", "yellow")
     if tolerates < 0:
-        return Cell("there is no quorum: the cluster takes no writes until lost members are back", "red")
+        return Cell("there is no quorum: the cluster accepts no writes until lost members are back", "red")
     if tolerates == 0:
-        return Cell("tolerates the loss of 0 more: one more lost member stops all writes", "yellow")
-    return Cell(f"tolerates the loss of {tolerates} more", "green")
+        return Cell("no spare member: one more failure stops the cluster", "yellow")
+    return Cell(f"tolerates the loss of {tolerates} more member{'s' if tolerates > 1 else ''}", "green")
 
 
 def _number(value: int | None) -> str:
@@ -116,7 +116,7 @@ def health_table(health: Health) -> Table:
 def _health_line(endpoint: EndpointHealth) -> Cell:
     if not endpoint.healthy:
         seen = endpoint.error or "no reason given"
-        tried = "failed to commit proposal" if endpoint.asked else "it could not be asked"
+        tried = "failed to commit proposal" if endpoint.asked else "could not be checked"
         return Cell(f"{endpoint.endpoint} is unhealthy: {tried}: {seen}", "red")
     took = "unknown" if endpoint.took_ms is None else go_duration(endpoint.took_ms)
     return Cell(f"{endpoint.endpoint} is healthy: successfully committed proposal: took = {took}", "green")

@@ -11,20 +11,18 @@ from ..quantities import age, size
 from .tables import Cell, Table
 
 SHOWN = 3
-"""Of how many manifests that cannot be right each is named: whoever owns the folder there may lay any number."""
+"""How many invalid manifests are named for each node. The folder's owner could put any number there."""
 
 
 def schedule_table(found: ScheduleReport) -> Table:
-    """Show a row a node, and whether the newest backup is young enough."""
+    """Show one row for each node, and whether the newest backup is recent enough."""
     rows = tuple(_row(node) for node in found.kept.values())
     before = (
-        Cell(f"backups of {found.cluster} by its nodes: {told(found.schedule)}", "bold")
+        Cell(f"scheduled backups of {found.cluster}: {told(found.schedule)}", "bold")
         if found.schedule
         else None
     )
-    lost = tuple(
-        Cell(f"nothing is known of {name}: {why}", "yellow") for name, why in found.unreachable.items()
-    )
+    lost = tuple(Cell(f"could not check {name}: {why}", "yellow") for name, why in found.unreachable.items())
     headings = ("NODE", ">BACKUPS", ">SIZE", "NEWEST", "NEXT", "LAST RUN")
     return Table(
         headings, rows, (before,) if before else (), (*lost, *_passed(found), *_old(found), _verdict(found))
@@ -32,25 +30,25 @@ def schedule_table(found: ScheduleReport) -> Table:
 
 
 def _passed(found: ScheduleReport) -> Iterator[Cell]:
-    """Name the newest manifests on each node that were passed over."""
+    """Name the newest ignored manifests on each node."""
     for node in found.kept.values():
         for each in sorted(node.passed)[-SHOWN:]:
-            yield Cell(f"{node.node}: passed over: {each}", "yellow")
+            yield Cell(f"{node.node}: ignored: {each}", "yellow")
 
 
 def _old(found: ScheduleReport) -> Iterator[Cell]:
     if old := [node.node for node in found.kept.values() if not node.current]:
         yield Cell(
-            f"{', '.join(old)}: the script there is not the one of this release, and some backups may be left out until it "
-            "is: `backup.schedule`",
+            f"{', '.join(old)}: the backup script is not from this version of etcdctl-remote, so some backups may be "
+            "skipped; run `backup.schedule` to update it",
             "yellow",
         )
 
 
 def _row(node: OnNode) -> tuple[Cell | str, ...]:
     if node.schedule is None:
-        return node.node, "", "", "", Cell("none", "yellow"), "no schedule there: `backup.schedule`"
-    odd = f" and {node.strange} whose manifest cannot be right" if node.strange else ""
+        return node.node, "", "", "", Cell("none", "yellow"), "no schedule; run `backup.schedule`"
+    odd = f" and {node.strange} with an invalid manifest" if node.strange else ""
     last = f"{_stamp(node.said_at)} {node.said}" if node.said else ""
     return (
         node.node,
@@ -64,13 +62,14 @@ def _row(node: OnNode) -> tuple[Cell | str, ...]:
 
 def _verdict(found: ScheduleReport) -> Cell:
     if found.schedule is None:
-        return Cell("no node takes backups on its own: `backup.schedule`", "red")
+        return Cell("no node has a backup schedule; run `backup.schedule`", "red")
     if found.newest is None:
-        return Cell("no node that can be reached has a backup", "red")
+        return Cell("no reachable node has a backup", "red")
     old = f"the newest backup is {age(found.at - found.newest)} old"
     if found.late:
         return Cell(
-            f"{old}: more than {LATE} intervals; `journalctl -u etcd-backup` on the nodes says why", "red"
+            f"{old}, more than {LATE} intervals; to see why, run `journalctl -u etcd-backup` on the nodes",
+            "red",
         )
     return Cell(old, "green")
 

@@ -1,4 +1,4 @@
-"""What applications are told of their certificate: a line for a shell, or a section of their configuration."""
+"""How an application uses its certificate: a shell command, or a section for its configuration."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ from ..pki.bundle import CA
 from ..pki.issued import Issued
 
 OURS = "ETCDCTL_REMOTE_"
-"""How our own variables begin, the inventory's for one."""
+"""The prefix of our own environment variables, such as the one for the inventory."""
 KUBERNETES = "/etc/kubernetes/pki"
 """Where kubeadm looks for certificates on a control plane."""
 OWN_KEY = "OWNERS-KEY-FILE"
-"""Stands for the key of whoever made a request: where that is, only its owner knows."""
+"""Placeholder for the key of a certificate request. Only its owner knows the path."""
 
 
 def sections(cluster: ClusterSpec, handed: Issuance) -> dict[str, str]:
-    """How the kind of application is told of its certificate; by name, as the document has it."""
+    """Return the configuration sections for this kind of application, by their name in the JSON document."""
     one = handed.certificate
     if "client" not in one.leaf.usages:
         return {}
@@ -39,7 +39,7 @@ def sections(cluster: ClusterSpec, handed: Issuance) -> dict[str, str]:
 def etcdctl(cluster: ClusterSpec, handed: Issuance) -> str:
     """A line for a shell, which works wherever the files and the network are.
 
-    etcdctl warns of each variable with its prefix that it does not know: ours is taken from it.
+    etcdctl warns about every unknown `ETCDCTL_` variable, so the command unsets ours.
     """
     ca, certificate, key = _places(handed)
     words = (
@@ -60,12 +60,12 @@ def _without(variables: list[str]) -> list[str]:
 
 
 def _dialled(cluster: ClusterSpec, port: int) -> list[str]:
-    """What clients dial: every node."""
+    """Return the URL that clients use for each node."""
     return [url(_address(node), port) for node in cluster.nodes]
 
 
 def _address(node: NodeSpec) -> str:
-    """The address that clients dial; its place where only the host knows it, since none is asked."""
+    """Return the address that clients use, or a placeholder if only the host knows it."""
     return node.advertise or node.address or f"ADDRESS-OF-{node.name}"
 
 
@@ -74,7 +74,7 @@ def _authorities(cluster: ClusterSpec, port: int) -> list[str]:
 
 
 def kubeadm(cluster: ClusterSpec, one: Issued) -> str:
-    """kubeadm's section for an etcd that is not its own, with the places it takes files from."""
+    """Return kubeadm's section for an external etcd, with the paths where kubeadm expects the files."""
     external = {
         "endpoints": _dialled(cluster, cluster.ports.client),
         "caFile": f"{KUBERNETES}/etcd/ca.crt",
@@ -86,14 +86,14 @@ def kubeadm(cluster: ClusterSpec, one: Issued) -> str:
         f"# on each control plane: {CA} → {external['caFile']}",
         f"#   {name}.crt → {external['certFile']}",
         f"#   {f'{name}.key' if one.key_pem else OWN_KEY} → {external['keyFile']}, 0600",
-        f"# kube-apiserver reads {CA} only at its start: after a new one restart it, one control plane after the other",
+        f"# kube-apiserver reads {CA} only at start: when it changes, restart kube-apiserver, one control plane at a time",
     )
     head = {"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": "ClusterConfiguration"}
     return "\n".join([*places, _yaml(head | {"etcd": {"external": external}})])
 
 
 def _prometheus(cluster: ClusterSpec, places: tuple[str, str, str]) -> str:
-    """A whole file for Prometheus, or a job of one that is there."""
+    """Return a complete prometheus.yml with one job."""
     ca, certificate, key = places
     job = {
         "job_name": f"etcd-{cluster.name}",
@@ -101,18 +101,18 @@ def _prometheus(cluster: ClusterSpec, places: tuple[str, str, str]) -> str:
         "tls_config": {"ca_file": ca, "cert_file": certificate, "key_file": key},
         "static_configs": [{"targets": _authorities(cluster, cluster.ports.metrics or cluster.ports.client)}],
     }
-    note = "# a whole prometheus.yml; where yours has scrape_configs already, only the job goes below them"
+    note = "# a complete prometheus.yml; if yours already has scrape_configs, add only the job to them"
     return "\n".join([note, _yaml({"scrape_configs": [job]})])
 
 
 def _patroni(cluster: ClusterSpec, places: tuple[str, str, str]) -> str:
-    """With user and password, which Patroni does not use before etcd asks for them."""
+    """Return Patroni's section. Patroni uses the user and password only once etcd asks for them."""
     ca, certificate, key = places
     etcd3 = {"hosts": _authorities(cluster, cluster.ports.client), "protocol": "https"}
     etcd3 |= {"cacert": ca, "cert": certificate, "key": key}
     notes = (
-        "  # Needed once `auth enable` was given, and of no effect before: a user of etcd's who may read and write",
-        "  # Patroni's keys (/service/). The certificate stands for no user: it has no common name.",
+        "  # Needed after `auth enable`, ignored before: an etcd user that can read and write Patroni's keys",
+        "  # (/service/). The certificate has no common name, so it does not identify a user.",
     )
     login = {"etcd3": {"username": "patroni", "password": "PASSWORD"}}
     return "\n".join([_yaml({"etcd3": etcd3}), *notes, *_yaml(login).splitlines()[1:]])

@@ -1,4 +1,4 @@
-"""Colours for a person's terminal, plain text for everybody else.
+"""Colours on a terminal, plain text elsewhere.
 
 Lines and tables need no more than this, so they do without rich and its import; only the
 live display uses it.

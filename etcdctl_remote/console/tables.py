@@ -47,7 +47,7 @@ class Table:
 
 
 def _indented(text: str) -> str:
-    """Fold into one line, as far in as it was: YAML is read by its indentation."""
+    """Fold into one line but keep the indentation, which matters for YAML."""
     return " " * (len(text) - len(text.lstrip(" "))) + one_line(text)
 
 
@@ -70,7 +70,7 @@ def _aligned(
 
 
 def _room(widths: list[int], width: int | None) -> int | None:
-    """Return how wide the last column may be, or None to let it be."""
+    """Return the width at which to wrap the last column; None for no wrapping."""
     if width is None:
         return None
     left = width - sum(widths[:-1]) - len(GAP) * (len(widths) - 1)

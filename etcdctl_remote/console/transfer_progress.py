@@ -15,7 +15,7 @@ HERE = "laptop"
 
 @contextmanager
 def transfer_progress(output: Output, what: str) -> Iterator[Callable[[int], None]]:
-    """Yield what is to be called with the number of bytes after each piece; only a person at a terminal sees it."""
+    """Yield a function to call with the size of each piece. Progress is shown only on a terminal."""
     if not output.terminal:
         yield lambda count: None
         return

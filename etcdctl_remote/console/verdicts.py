@@ -12,7 +12,7 @@ HEADINGS = ("MEMBER", "KIND", "COUNTS", "WHY NOT")
 
 
 def verdict_table(asked: GateAnswer) -> Table:
-    """Show who counts for what would be left, then the answer and its reasons."""
+    """Show which members count for the quorum, then the answer and its reasons."""
     rows = tuple(
         (
             member.name,

@@ -7,7 +7,7 @@ from .tables import Cell, Table
 
 
 def versions_table(found: Versions) -> Table:
-    """Show a row a node and an advisory, then the way out."""
+    """Show one row for each node, then the advisories, then what to do."""
     newest = ", ".join(map(str, found.newest))
     rows: list[tuple[Cell | str, ...]] = []
     for node in found.nodes:
@@ -29,11 +29,11 @@ def versions_table(found: Versions) -> Table:
         for hit in found.hits
     ]
     if not found.hits and not any(node.odd for node in found.nodes):
-        after.append(Cell("no advisory that is known here concerns it", "green"))
+        after.append(Cell("no known advisory affects this cluster", "green"))
     return Table(
-        ("NODE", "RUNS", "WANTED", "ERROR"),
+        ("NODE", "RUNNING", "INVENTORY", "ERROR"),
         tuple(rows),
-        before=(Cell(f"{found.cluster}; newest known of each line: {newest}", "bold"),),
+        before=(Cell(f"{found.cluster}; newest known patch of each minor version: {newest}", "bold"),),
         after=(*after, *(Cell(f"→ {line}", "yellow") for line in found.way)),
     )
 
