@@ -12,11 +12,11 @@ from ..plan.permit import risks
 from ..plan.step import Plan
 
 STALE = 300.0
-"""Seconds after which a plan is too old to agree to. Long enough to read one; gates observe afresh in any case."""
+"""Seconds after which a plan is too old to confirm. Long enough to read one; gates observe again in any case."""
 
 
 class Asker(Protocol):
-    """Somebody at a terminal. UsageError where there is nobody."""
+    """Asks the user at a terminal. Raises UsageError if there is no terminal."""
 
     def confirm(self, question: str) -> bool: ...
     def typed(self, cluster: str, cost: str) -> bool: ...
@@ -38,20 +38,20 @@ class Consent:
     confirm: str = ""
     """What was given as --confirm."""
     over: tuple[str, ...] = ()
-    """Notes that take the cluster's name where a plan has them."""
+    """Notes that require the cluster's name if a plan has them."""
     unedited: Callable[[], None] = lambda: None
-    """Raises where the inventory is not any more what the plan was made of."""
+    """Raises if the inventory was edited after the plan was made."""
     clock: Callable[[], float] = clock
-    """Counts the time that the laptop sleeps, too."""
+    """Also counts the time that the laptop sleeps."""
 
     def insisting(self, *over: str) -> Consent:
-        """The same, insisting on the cluster's name over certain notes."""
+        """Return a copy that requires the cluster's name for plans with these notes."""
         return replace(self, over=over)
 
     def given(self, plan: Plan) -> bool:
         """Whether to carry the plan out: never in a dry run. Declined if the answer is no.
 
-        Where more may be lost than the plan takes away for a moment, it takes the cluster's name.
+        A plan that risks more than a short absence of one member requires the cluster's name.
         """
         costs = [risk.value for risk in risks(plan) if risk.named]
         costs += [note for note in plan.notes if note in self.over]
@@ -61,7 +61,7 @@ class Consent:
             return False
         self.show(plan)
         steps = "this step" if plan.changes == 1 else f"these {plan.changes} steps"
-        question = f"Carry out {steps}?" if plan else "Do what the notes say?"
+        question = f"Run {steps}?" if plan else "Continue as the notes describe?"
         if not self.yes:
             self._ask(plan, lambda: self.asker.confirm(question))
         return True
@@ -73,7 +73,7 @@ class Consent:
         self.show(plan)
         if given and given != cluster:
             raise UsageError(
-                f"--confirm {given} is not the cluster's name", f"to agree, give --confirm {cluster}"
+                f"--confirm {given} is not the cluster's name", f"to confirm, give --confirm {cluster}"
             )
         if not given:
             self._ask(plan, lambda: self.asker.typed(cluster, cost))
@@ -83,10 +83,10 @@ class Consent:
         """Ask. Refuse a yes if the inventory was edited meanwhile, or if the plan has gone stale."""
         asked = self.clock()
         if not answer():
-            raise Declined("not agreed to; nothing was changed")
+            raise Declined("not confirmed; nothing was changed")
         self.unedited()
         if self.clock() - asked > STALE:
             raise Refused(
-                f"the plan is more than {STALE / 60:g} minutes old, and the hosts may have changed; it was not carried out",
-                "run the task again: it shows a new plan. `--dry-run` shows one without a time limit",
+                f"the plan was not run: it is more than {STALE / 60:g} minutes old, and the hosts may have changed",
+                "run the task again to get a new plan; `--dry-run` shows the plan without a time limit",
             )

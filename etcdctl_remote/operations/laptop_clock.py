@@ -1,7 +1,7 @@
-"""Whether this computer's clock can be believed: by it is judged what has expired, and dated what is issued.
+"""Check this computer's clock. It decides which certificates have expired, and dates new ones.
 
-Members judge certificates by their own clocks. One that is wrong here finds all of them expired, or none, and makes new
-ones that nobody takes yet.
+Members judge certificates by their own clocks. With a wrong clock here, all certificates or none seem
+expired, and members reject new ones as not yet valid.
 """
 
 from __future__ import annotations
@@ -14,25 +14,25 @@ from ..observed.state import ClusterState, HostState
 from ..pki.authority import BACKDATE
 from ..pki.generation import Generation
 
-CERTIFICATES = "by it is judged which certificates have expired, and new ones are dated; nothing was issued"
+CERTIFICATES = "this clock decides which certificates have expired and dates new ones; nothing was issued"
 
 
 def refuse_wrong_clock(now: ClusterState, why: str = CERTIFICATES) -> None:
-    """Refuse where most nodes say another time, by more than new certificates are dated back."""
+    """Refuse if most nodes' clocks differ from this one by more than new certificates are backdated."""
     if others := denied(now):
         raise _wrong(others, why)
 
 
 def denied(now: ClusterState) -> Mapping[str, timedelta]:
-    """How far the clocks of the nodes are ahead of this computer's where most of them deny it; else nothing."""
+    """Return the offsets of the nodes whose clocks disagree with this computer's, if they are a majority."""
     others = {name: offset for name, offset in _ahead(now.hosts).items() if abs(offset) > BACKDATE}
     return others if 2 * len(others) > len(now.hosts) else {}
 
 
 def refuse_undated(made: Generation, hosts: Mapping[str, HostState]) -> None:
-    """Refuse certificates that most nodes would not take yet, or not any more: they were dated by the clock here.
+    """Refuse certificates that most nodes would see as not yet valid or expired, because of this clock.
 
-    Those that have expired here as well say nothing of it: others may have been renewed alone.
+    Certificates that have expired by this clock too are ignored: perhaps only others were renewed.
     """
     here, ahead = datetime.now(UTC), _ahead(hosts)
     others = {
@@ -49,15 +49,16 @@ def refuse_undated(made: Generation, hosts: Mapping[str, HostState]) -> None:
 def _wrong(others: Mapping[str, timedelta], why: str) -> Refused:
     here, others = datetime.now(UTC), dict(sorted(others.items()))
     return Refused(
-        f"the clock of this computer says {here:%Y-%m-%d %H:%M} UTC, and {', '.join(others)} another time: {why}, nothing "
+        f"this computer's clock ({here:%Y-%m-%d %H:%M} UTC) disagrees with {', '.join(others)}: {why}, nothing "
         "was changed",
-        "set the clock here (`sudo timedatectl set-ntp true`), or theirs, if this one is right; then run it again",
-        {name: f"there it is {here + offset:%Y-%m-%d %H:%M} UTC" for name, offset in others.items()},
+        "set this computer's clock (`sudo timedatectl set-ntp true`), or the hosts' clocks if this one is right; "
+        "then run the task again",
+        {name: f"its clock shows {here + offset:%Y-%m-%d %H:%M} UTC" for name, offset in others.items()},
     )
 
 
 def _ahead(hosts: Mapping[str, HostState]) -> Mapping[str, timedelta]:
-    """How far the clocks of the nodes are ahead of this computer's, as far as they were told."""
+    """Return how far each node's clock is ahead of this computer's, for nodes that reported their time."""
     return {
         name: timedelta(seconds=host.clock - host.asked_at)
         for name, host in hosts.items()

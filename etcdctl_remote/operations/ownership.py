@@ -1,7 +1,7 @@
-"""Whose a host is, by what the host itself says. Pure.
+"""Which cluster a host belongs to, according to the host itself. Pure.
 
-A task that stops, starts or removes an etcd must know that it is this cluster's: the same
-host may be named in two inventories, or run an etcd that somebody set up by hand.
+A task that stops, starts or removes an etcd must know that it is this cluster's. The same
+host may be in two inventories, or run an etcd that was set up by hand.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ from ..pki.generation import Generation, refuse_other_nodes
 
 
 def identity_path(cluster: ClusterSpec) -> str:
-    """Name the file that says whose member a host is; it is there before the first start."""
+    """Return the path of the file that says which member a host is. It exists before the first start."""
     return f"{cluster.paths.config}/identity"
 
 
 def restore_note_path(cluster: ClusterSpec) -> str:
-    """Name the file that says where what was there before a restore is kept."""
+    """Return the path of the file that says where the data from before a restore is kept."""
     return f"{cluster.paths.config}/before-restore"
 
 
@@ -33,43 +33,46 @@ def token_of(host: HostState) -> str | None:
 
 
 def foreign(cluster: ClusterSpec, host: HostState, token: str) -> str:
-    """Say what lies in a host's data directories that is not, or may not be, this cluster's."""
+    """Describe data on a host that is not, or may not be, this cluster's."""
     marked, seen = host.marker is not None, ""
     ours = marked or token_of(host) == token
     for path, data in data_paths(cluster, host):
         if data is Data.UNKNOWN:
-            seen = f"did not tell what {path} holds: look there, then run the task again"
+            seen = f"did not report what is in {path}: check that directory, then run the task again"
         elif data is Data.OTHER and not marked and not installed_by_others(cluster, host):
-            seen = f"{path} holds files that are not etcd's: choose another paths.data"
+            seen = f"{path} contains files that are not etcd's: choose another paths.data"
         elif data is Data.NO_LOG and not ours:
             seen = f"{path} {HOLDS[data]}, {NOT_OURS}"
         elif data is Data.MEMBER and not ours:
-            seen = f"{path} holds the data of an etcd that is not ours: {STAYS}, or give ours another `paths.data`"
+            seen = (
+                f"{path} contains the data of an etcd that is not part of this cluster: {STAYS}, "
+                "or choose another `paths.data`"
+            )
     return seen
 
 
 def other_cluster_reason(cluster: ClusterSpec, host: HostState, token: str | None) -> str:
-    """Say which other cluster of ours a host belongs to: by its name, or by the token of the unit whose data lies there.
+    """Say why a host belongs to another cluster of etcdctl-remote: its cluster name or its unit's token differs.
 
-    Where this laptop has no token (its certs folder is elsewhere, or lost) the name has to do.
+    If this laptop has no token (its certs folder is elsewhere, or lost), only the name is compared.
     """
     name, found = _name(cluster, host), token_of(host)
     if name not in ("", cluster.name):
         return (
-            f"is a member of the cluster {name}: not {cluster.name}; put the old name back, or take the node out of the "
-            "inventory"
+            f"is a member of the cluster {name}, not of {cluster.name}; if you renamed the cluster, put the old name "
+            "back, otherwise remove the node from the inventory"
         )
     if token and found and found != token and host.data is Data.MEMBER:
         return (
-            f"its unit has the cluster token {found}, ours is {token}: another cluster's (take it out of the inventory), "
-            f"or the certs folder is not the one it was deployed with (put that here; with certs/{cluster.name} "
-            "moved aside, `status`, `logs` and `backup` work without)"
+            f"its unit has the cluster token {found}, but the certs folder has {token}. If the host belongs to another "
+            "cluster, remove it from the inventory. Otherwise put back the certs folder that it was deployed with "
+            f"(until then, move certs/{cluster.name} aside to use `status`, `logs` and `backup`)"
         )
     return ""
 
 
 def installed_by_others(cluster: ClusterSpec, host: HostState) -> str:
-    """Say which etcd of another installation has the place that ours would take on a host."""
+    """Describe any etcd of another installation that is in the way on this host."""
     found = [str(each) for each in host.foreign if each.in_the_way(cluster)]
     return "" if named(cluster, host) else "; ".join(found)
 
@@ -81,7 +84,7 @@ def refuse_other_store(cluster: ClusterSpec, held: Generation | None, now: Clust
 
 
 def proven(held: Generation, host: HostState) -> bool:
-    """Whether what lies on a host says that it is of the very cluster of these certificates, whatever its address is."""
+    """Whether a host's files prove that it belongs to the cluster of these certificates, whatever its address."""
     if token_of(host) == held.token:
         return True
     ids = {host.marker.cluster_id} if host.marker else {host.written_by[0]} if host.written_by else set()
@@ -94,7 +97,7 @@ def named(cluster: ClusterSpec, host: HostState) -> bool:
 
 
 def _name(cluster: ClusterSpec, host: HostState) -> str:
-    """Return the name of the cluster that a host says it belongs to; empty where it says none that can be read."""
+    """Return the cluster name that a host reports; "" if it has none that can be read."""
     if host.marker:
         return host.marker.cluster
     identity = host.paths.get(identity_path(cluster))
@@ -105,10 +108,10 @@ def _name(cluster: ClusterSpec, host: HostState) -> str:
 
 
 def recognised(cluster: ClusterSpec, now: ClusterState, held: Generation | None) -> ClusterState:
-    """Give its marker back to a host that has lost it, or was installed anew, and kept the data: its log names the ids.
+    """Give a marker back to a host that lost it (or was reinstalled) but kept its data. Its log has the ids.
 
-    They have to be those of the cluster, as other hosts or the certificates' store know it, and of this very member: a disk
-    of another member's, or a copy of it, would have one member run twice.
+    The cluster id must be the one that other hosts or the certificate store know. The member id must be this
+    node's own: with another member's disk, or a copy of it, one member would run twice.
     """
     known = {host.marker.cluster_id for host in now.hosts.values() if host.marker} | {*now.cluster_ids}
     known |= {held.formed.cluster_id} if held and held.formed else set()
@@ -127,7 +130,7 @@ def recognised(cluster: ClusterSpec, now: ClusterState, held: Generation | None)
 
 
 def _by_token(now: ClusterState, held: Generation | None) -> set[int]:
-    """Return the cluster ids in the logs of units with our token, if the cluster has served: a first start is over then."""
+    """Return the cluster ids in the logs of units with our token, but only once the cluster has formed."""
     if held is None or held.formed is None:
         return set()
     return {
@@ -136,7 +139,7 @@ def _by_token(now: ClusterState, held: Generation | None) -> set[int]:
 
 
 def _others(cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None) -> set[int | None]:
-    """Return the ids that are other nodes': as they say, as their logs say, and as etcd gave them in the beginning."""
+    """Return the other nodes' member ids: as they report them, from their logs, and as first assigned by etcd."""
     others = [host for other, host in now.hosts.items() if other != name]
     said = {host.member_id for host in others} | {host.marker.member_id for host in others if host.marker}
     logs = {host.written_by[1] for host in others if host.written_by}
@@ -145,11 +148,11 @@ def _others(cluster: ClusterSpec, now: ClusterState, name: str, held: Generation
 
 
 def ours(cluster: ClusterSpec, host: HostState, token: str | None) -> bool:
-    """Whether the host belongs to the very cluster this laptop deployed, so that it may be touched.
+    """Whether the host belongs to the cluster that this laptop deployed, so that it may be changed.
 
-    The token is random and made once, so the unit that carries it says so. Where there is no
-    unit (a deploy cut off early) or no token of our own (the certs folder is elsewhere), the
-    name has to do; but never for data.
+    The token is random and created once, so a unit with that token proves it. Without a token of
+    our own (the certs folder is elsewhere), the name is enough. Without a unit (a deploy was
+    interrupted early), the name is enough only if the host has no data.
     """
     if token is None:
         return named(cluster, host)

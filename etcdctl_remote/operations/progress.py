@@ -1,4 +1,4 @@
-"""Tell what goes on where it is no plan: on this computer, or on a node that is only asked."""
+"""Report progress of work that is not a plan: on this computer, or on a node that is only read."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ LAPTOP = "laptop"
 
 @dataclass
 class StageReporter:
-    """So many stages, one after the other; the display, the journal and tests hear of them as of a plan's."""
+    """Reports a fixed number of stages to the display, the journal and tests, as a plan would."""
 
     session: Session
     total: int
@@ -27,7 +27,7 @@ class StageReporter:
     def stage(
         self, what: str, where: str = LAPTOP, size: int = 0, *, things: bool = False
     ) -> Iterator[Callable[[int], None]]:
-        """Go through one; it yields what is to be called with how many bytes, or `things`, each piece of `size` has."""
+        """Run one stage. Yields a function to call with the number of bytes (or `things`) in each piece of `size`."""
         self.number += 1
         tell, done = self.session.announce, 0
 

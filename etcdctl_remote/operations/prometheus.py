@@ -22,17 +22,17 @@ Sample = tuple[str, Mapping[str, str], float]
 
 
 def writable(path: Path) -> None:
-    """Refuse a file that could not be written in the end, before anything is done."""
+    """Refuse a file that cannot be written, before any work is done."""
     if path.is_dir():
         raise _unwritable(path, "it is a directory")
     if not path.parent.is_dir():
         raise _unwritable(path, f"there is no directory {path.parent}")
     if not os.access(path.parent, os.W_OK | os.X_OK):
-        raise _unwritable(path, f"{path.parent} cannot be written to")
+        raise _unwritable(path, f"{path.parent} is not writable")
 
 
 def write(path: Path, text: str) -> None:
-    """Replace the file at once: a collector that reads meanwhile sees the old one or the new one."""
+    """Replace the file atomically, so a collector sees either the old or the new one."""
     partial = None
     try:
         descriptor, partial = tempfile.mkstemp(prefix=f".{path.name}.", dir=path.parent)
@@ -50,9 +50,7 @@ def write(path: Path, text: str) -> None:
 
 
 def _unwritable(path: Path, why: str) -> UsageError:
-    return UsageError(
-        f"--metrics {path}: {why}", "name a file in a directory that you may write to, ending in .prom"
-    )
+    return UsageError(f"--metrics {path}: {why}", "give a .prom file in a directory that you can write to")
 
 
 def rendered(told: Mapping[str, str], cluster: str, samples: Iterable[Sample]) -> str:

@@ -46,11 +46,11 @@ class UserInterface:
     tell: Callable[[str], None] = lambda line: None
     """Shows one line of progress outside a plan: "connecting to 3 hosts"."""
     password: Callable[[str], Secret] | None = None
-    """Asks for a password or a passphrase; None where nobody can be asked."""
+    """Asks for a password or a passphrase; None if there is no terminal."""
     listen: Listener = lambda event: None
     """Follows a plan's events: a progress display."""
     canary: bool = False
-    """Whether what applications would see is measured while a plan runs that disturbs them."""
+    """Whether to measure what applications see while a plan disturbs members."""
 
 
 @dataclass(frozen=True)
@@ -65,20 +65,20 @@ class Session:
     still_ours: Callable[[], None] = lambda: None
     """Raises when the lock on some host was lost."""
     unedited: Callable[[], None] = lambda: None
-    """Raises when the inventory is not any more what it was when this session read it."""
+    """Raises if the inventory was edited after this session read it."""
     proven: bool = False
-    """Whether a host said itself that it is of the cluster of these certificates: then no address has to."""
+    """Whether a host proved that it belongs to the cluster of these certificates. Then no address has to match."""
     keys: Keyring | None = None
-    """What opens the CA keys, and remembers what was typed; None: what the inventory says."""
+    """Decrypts the CA keys and remembers what was typed. None: use the inventory's settings."""
     listening: dict[str, HostState] = field(default_factory=dict)
-    """Each host as it was last seen: its member may listen elsewhere than is wanted."""
+    """Each host as last seen. Its member may listen on another address than the inventory asks for."""
     lines: MemberConnections | None = None
-    """Connections to the members themselves; without them `etcdctl` is asked on every host."""
+    """Direct connections to the members. Without them, `etcdctl` is run on every host."""
     link_trials: dict[Link, Trial] = field(default_factory=dict)
-    """How each link between members was last found by a new connection."""
+    """The last result of testing each link between members with a new connection."""
 
     def past(self) -> Iterator[Entry]:
-        """Read what former runs have noted beside the inventory; what is damaged there is named."""
+        """Read the journal entries of earlier runs, and report damaged ones."""
         try:
             yield from entries(lines(beside(self.cluster.source)), self.ui.tell)
         except UsageError as problem:
@@ -91,12 +91,12 @@ class Session:
         return replace(self, fleet=replace(self.fleet, hosts=hosts), unreachable=unreachable)
 
     def running(self, node: str) -> ClusterSpec:
-        """Return the cluster with a member where it listens now: where it is wanted it comes with its restart."""
+        """Return the cluster with this member at the address it listens on now; only a restart moves it."""
         seen = self.listening.get(node)
         return as_running(self.cluster, seen) if seen else self.cluster
 
     def store(self) -> Store:
-        """The certificates of this cluster, and what opens their CA keys: asked for once in a run."""
+        """Return this cluster's certificate store. Its passphrase is asked for once in a run."""
         from ..pki.store import Store
 
         return Store.beside(self.cluster, self.keys)
@@ -104,9 +104,9 @@ class Session:
     def prepare(self, due: Due | None = None, *, replacing: bool = False, moving: bool = False) -> Generation:
         """Work out the certificates in memory: what exists, and what would be issued.
 
-        Without `due` only what is missing, does not fit the inventory or has expired. Where signing
-        takes a sealed key or somebody else, the new ones are stand-ins until `signed`. Whoever is
-        `replacing` the CAs may find others in the inventory than are in use; whoever is `moving` the cluster, other hosts.
+        Without `due`, only certificates that are missing, expired or do not fit the inventory are issued. If
+        signing needs an encrypted key or an external CA, the new ones are placeholders until `signed`.
+        `replacing` allows other CAs in the inventory than those in use; `moving` allows other hosts.
         """
         from ..pki.generation import EXPIRED
 
@@ -115,7 +115,7 @@ class Session:
         return self.store().prepare(self.cluster, now, due or EXPIRED, replacing=replacing, moving=moving)
 
     def signed(self, generation: Generation) -> Generation:
-        """Have what only was stood in for really signed; Refused while requests wait in a folder."""
+        """Replace placeholders with signed certificates. Raise Refused while requests wait in a folder."""
         self._refuse_undated(generation)
         return self.store().signed(generation, self.cluster, datetime.now(UTC))
 
@@ -124,18 +124,18 @@ class Session:
         return self.store().load()
 
     def readable(self) -> Generation | None:
-        """Read the same for a task that works without certificates: None also if they are damaged."""
+        """Like `held`, but also None if they are damaged: for tasks that work without certificates."""
         with suppress(Problem):
             return self.held()
         return None
 
     def shown(self, node: str) -> SSLContext:
-        """Return what a node's member is asked with: the certificates that this laptop holds just now."""
+        """Return the TLS context for asking a node's member, from the certificates on this laptop now."""
         from ..observed.certificates.tls import client
 
         held = self.held()
         if held is None:
-            raise Failed("there are no certificates here")
+            raise Failed("there are no certificates on this computer")
         return client(held, node)
 
     def save(self, generation: Generation) -> None:
@@ -152,13 +152,13 @@ class Session:
             refuse_undated(generation, self.listening)
 
     def issued(self, generation: Generation) -> Generation:
-        """Have prepared certificates really signed, and make them the current ones: hosts get them from then on."""
+        """Sign prepared certificates and make them the current ones, which hosts get from then on."""
         generation = self.signed(generation)
         self.save(generation)
         return generation
 
     def remember(self, generation: Generation, now: ClusterState) -> None:
-        """Note on the laptop, once, that this cluster serves: then it is never taken for a new one."""
+        """Record on the laptop, once, that this cluster has formed, so it is never mistaken for a new one."""
         from ..pki.generation import Formed
 
         if generation.formed is None and now.has_quorum and len(now.cluster_ids) == 1:
@@ -170,8 +170,8 @@ class Session:
     ) -> ClusterState:
         """Observe every connected host at once; a host that fails to answer is unreachable.
 
-        `paths` names the paths whose state is wanted, by node; `dials` the nodes whose ports are
-        dialled anew, with the certificates this laptop holds.
+        `paths` names the paths to look at, by node. `dials` names the nodes whose ports are tested
+        with a new connection, using the certificates on this laptop.
         """
         began = clock()
         asked = paths or {}
@@ -216,15 +216,15 @@ class Session:
         return recognised(self.cluster, now, self.held())
 
     def _links_tried(self, held: Generation, now: ClusterState) -> ClusterState:
-        """Have links tried: those that metrics deny, and those whose port may be closed by now."""
+        """Test the links that metrics report as down, and those whose port may have been closed since."""
         from ..observed.links import LinkProbe
 
         return LinkProbe(self.fleet, self.link_trials).corrected(held, now)
 
     def _look(self, question: Question, host: Host) -> HostState:
-        """Look at a host, and ask its member meanwhile; `etcdctl` there is asked where that serves and says nothing.
+        """Observe a host and ask its member in parallel. If an active member does not respond, use `etcdctl` there.
 
-        Also where programs or keys are gone: a member that would not start again does not count as well.
+        Also use `etcdctl` if binaries or keys are missing: a member that could not restart must not count as healthy.
         """
         if self.lines is None or host.name in self.lines.given_up:
             return observe(self.cluster, question, host)
@@ -242,7 +242,7 @@ class Session:
         return observe(self.cluster, question, host)
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> ClusterState | None:
-        """Run a plan: journal, progress, gates; see `Executor`. What was `seen` with all links may open the first."""
+        """Run a plan with journal, progress and gates (see `Executor`). `seen`, with all links, may open the first gate."""
         if self.journal:
             self.journal.plan(plan)
         executor = Executor(
@@ -257,7 +257,7 @@ class Session:
         self.ui.listen(event)
 
     def explain(self, now: ClusterState, reason: str) -> Problem:
-        """Read the journals of members that do not serve, and say what stands there."""
+        """Read the journals of unhealthy members, and explain what they show."""
         from ..plan.explain import explain, journal_command, journal_lines
 
         def said(host: Host) -> list[str]:
@@ -277,7 +277,7 @@ def cache_dir() -> Path:
 
 
 def spool_dir() -> Path:
-    """Return the folder on this laptop where snapshots lie while they are worked on."""
+    """Return the folder on this laptop for snapshots that are being worked on."""
     return cache_dir().with_name("spool")
 
 

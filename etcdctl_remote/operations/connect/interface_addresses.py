@@ -14,12 +14,12 @@ from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
 
 _PASSING = frozenset({"secondary", "deprecated", "temporary", "dadfailed"})
-"""Marks of an address that may be gone tomorrow, or is somebody else's to move."""
+"""Flags of an address that may disappear, or that another tool may move."""
 DOING = "read interface addresses"
 
 
 def read(cluster: ClusterSpec, fleet: Fleet) -> tuple[dict[str, str], dict[str, Problem]]:
-    """Return the addresses that the connected hosts tell, and why the others of them have none."""
+    """Return the addresses that the connected hosts report, and a problem for each host without one."""
     asked = {name: host for name, host in fleet.hosts.items() if cluster.node(name).interface}
     found, problems = answered(fleet.spread(asked, partial(_address, cluster)), DOING)
     taken = _taken(cluster.with_addresses(found), found)
@@ -37,7 +37,7 @@ def _address(cluster: ClusterSpec, host: Host) -> str:
 
 
 def _taken(cluster: ClusterSpec, found: Mapping[str, str]) -> dict[str, Problem]:
-    """Say which hosts tell an address by which another node is dialled: it would stand in their certificates."""
+    """Find hosts that report another node's address. It would end up in their certificates."""
     dialled = {
         name: [
             node.name
@@ -48,8 +48,8 @@ def _taken(cluster: ClusterSpec, found: Mapping[str, str]) -> dict[str, Problem]
     }
     return {
         name: Failed(
-            f"{name}: it says that it has the address {found[name]}, which is that of {', '.join(others)}",
-            f"see `ip addr` on both; each node needs an address of its own in {cluster.source.name}",
+            f"{name}: reports the address {found[name]}, which belongs to {', '.join(others)}",
+            f"check `ip addr` on both hosts; each node needs its own address in {cluster.source.name}",
         )
         for name, others in dialled.items()
         if others
@@ -57,9 +57,9 @@ def _taken(cluster: ClusterSpec, found: Mapping[str, str]) -> dict[str, Problem]
 
 
 def candidates(listed: str) -> list[str]:
-    """Keep the addresses a member can be known by, in the kernel's order; IPv4 before IPv6.
+    """Return the addresses that a member can use, in the kernel's order. IPv4 is preferred to IPv6.
 
-    An address without a network beside one that has one is a virtual one: it floats.
+    An address without a network prefix is dropped if another has one: it is a floating virtual address.
     """
     found: dict[str, list[tuple[str, bool]]] = {"inet": [], "inet6": []}
     for line in listed.split("\n"):
@@ -77,9 +77,9 @@ def _undecided(node: str, interface: str, found: list[str]) -> UsageError:
     if found:
         return UsageError(
             f"{node}: the interface {interface} has several addresses: {', '.join(found)}",
-            "say which one by the node's `address` instead of `interface`",
+            "choose one, and set it as the node's `address` instead of `interface`",
         )
     return UsageError(
-        f"{node}: the interface {interface} does not exist or has no lasting global address",
-        "`ip addr` there lists them; mend the node's `interface`, or give its `address` instead",
+        f"{node}: the interface {interface} does not exist or has no permanent global address",
+        "run `ip addr` on the host to list its interfaces; then fix the node's `interface`, or set `address` instead",
     )

@@ -1,7 +1,7 @@
-"""Whose the hosts are that an inventory names: asked before a task does anything, the same way for all tasks.
+"""Check that the hosts in an inventory belong to its cluster. Every task does this first.
 
-An inventory is copied, and only half of it changed; or it names hosts on which somebody else's etcd serves. Whoever
-went on would show, save or stop another cluster, or advise to put an empty one in its place.
+An inventory may be a half-edited copy, or name hosts that run an etcd of another installation. Without this
+check a task would show, back up or stop another cluster, or advise replacing it with an empty one.
 """
 
 from __future__ import annotations
@@ -29,19 +29,23 @@ from ..rollout import lost_certificates
 from ..session import Session
 
 SECONDS = 10.0
-"""A host has so long to say whose it is. One that is half dead is left to the task: it may be there to mend that."""
+"""Seconds for a host to report its cluster. A slower host is left to the task, which may be there to fix it."""
 
-UNUSED = f'{page("docs/operations.md")}, "A package that was never used"'
+UNUSED = f'{page("docs/troubleshooting.md")}, "An etcd package is installed"'
 LEAVE = (
-    "leave that etcd as it is, no task touches it: for a new cluster name other hosts in `nodes` (or, where only data is "
-    "left of it, another `paths.data`); to have its data in a new cluster on other hosts, save a snapshot with its "
-    f"own etcdctl, then `restore --from FILE --foreign`; if a package brought it and nobody ever used it: {UNUSED}"
+    "leave that etcd as it is; no task changes it. For a new cluster, put other hosts in `nodes` (or choose another "
+    "`paths.data`, if only its data is left). To copy its data to a new cluster on other hosts, save a snapshot with "
+    "its own etcdctl, then run `restore --from FILE --foreign`. If it came with a package and was never used, "
+    f"see {UNUSED}"
 )
-OTHER = "for another cluster use its own inventory (`-i FILE`) and certs folder; for a new one name other hosts in `nodes`"
+OTHER = (
+    "to manage another cluster, use its own inventory (`-i FILE`) and certs folder; "
+    "for a new cluster, put other hosts in `nodes`"
+)
 
 
 def refuse_others(session: Session, *, partial: bool, by_name: bool = False) -> Session:
-    """Refuse hosts that are somebody else's; with `partial` go on without them as long as any are left."""
+    """Refuse hosts of another cluster or installation. With `partial`, leave them out if any hosts remain."""
     cluster, held = session.cluster, session.readable()
     token = held.token if held and not by_name else None
     seen = _looked(session)
@@ -63,7 +67,7 @@ def refuse_others(session: Session, *, partial: bool, by_name: bool = False) -> 
         if (what := foreign(cluster, host, token or token_of(host) or ""))
     }
     raise NotOurs(
-        f"{cluster.source} names hosts that are not {cluster.name}'s; nothing was changed",
+        f"{cluster.source} lists hosts that do not belong to the cluster {cluster.name}; nothing was changed",
         hint,
         dict(sorted((rest | strange).items())),
     )
@@ -72,14 +76,13 @@ def refuse_others(session: Session, *, partial: bool, by_name: bool = False) -> 
 def _refuse_folder(
     cluster: ClusterSpec, token: str | None, seen: Mapping[str, HostState], strange: Collection[str]
 ) -> None:
-    """Say that the certificates are the wrong ones, where no host has ours, and all are of one cluster of this name."""
+    """Blame the certs folder if no host has our token, and the hosts with this cluster's name share another."""
     theirs = {token_of(seen[name]) for name in strange if named(cluster, seen[name])}
     if len(theirs) == 1 and token not in map(token_of, seen.values()) and None not in theirs:
         raise NotOurs(
-            f"the certificates in certs/{cluster.name} are not those with which {cluster.name} was deployed; nothing was "
-            "changed",
-            f"{lost_certificates.advise_restore(cluster)} (what is there now is moved aside). Are the hosts those of "
-            "another cluster that has the same name? Then name the right ones in `nodes`",
+            f"{cluster.name} was not deployed with the certificates in certs/{cluster.name}; nothing was changed",
+            f"{lost_certificates.advise_restore(cluster)}. A restore moves the current folder aside. If these hosts "
+            "belong to another cluster with the same name, put the right hosts in `nodes` instead",
         )
 
 

@@ -1,4 +1,4 @@
-"""Hosts that a task needs and cannot reach: what to do where one of them is lost for good."""
+"""Advice for hosts that a task needs but cannot reach, in case one of them is lost permanently."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from ..session import Session
 
 
 def problem(session: Session) -> Problem:
-    """Say why hosts are not there, and which task does without them; those that answer are asked who is a member."""
+    """Say why hosts are unreachable, and which task works without them. The other hosts give the member list."""
     found = gather(session.unreachable, "connect")
     away = [name for name, each in session.unreachable.items() if _silent(each)]
     if away and session.fleet.hosts:
@@ -27,20 +27,20 @@ def problem(session: Session) -> Problem:
 
 
 def _silent(each: Problem) -> bool:
-    """Whether nobody answers there: who refuses a login is not lost."""
+    """Whether the host does not respond at all. A host that refuses a login is not lost."""
     return isinstance(each, Unreachable) and not isinstance(each, HostKeyRefused | LoginFailed)
 
 
 def _ways(session: Session, now: ClusterState, away: list[str]) -> Iterator[str]:
     cluster = session.cluster
-    # without the keys of the CAs nobody new gets certificates, and to have those made takes all hosts
+    # Without the CA keys a new node gets no certificates, and creating new CAs needs all hosts.
     found = () if lost_certificates.keyless(session) else vacancies(cluster, now)
     instead = {place.lost: place.command for place in found}
     for name in away:
         if name in instead:
-            yield f"if {name} is lost for good, {instead[name]}"
+            yield f"if {name} is lost permanently, run {instead[name]}"
         elif now.has_quorum and member_of(cluster, now, cluster.node(name)):
             yield (
-                f"if {name} is lost for good, `remove-node --name {name}`, or name another host in the inventory and "
-                f"`replace-node --name {name} --with` that"
+                f"if {name} is lost permanently, run `remove-node --name {name}`, or add a new node to the inventory "
+                f"and run `replace-node --name {name} --with NEW`"
             )

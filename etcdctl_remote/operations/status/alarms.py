@@ -1,4 +1,4 @@
-"""Every alarm that stands, by member, with what to do. Only observes."""
+"""Every active alarm, by member, with what to do. Only observes."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ..session import Session
 
 @dataclass(frozen=True)
 class Alarms:
-    """What stands in a cluster."""
+    """The active alarms of a cluster."""
 
     cluster: str
     standing: tuple[Alarm, ...]
@@ -21,7 +21,7 @@ class Alarms:
 
 
 def alarms(session: Session) -> Alarms:
-    """Ask all members: each knows of everybody's."""
+    """Ask all members. Each one knows the alarms of the whole cluster."""
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
     now = session.observe()

@@ -22,7 +22,7 @@ GATED = {
     "member update": "readdress",
     "move-leader": "move-leader",
 }
-"""What takes a member away or changes who votes and who leads, and the task that asks the gate first."""
+"""etcdctl commands that disturb a member or change voters or leader, and the task that asks the gate first."""
 
 SWITCHES = (
     "-h", "--help", "--debug", "--hex",
@@ -42,15 +42,15 @@ def run_etcdctl(
 ) -> int:
     """Run `etcdctl WORDS` on `node`, or on the first one that can be reached; its exit code.
 
-    What it says is handed on as it comes, for as long as it takes: `watch` has no end. No shell
-    reads the words.
+    Output is passed on as it arrives, without a time limit, because `watch` never ends. No shell
+    parses the words.
     """
     host = session.fleet.hosts[choose(session, node)]
     base = argv(session.cluster, session.cluster.node(host.name))
     options = itertools.takewhile(lambda word: word != "--", words)
     given = {word.split("=", 1)[0] for word in options if word.startswith("--")}
     kept = tuple(flag for flag in base[1:] if flag.split("=", 1)[0] not in given)
-    # What it does is not said in errors: the words may hold a password (--user root:…), or etcdctl asks for one.
+    # Keep the command out of errors: its words may hold a password (--user root:…), or etcdctl may ask for one.
     secret = bool(given & {"--user", "--password"}) or next(_plain(words), "") == "user"
     args = ("typed" if "--endpoints" in given else "own", base[0], *kept, *words)
     command = Command(scripts.load("etcdctl/run"), args, about="etcdctl", secret=secret)
@@ -65,13 +65,13 @@ def run_etcdctl(
     others = [name for name in session.fleet.hosts if name != host.name]
     if code and refused and others and not given & {"--endpoints", "--cluster"}:
         err(
-            f"{host.name}'s etcd does not answer (connection refused); another node: --node {' or '.join(others)}\n".encode()
+            f"etcd on {host.name} does not respond (connection refused); try --node {' or '.join(others)}\n".encode()
         )
     return code
 
 
 def split(arguments: str) -> tuple[str, ...]:
-    """Split arguments as a shell would; refuse those that go past the gate."""
+    """Split arguments as a shell would. Refuse commands that would bypass the gate."""
     try:
         words = tuple(shlex.split(arguments))
     except ValueError as error:
@@ -84,15 +84,15 @@ def split(arguments: str) -> tuple[str, ...]:
         raise UsageError("no etcdctl arguments were given", "for example: -c 'member list -w table'")
     if asked := _gated(words):
         raise UsageError(
-            f"etcdctl's `{asked}` would go past the gate and the lock; nothing was sent",
-            f"`{GATED[asked]}` does it behind them; in an emergency `sudo {PathsSpec().bin}/etcdctl.sh {asked} …` on "
-            "a node does what it is told (it lies in `paths.bin`)",
+            f"etcdctl's `{asked}` would bypass the safety check and the lock; nothing was sent",
+            f"use the task `{GATED[asked]}` instead. In an emergency, run `sudo {PathsSpec().bin}/etcdctl.sh {asked} …` "
+            "on a node; it has no safety check (the script is in `paths.bin`)",
         )
     return words
 
 
 def _gated(words: Iterable[str]) -> str:
-    """Name what is asked for if a task does it behind the gate; etcdctl takes `mem rem`, too."""
+    """Return the `GATED` command that the words mean, if any. etcdctl also accepts prefixes: `mem rem`."""
     plain = tuple(itertools.islice(_plain(words), 2))
     for asked in GATED:
         verbs = asked.split()
@@ -102,7 +102,7 @@ def _gated(words: Iterable[str]) -> str:
 
 
 def _plain(words: Iterable[str]) -> Iterator[str]:
-    """Yield what is neither a flag nor the value of one: so etcdctl finds its verb (cobra's `stripFlags`)."""
+    """Yield the words that are neither flags nor their values, as etcdctl does (cobra's `stripFlags`)."""
     left = iter(words)
     for word in left:
         if word == "--":
@@ -115,7 +115,7 @@ def _plain(words: Iterable[str]) -> Iterator[str]:
 
 
 def verb(arguments: str) -> str:
-    """Return the first word for the journal; none of the others, and no flag: it may hold a password."""
+    """Return only the first word, for the journal. Flags and later words may hold a password."""
     first = next((word for word in arguments.split() if word != "etcdctl"), "")
     return first if first[:1].isalpha() and first.replace("-", "").isalpha() else ""
 

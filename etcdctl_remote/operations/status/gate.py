@@ -27,29 +27,25 @@ class GateAnswer:
 
     @property
     def free(self) -> bool:
-        """Whether it may be done by whoever agrees to a plan: no refusal, and no risk that takes the name."""
+        """Whether a plain yes is enough: no refusal, and no risk that requires the cluster's name."""
         return not self.verdict.refusals and not self.verdict.named
 
 
 def refuse_bad(path: Path, act: str, nodes: Sequence[str]) -> None:
-    """Refuse an act that is none, and a question without a member; all at once."""
+    """Refuse an unknown action and a missing --node, both in one error."""
     wrong = []
     if act not in list(Act):
-        wrong.append(UsageError(f"--act {act}", f"one of: {', '.join(Act)}"))
+        wrong.append(UsageError(f"--act {act}: unknown action", f"use one of: {', '.join(Act)}"))
     names = [node.name for node in reader.load(path).nodes]
     if not nodes:
-        wrong.append(
-            UsageError(
-                "--node is missing: which member?", f"one of: {', '.join(names)}, or a member's hex id"
-            )
-        )
+        wrong.append(UsageError("--node is missing", f"use one of: {', '.join(names)}, or a member's hex id"))
     refuse_mistakes(wrong)
 
 
 def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
-    """Look at everybody, links included, and ask.
+    """Observe all members and their links, and ask the gate.
 
-    During an election nobody answers, so it would look as if nothing could be interrupted.
+    Wait for an election to end first: no member responds during one, so any action would look harmless.
     """
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
@@ -62,10 +58,10 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
 
 
 def _refuse_strangers(session: Session, on: QuorumView, nodes: Sequence[str]) -> None:
-    """Refuse names that are neither a node's nor a member's: of those any answer would mislead."""
+    """Refuse names that are neither a node nor a member. Any answer about them would mislead."""
     known = {node.name for node in session.cluster.nodes} | {member.name for member in on.members}
     refuse_mistakes(
-        UsageError(f"--node {node} is no node and no member", f"one of: {', '.join(sorted(known))}")
+        UsageError(f"--node {node} is neither a node nor a member", f"use one of: {', '.join(sorted(known))}")
         for node in nodes
         if node not in known
     )

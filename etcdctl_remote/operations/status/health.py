@@ -29,7 +29,7 @@ def health(session: Session) -> Health:
     lost = {**session.unreachable, **mute}
     if not asked:
         none = none_reached(lost)
-        raise Unreachable("no node could be asked", none.hint, none.hosts)
+        raise Unreachable("the health check could not run on any host", none.hint, none.hosts)
     said = {name: told for name, (_, told) in asked.items() if told}
     different = _clusters(said)
     endpoints = tuple(
@@ -42,7 +42,7 @@ def health(session: Session) -> Health:
 
 
 def _clusters(said: Mapping[str, Endpoint]) -> str:
-    """Say who is in which cluster; nothing where all are in the same one, as they should be."""
+    """Say which member is in which cluster; "" if all are in the same one."""
     members: dict[int, list[str]] = {}
     for name, told in said.items():
         members.setdefault(told.cluster_id, []).append(name)
@@ -51,9 +51,9 @@ def _clusters(said: Mapping[str, Endpoint]) -> str:
 
 
 def _judged(found: EndpointHealth, told: Endpoint | None, different: str) -> EndpointHealth:
-    """A read that went through is not enough: with an alarm there are no writes.
+    """Mark a member unhealthy despite a good read if it has an alarm, or if the clusters differ.
 
-    etcdctl 3.4 does not look at alarms, and none looks at the others' cluster.
+    An alarm blocks writes. etcdctl 3.4 ignores alarms, and no etcdctl compares cluster ids.
     """
     alarms = dict.fromkeys(kind for _, kind in (told.alarms if told else ()))
     alarm = f"active alarm: {', '.join(alarms)}; see `status`" if alarms else ""
@@ -62,7 +62,7 @@ def _judged(found: EndpointHealth, told: Endpoint | None, different: str) -> End
 
 
 def _ask(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None]:
-    """Ask for a read, and where it went through for the member's own status, in one round trip."""
+    """Run a read and, if it succeeds, get the member's status, in one round trip."""
     node = session.cluster.node(host.name)
     args = (*argv(session.cluster, node), f"--command-timeout={TIMEOUT}s", "-w", "json", "endpoint")
     read = Command(scripts.load("etcdctl/health"), args, about="health", writes=False, timeout=TIMEOUT + 10)
@@ -78,7 +78,7 @@ def _ask(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None]
 
 
 def _status(answer: str) -> Endpoint | None:
-    """Read the status; None where it was not told: with auth it may be denied."""
+    """Parse the status; None if there is none (etcd's auth may deny it)."""
     try:
         return etcdctl.endpoint(answer)
     except ValueError:

@@ -16,7 +16,7 @@ from .etcdctl import choose
 Entry = tuple[int, str, str]
 """Microseconds since 1970 on the node's own clock, node, message."""
 LATEST = 10**16 - 1
-"""The last such time that is taken for one, in the year 2286: a date may not hold more."""
+"""The latest accepted time, in the year 2286. Larger values may not fit a date."""
 
 
 def streams(
@@ -29,10 +29,10 @@ def streams(
 
 
 def elsewhere(session: Session, names: Iterable[str]) -> Iterator[str]:
-    """Say of whom the journal has only what systemd says, and where the rest is."""
+    """Name the nodes whose etcd logs only to files, and those files."""
     for name in names:
         if found := only_files(session.cluster.node(name).settings):
-            yield f"{name}: etcd logs to {', '.join(found)} there (`log-outputs`), not to the journal"
+            yield f"{name}: etcd logs to {', '.join(found)} on that host (`log-outputs`), not to the journal"
 
 
 def entries(host: Host, lines: int, follow: bool) -> Iterator[Entry]:

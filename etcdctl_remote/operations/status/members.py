@@ -1,4 +1,4 @@
-"""Every member that is listed, and every node that is none: what each is, and what to do about it."""
+"""List all members, and all nodes that are not members, with what to do about each."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ Role = Literal["leader", "voter", "learner", "unstarted", "ghost", "not a member
 
 @dataclass(frozen=True)
 class Row:
-    """One member, or a node that is none."""
+    """One member, or a node that is not a member."""
 
     role: Role
     id: int | None
@@ -34,7 +34,7 @@ class Row:
 
 @dataclass(frozen=True)
 class Members:
-    """The member list, held against the inventory."""
+    """The member list, compared with the inventory."""
 
     cluster: str
     rows: tuple[Row, ...]
@@ -59,7 +59,7 @@ def _pending_first(cluster: ClusterSpec, now: ClusterState) -> Iterator[Row]:
 
 
 def _rows(cluster: ClusterSpec, now: ClusterState) -> Iterator[Row]:
-    """List the inventory's nodes in its order, then members of no node; each with its first fault."""
+    """List the inventory's nodes in order, then members that are not in it, each with its first fault."""
     found = diagnose(cluster, now)
     for row in rows(cluster, now, {}):
         fix = next((each.advice for each in found if each.row == row), "")

@@ -1,4 +1,4 @@
-"""One table of what is, once it stands still. Only observes."""
+"""The cluster's state as one table, once it has settled. Only observes."""
 
 from __future__ import annotations
 
@@ -45,19 +45,19 @@ def status(session: Session) -> Status:
         found = replace(found, tolerates=fault_tolerance.tolerates(now))
     advice = () if restore_state.unfinished(cluster, now) else found.advice
     if theirs := [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]:
-        # with nothing of ours there yet, what brings a cluster up would come in the place of theirs
+        # If this cluster has not formed, the usual advice to deploy would replace the other etcd.
         advice = advice if now.formed else tuple(" ".join(line.split()) for line in theirs)
     advice = (*dict.fromkeys(pending.values()), *advice)
     return replace(found, advice=(*_first(session, now), *_apart(session, now), *advice, *_waiting(held)))
 
 
 def _waiting(held: Generation | None) -> tuple[str, ...]:
-    """Say that new CAs do not sign yet: nobody else remembers. Once they do, the old ones may stay on purpose."""
+    """Remind the user that the new CAs do not sign yet. Once they do, the old ones may be kept on purpose."""
     return waits(held) if held and held.rotation and held.rotation.state is State.TRUST_BOTH else ()
 
 
 def _apart(session: Session, now: ClusterState) -> Iterator[str]:
-    """Say which members that serve do not reach each other, and what opens the port between them: tried now."""
+    """Say which healthy members cannot reach each other. Test the port between them, and say how to open it."""
     said, held = fault_tolerance.describe(now), session.held() if fault_tolerance.broken_links(now) else None
     if not said or held is None:
         return
@@ -69,20 +69,20 @@ def _apart(session: Session, now: ClusterState) -> Iterator[str]:
     }
     serving = [name for name, host in now.hosts.items() if host.serving]
     found = checks.cut_off(session.cluster, held, session.fleet, nodes, serving, leaves=True)
-    yield f"{said}: {'open it' if found else f'see `logs --node {min(nodes)}`'}"
+    yield f"{said}: {'open that port' if found else f'see `logs --node {min(nodes)}`'}"
     yield from (f"{finding.node}: {finding.message}" for finding in found)
 
 
 def _first(session: Session, now: ClusterState) -> Iterator[str]:
-    """Say what comes before all other advice: half a restore, other names, blank hosts of a cluster with backups."""
+    """Yield the most urgent advice: an unfinished restore, wrong names, lost certificates, blank hosts with backups."""
     if note := restore_state.unfinished(session.cluster, now):
         yield f"{note} has not finished: {restore_state.advice(session.cluster, note)}"
     yield from (f"{name} {what}" for name, what in misnamed(session.cluster, now).items())
     if now.formed and lost_certificates.gone(session):
         way = lost_certificates.advise_restore(session.cluster)
-        yield f"the certificates of {session.cluster.name} are gone from this computer: {way}"
+        yield f"the certificates of {session.cluster.name} are missing on this computer: {way}"
     if now.has_quorum and lost_certificates.keyless(session):
-        yield f"nothing can be signed, for the keys of the CAs are lost: {lost_certificates.NEW_KEYS}"
+        yield f"the CA keys are lost, so no certificate can be issued: {lost_certificates.NEW_KEYS}"
     if (
         now.hosts
         and len(never_deployed(now)) == len(now.hosts)
@@ -92,12 +92,12 @@ def _first(session: Session, now: ClusterState) -> Iterator[str]:
 
 
 def _served(held: Generation | None, now: ClusterState) -> str:
-    """Say what the laptop remembers of a cluster of which no host knows; nothing where it remembers none."""
+    """Return the laptop's record that the cluster had formed, if no host knows of the cluster any more."""
     return str(held.formed) if held and held.formed and not (now.formed or now.unreachable) else ""
 
 
 def _days(session: Session, host: Host) -> int | None:
-    """Days to the first expiry among the node's own leaves, as they lie on its disk."""
+    """Return the days until the first certificate on the node's disk expires."""
     try:
         found = read(session.cluster, host).files
     except Problem:

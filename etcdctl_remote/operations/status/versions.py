@@ -1,4 +1,4 @@
-"""What runs on each node, what is wanted, what is newest, and which advisories concern it."""
+"""The running, configured and newest etcd versions, and the advisories that affect the cluster."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ class NodeVersion:
 
     name: str
     runs: Version | None
-    """None: nothing runs or is installed, or nobody could see."""
+    """None: nothing runs or is installed, or the host is unreachable."""
     error: str = ""
     odd: str = ""
-    """What it runs where that is no release X.Y.Z: a release candidate, say."""
+    """The running version if it is not of the form X.Y.Z, such as a release candidate."""
 
 
 @dataclass(frozen=True)
@@ -35,10 +35,10 @@ class Versions:
     wanted: Version
     nodes: tuple[NodeVersion, ...]
     newest: tuple[Version, ...]
-    """Of each line, oldest line first."""
+    """The newest patch of each minor version, oldest first."""
     hits: tuple[Hit, ...]
     way: tuple[str, ...]
-    """What to do, a line each; empty if nothing is to be done, or who was not seen may run what nobody knows."""
+    """What to do, one line each. Empty if there is nothing to do, or if no version could be seen."""
 
     @property
     def running(self) -> dict[str, Version]:
@@ -47,7 +47,7 @@ class Versions:
 
 
 def looked_up(session: Session) -> Versions:
-    """Look at every node that can be reached; of the others nothing is claimed."""
+    """Look at every reachable node. Nothing is claimed about the others."""
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
     cluster = session.cluster
@@ -79,39 +79,41 @@ def looked_up(session: Session) -> Versions:
 
 
 def _ways(running: dict[str, Version], now: ClusterState, cluster: ClusterSpec) -> tuple[str, ...]:
-    """Say what to do; nothing where nobody runs that is seen, and others may."""
+    """Say what to do. Say nothing if no reachable node runs etcd but unreachable ones may."""
     if not running and len(now.hosts) < len(cluster.nodes):
         return ()
     return *under_way(now), *_way(running, cluster.version)
 
 
 def _way(running: dict[str, Version], wanted: Version) -> tuple[str, ...]:
-    """Say how to get to a release without known holes."""
+    """Say how to get to a version without known vulnerabilities."""
     lines = []
     found = sorted(set(running.values())) or [wanted]
     if found != [wanted]:
         known = " and ".join(map(str, found))
         way = together(found, wanted) if len(found) > 1 else _to(running, wanted)
-        lines.append(f"the inventory wants {wanted}, members run {known}: {way}")
+        lines.append(f"the inventory asks for {wanted}, but members run {known}: {way}")
     if found[-1].line not in versions.lines():
         return (
             *lines,
-            f"etcd {found[-1]} is of a line that is not known here: a newer version of this program may",
+            f"etcdctl-remote does not know the minor version of etcd {found[-1]}; a newer etcdctl-remote may",
         )
     low = next(version for version in found if version.line == found[-1].line)
     same = versions.newest(low.line)
     alive = low.line in versions.SAFE
     if alive and low < same:
-        lines.append(f"newest of its line: {_to(running, same)}")
+        lines.append(f"to get the newest patch: {_to(running, same)}")
     if not alive or low < Version.parse(versions.SAFE[low.line]):
-        lines.append(f"without known holes: {_to(running, same if alive else versions.newest('3.5'))}")
+        lines.append(
+            f"to fix known security holes: {_to(running, same if alive else versions.newest('3.5'))}"
+        )
     if clean := _clean(found[0], found[-1]):
-        lines.append(f"without any known advisory: {_to(running, clean)}")
+        lines.append(f"to fix all known advisories: {_to(running, clean)}")
     return tuple(dict.fromkeys(lines))
 
 
 def _clean(low: Version, high: Version) -> Version | None:
-    """Name the next release that no advisory concerns; None if that is what runs, or there is none."""
+    """Return the next version without advisories; None if it already runs, or if there is none."""
     if low == high and not advisories.affecting({"": low}):
         return None
     newest = (versions.newest(line) for line in versions.lines())
@@ -121,10 +123,10 @@ def _clean(low: Version, high: Version) -> Version | None:
 
 
 def _to(running: dict[str, Version], target: Version) -> str:
-    """Name the task, and by which releases it goes."""
+    """Name the command that leads to the target, and its intermediate versions."""
     command = f"`upgrade --to {target}`"
     if not running:
-        return f"nothing runs: put {target} into the inventory"
+        return f"set `version` to {target} in the inventory (no member runs)"
     if target < max(running.values()):
         same = target.line == max(running.values()).line
         return f"`downgrade --to {target if same else target.line}`"
@@ -133,4 +135,4 @@ def _to(running: dict[str, Version], target: Version) -> str:
     except Refused as refusal:
         return f"{command} would refuse: {refusal.message}"
     over = ", ".join(map(str, stops[:-1]))
-    return f"{command}, over {over}" if over else command
+    return f"{command}, which goes through {over}" if over else command
