@@ -1,8 +1,8 @@
-"""Get the etcd archive onto this computer, its checksum verified every time.
+"""Get the etcd archive onto this computer, and verify its checksum every time.
 
-The sum is the inventory's own, or `SHA256SUMS` beside the archive: over https, or lying beside
-a local file. A download that breaks leaves nothing behind; what lies in the cache is hashed
-again before each use, because a cached file may be damaged.
+The checksum comes from the inventory, or from the `SHA256SUMS` beside the archive (fetched over https, or
+beside a local file). A failed download leaves nothing behind. A cached archive is hashed again before
+each use, because it may be damaged.
 """
 
 from __future__ import annotations
@@ -30,23 +30,23 @@ CHUNK = 1 << 20
 TIMEOUT = 30.0
 """Seconds without a single byte before a download is given up."""
 NEWS = 2.0
-"""Seconds between two lines that say how far a download is."""
+"""Seconds between two progress lines of a download."""
 QUICK = 5.0
-"""Seconds to wait for the sums of an archive that we have."""
+"""Seconds to wait for the checksums of an archive that is already cached."""
 BY_HAND = (
-    "or fetch the archive and SHA256SUMS by hand into one folder, and name it in the inventory: "
+    "or download the archive and SHA256SUMS by hand into one folder, and add to the inventory "
     "`release: {archive: FOLDER/etcd-v{version}-linux-{arch}.tar.gz}`"
 )
 ABSENT = (404, 410)
-"""What a server answers where nothing lies: the release is not published there, and trying again does not help."""
+"""HTTP codes for a release that is not published there. Trying again does not help."""
 UNKNOWN = (401, 407)
-"""What a server or a proxy answers that wants to know who we are, or does not believe it."""
+"""HTTP codes of a server or proxy that needs a login, or rejects the one it got."""
 WHO = (
-    "a login goes into `release.url` (https://user:password@host/…, with %40 for an @ in it) or into ~/.netrc "
-    f"(machine HOST login USER password PASSWORD), that of a proxy into $https_proxy; {BY_HAND}"
+    "put the login in `release.url` (https://user:password@host/…; write an @ as %40) or in ~/.netrc "
+    f"(machine HOST login USER password PASSWORD), and a proxy's login in $https_proxy; {BY_HAND}"
 )
-PROXY = "expected http://user:password@host:port, with %40 for an @ in the password, %2F for a /, %23 for a #"
-WRONG_SUM = f"the mirror is damaged or the sum is another file's; check both, {BY_HAND}"
+PROXY = "use http://user:password@host:port; in the password, write @ as %40, / as %2F and # as %23"
+WRONG_SUM = f"the mirror's file is damaged, or the checksum belongs to another file: check both, {BY_HAND}"
 
 Say = Callable[[str], None]
 
@@ -62,7 +62,7 @@ class Archive:
 
 @dataclass(frozen=True)
 class _Source:
-    """One archive to download: from where, to where, with which sum."""
+    """One archive to download: its URL, its destination and its checksum."""
 
     url: str
     path: Path
@@ -73,7 +73,7 @@ class _Source:
 def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> Archive:
     """Return the verified archive of one release and architecture: local, cached or downloaded.
 
-    `say` is told what goes on, and every few seconds how far a download is.
+    `say` receives progress lines.
     """
     if release.archive:
         return _local(release, version, arch)
@@ -84,12 +84,12 @@ def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say:
         found = _hashed(path)
         if found.sha256 == expected:
             return found
-        say(f"{path} is not what it should be any more; fetching it again")
+        say(f"{path} has the wrong checksum; downloading it again")
     return _download(_Source(url, path, expected, release.login), say)
 
 
 def cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Archive | None:
-    """Return the verified archive if it is on this computer already; nobody else is asked."""
+    """Return the verified archive if it is on this computer already. Uses no network."""
     if release.archive:
         try:
             return _local(release, version, arch)
@@ -102,34 +102,34 @@ def cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Ar
 
 
 def look(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> str:
-    """Say where `acquire` would get the archive, or raise what it would; nothing big is fetched.
+    """Say where `acquire` would get the archive, or raise the error it would raise.
 
-    Of a mirror only the sums are read, and the archive's answer is closed at its first byte.
+    Only the checksums are downloaded; the request for the archive is closed at once.
     """
     if release.archive:
-        return f"{_local(release, version, arch).path} is there, with the right sum"
+        return f"{_local(release, version, arch).path} exists and has the right checksum"
     path = _place(release, version, arch, cache)
     expected = names.pinned(release, version, arch) or _told_sum(release, version, path, say)
     if path.exists() and _hashed(path).sha256 == expected:
-        return f"{path} is there, with the right sum"
+        return f"{path} exists and has the right checksum"
     url = names.archive_url(release, version, arch)
     try:
         _open(url, release.login).close()
     except (OSError, http.client.HTTPException) as error:
         raise _unreachable(url, error) from error
-    return f"{url} can be fetched"
+    return f"{url} can be downloaded"
 
 
 def _place(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Path:
-    """Say where an archive is kept, and make the folder: each mirror has one of its own."""
+    """Return an archive's path in the cache, and create its folder. Each mirror has its own."""
     origin = hashlib.sha256(release.url.encode()).hexdigest()[:8]
     path = cache / origin / f"v{version}" / names.archive_name(version, arch)
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise Failed(
-            f"{path.parent}: the folder for releases cannot be made: {error.strerror}",
-            "make it yours, or name another by XDG_CACHE_HOME",
+            f"{path.parent}: cannot create the folder for release archives: {error.strerror}",
+            "make it writable for your user, or set XDG_CACHE_HOME to another folder",
         ) from error
     return path
 
@@ -137,19 +137,19 @@ def _place(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Pa
 def _local(release: ReleaseSpec, version: Version, arch: str) -> Archive:
     path = Path(names.local_archive(release.archive or "", version, arch))
     if not path.is_file():
-        hint = "put the archive there, or mend `release.archive` ({version} and {arch} are filled in)"
+        hint = "put the archive there, or fix `release.archive` ({version} and {arch} are filled in)"
         raise UsageError(f"{path}: there is no such archive (etcd {version}, {arch})", hint)
     expected, told = names.pinned(release, version, arch), "release.sha256"
     if expected is None:
         expected, told = _cached_sum(path), str(path.with_name(names.SUMS))
     if expected is None:
         hint = (
-            f"put the release's {names.SUMS} beside it, or its sum under `release.sha256: {{{path.name}: …}}`"
+            f"put the release's {names.SUMS} beside the archive, or set `release.sha256: {{{path.name}: …}}`"
         )
         raise UsageError(f"{path}: no checksum to verify it with", hint)
     found = _hashed(path)
     if found.sha256 != expected:
-        hint = "the file is damaged or cut short, or the sum belongs to another one: fetch it again"
+        hint = "the file is damaged or incomplete, or the checksum belongs to another file: download it again"
         raise Failed(f"{path}: wrong checksum\n{_compare(expected, told, found)}", hint)
     return found
 
@@ -168,9 +168,9 @@ def _cached_sum(path: Path) -> str | None:
 
 
 def _told_sum(release: ReleaseSpec, version: Version, path: Path, say: Say) -> str:
-    """Ask the mirror each time: who changes an archive here can change the sums beside it.
+    """Get the checksum from the mirror each time: an attacker who changes a cached archive can change its sums too.
 
-    Without a network an archive that was fetched before is good enough, and that is said.
+    Without a network, use the cached checksum and say so.
     """
     kept = _cached_sum(path) if path.exists() else None
     try:
@@ -178,7 +178,7 @@ def _told_sum(release: ReleaseSpec, version: Version, path: Path, say: Say) -> s
     except Problem as problem:
         if kept is None or not isinstance(problem.__cause__, OSError):
             raise
-        say(f"{problem.message}; the sums kept from the last time decide")
+        say(f"{problem.message}; using the checksums from the last download")
         return kept
 
 
@@ -186,7 +186,7 @@ def _fetched_sum(release: ReleaseSpec, version: Version, path: Path, timeout: fl
     """Fetch SHA256SUMS over https and keep it beside the archive."""
     url = names.sums_url(release, version)
     if not url.startswith("https://"):
-        hint = f"use https, or pin the sum: `release.sha256: {{{path.name}: …}}`"
+        hint = f"use https, or set the checksum in the inventory: `release.sha256: {{{path.name}: …}}`"
         raise UsageError(f"{url}: a checksum over plain http can be forged", hint)
     try:
         with _open(url, release.login, timeout) as answer:
@@ -194,20 +194,23 @@ def _fetched_sum(release: ReleaseSpec, version: Version, path: Path, timeout: fl
     except (OSError, http.client.HTTPException) as error:
         raise _unreachable(url, error) from error
     if not last.startswith("https://"):
-        raise Failed(f"{url}: sent us on to {last}, which can be forged", "use a mirror that stays on https")
+        raise Failed(
+            f"{url}: redirects to {last}, where the checksum can be forged",
+            "use a mirror that stays on https",
+        )
     found = names.parse_sums(text).get(path.name)
     if found is None:
         raise UsageError(
-            f"{url}: has no sum for {path.name}; nothing was changed",
-            f"is this release made for that machine? {BY_HAND}",
+            f"{url}: has no checksum for {path.name}; nothing was changed",
+            f"check that this version exists for that architecture, {BY_HAND}",
         )
     _replace(path.with_name(names.SUMS), text.encode())
     return found
 
 
 def _download(source: _Source, say: Say) -> Archive:
-    """Fetch into a temporary file, and rename it once the sum is right: two runs at once do not meet."""
-    say(f"fetching {source.url}")
+    """Download to a temporary file and rename it once the checksum is right, so parallel runs do not collide."""
+    say(f"downloading {source.url}")
     with tempfile.TemporaryDirectory(prefix=".fetching-", dir=source.path.parent) as folder:
         part = Path(folder) / source.path.name
         try:
@@ -217,14 +220,14 @@ def _download(source: _Source, say: Say) -> Archive:
             raise _unreachable(source.url, error) from error
         found = _hashed(part)
         if found.sha256 != source.sha256:
-            told = "the inventory's or SHA256SUMS'"
+            told = "from the inventory or SHA256SUMS"
             raise Failed(f"{source.url}: wrong checksum\n{_compare(source.sha256, told, found)}", WRONG_SUM)
         part.replace(source.path)
     return Archive(source.path, found.sha256, found.size)
 
 
 def _copy(source: _Source, file: IO[bytes], say: Say) -> None:
-    """Write the mirror's answer into a file, and say every few seconds how far it is."""
+    """Write the download to a file, and report progress every few seconds."""
     with _open(source.url, source.login) as answer:
         length, told = answer.length, time.monotonic()
         while piece := answer.read1(CHUNK):
@@ -240,31 +243,31 @@ def _open(url: str, login: Login | None, timeout: float = TIMEOUT) -> http.clien
     """Ask for a file; only http and https ever get here."""
     try:
         return mirror.ask(url, login, timeout)
-    except ValueError:  # of a proxy's address; what it says has the password in it
+    except ValueError:  # a bad proxy address; the error's text contains the password
         raise http.client.InvalidURL("the proxy's address") from None
 
 
 def _unreachable(url: str, error: Exception) -> Problem:
-    """Say why nothing came: what is not there was asked for wrongly, all else is a failure that may pass."""
+    """Describe a failed download. A missing file or login is a usage error; anything else may be temporary."""
     if isinstance(error, urllib.error.HTTPError):
         seen = f"{url}: the server answered {error.code} {error.reason}"
-        hint = f"is that release published there? Check `version` and `release.url`, {BY_HAND}"
+        hint = f"check that this version is published there (see `version` and `release.url`), {BY_HAND}"
         if error.code in ABSENT:
             return UsageError(f"{seen}; nothing was changed", hint)
         if error.code in UNKNOWN:
             return UsageError(f"{seen}; nothing was changed", WHO)
-        return Failed(seen, f"run again; {hint}")
+        return Failed(seen, f"run the task again; if it still fails, {hint}")
     if isinstance(error, http.client.IncompleteRead):
         seen = f"the archive ended {error.expected} bytes early"
     else:
         cause = getattr(error, "reason", None) or error
         seen = str(cause) or type(error).__name__
         odd = isinstance(error, http.client.InvalidURL) or "unknown url type" in seen
-        if odd:  # it quotes it, and `url` has been checked
-            return UsageError(f"{url}: the address in $https_proxy or $http_proxy cannot be read", PROXY)
+        if odd:  # `url` was checked, so the proxy is at fault; the error's text would quote its address
+            return UsageError(f"{url}: the address in $https_proxy or $http_proxy is not valid", PROXY)
         if "failed: 407" in seen:
             return UsageError(f"{url}: {seen}; nothing was changed", WHO)
-    return Failed(f"{url}{mirror.proxy_note(url)}: {seen}", f"run again, {BY_HAND}")
+    return Failed(f"{url}{mirror.proxy_note(url)}: {seen}", f"run the task again, {BY_HAND}")
 
 
 def _hashed(path: Path) -> Archive:

@@ -1,8 +1,8 @@
 """Every way the program can fail, as one small tree.
 
 An error says which host, what was tried, what was seen (the message) and what to do
-(the hint). `hosts` carries one line for each host, so that the second failure is never lost;
-an error about one host alone has it in `host`, and its message says the rest.
+(the hint). `hosts` has one line for each host, so that a second failure is never lost.
+An error about a single host names it in `host`.
 """
 
 from __future__ import annotations
@@ -34,11 +34,11 @@ class Problem(Exception):
         self.hosts: dict[str, str] = dict(hosts or {})
         self.host = ""
         self.rerun = rerun
-        """Whether the hint says that the task goes on when it is run again."""
+        """Whether the hint already says to run the task again."""
 
     @property
     def by_host(self) -> dict[str, str]:
-        """What was seen on each host, also where the message is that of one."""
+        """What was seen on each host, also for an error about a single host."""
         return self.hosts or ({self.host: bare(self.host, self)} if self.host else {})
 
     @property
@@ -97,7 +97,7 @@ class Locked(Refused):
 
 
 class Overdue(Refused):
-    """A command came to its host when what had allowed it was old."""
+    """A command reached its host after its safety check had expired."""
 
     code = "overdue"
 
@@ -132,7 +132,7 @@ class SudoFailed(LoginFailed):
 
 
 class ConnectionLost(Unreachable):
-    """The link broke, or the peer went silent, in the middle of a command."""
+    """The connection broke, or the host stopped responding, during a command."""
 
     code = "connection-lost"
 
@@ -155,7 +155,7 @@ class TimedOut(Failed):
 
 
 def refuse_mistakes(found: Iterable[UsageError]) -> None:
-    """Refuse with every mistake at once; nothing if there is none."""
+    """Raise one error with all the mistakes; do nothing if there are none."""
     wrong = list(found)
     if len(wrong) == 1:
         raise wrong[0]
@@ -166,7 +166,7 @@ def refuse_mistakes(found: Iterable[UsageError]) -> None:
 
 @contextmanager
 def collecting(wrong: list[UsageError]) -> Iterator[None]:
-    """Keep a mistake in `wrong` and go on, so that `refuse_mistakes` tells all at once."""
+    """Add a mistake to `wrong` and continue, so that `refuse_mistakes` reports all at once."""
     try:
         yield
     except UsageError as mistake:
@@ -174,9 +174,9 @@ def collecting(wrong: list[UsageError]) -> Iterator[None]:
 
 
 def gather(failures: Mapping[str, Exception], doing: str) -> Problem:
-    """Fold the failures of several hosts into one error of the gravest kind; nothing is lost.
+    """Combine the failures of several hosts into one error of the most serious kind; nothing is lost.
 
-    Unreachable beats refused beats failed beats wrong usage: an operator mends the link first.
+    The order is unreachable, refused, failed, wrong usage: an operator fixes the connection first.
     """
     problems = {host: _as_problem(host, error, doing) for host, error in failures.items()}
     if len(problems) == 1:
@@ -198,20 +198,20 @@ def answered(answers: Mapping[str, _T | Exception], doing: str) -> tuple[dict[st
 
 
 def on(host: str, problem: Problem) -> Problem:
-    """The same problem, which then tells whose it is."""
+    """Record the host in the problem, and return the problem."""
     problem.host = host
     return problem
 
 
 def unchanged(problem: _P) -> _P:
-    """The same problem, which then also says that nothing was changed."""
+    """Add "nothing was changed" to the problem's message, and return the problem."""
     problem.message = f"{problem.what}; nothing was changed"
     return problem
 
 
 @contextmanager
 def at(host: str) -> Iterator[None]:
-    """Have whatever goes wrong inside tell that it is this host's."""
+    """Record this host in any problem raised inside."""
     try:
         yield
     except Problem as problem:
@@ -222,16 +222,16 @@ def at(host: str) -> Iterator[None]:
 def none_reached(problems: Mapping[str, Problem]) -> Unreachable:
     """Say of every host why it cannot be reached, and what to do."""
     seen = {host: _told(host, problem) for host, problem in problems.items()}
-    return Unreachable("no node can be reached", _hints(problems), seen)
+    return Unreachable("all hosts are unreachable", _hints(problems), seen)
 
 
 def bare(host: str, problem: Problem) -> str:
-    """Return the message for a place that names the host itself."""
+    """Return the message without the host's name, for callers that show the name themselves."""
     return problem.message.removeprefix(f"{host}: ")
 
 
 def in_full(host: str, error: BaseException) -> str:
-    """Render any error with its details, for a place that names the host itself."""
+    """Render any error with its details, but without the host's name."""
     return "\n".join((bare(host, error), *error.details)) if isinstance(error, Problem) else str(error)
 
 
@@ -240,7 +240,7 @@ _COMMAND = re.compile("`(?:mkdir|ssh)[^`]*`")
 
 
 def _hints(problems: Mapping[str, Problem]) -> str:
-    """Join what to do, each thing once; where only the commands to try differ, those of the first host."""
+    """Join the hints without repeats. If hints differ only in their commands, show the first host's."""
     hosts: dict[str, list[str]] = {}
     for host, problem in problems.items():
         if problem.hint:
@@ -248,13 +248,13 @@ def _hints(problems: Mapping[str, Problem]) -> str:
     said = []
     for first, *others in hosts.values():
         differ = any(problems[host].hint != problems[first].hint for host in others)
-        likewise = f" (for {first}; likewise {', '.join(others)})" if differ else ""
+        likewise = f" (for {first}; do the same for {', '.join(others)})" if differ else ""
         said.append(problems[first].hint + likewise)
     return "; ".join(said)
 
 
 def _as_problem(host: str, error: Exception, doing: str) -> Problem:
-    """Name the host of an error that does not know it."""
+    """Turn any other exception into a problem that names the host."""
     if isinstance(error, Problem):
         return error
     problem = Failed(f"{host}: {doing}: {type(error).__name__}: {error}")
@@ -263,6 +263,6 @@ def _as_problem(host: str, error: Exception, doing: str) -> Problem:
 
 
 def _told(host: str, problem: Problem) -> str:
-    """One host's line: its message without its name, and what the message itself gathered."""
+    """Return one host's line: its message without its name, then the problem's own lines for hosts."""
     lines = (bare(host, problem), *(f"{k}: {v}" for k, v in problem.hosts.items()))
     return "; ".join(lines)

@@ -14,16 +14,16 @@ MANUAL = Path(__file__).resolve().parent / "manual"
 
 
 def page(name: str) -> str:
-    """Name a page of the documentation so that its reader finds it."""
+    """Return the path at which the user finds a page of the manual."""
     return str(MANUAL / name) if MANUAL.is_dir() else name
 
 
 def adding(extra: str) -> str:
-    """Spell the command that adds what an extra needs to this very environment."""
+    """Return the command that installs an extra's packages into the running environment."""
     try:
         stated = requires("etcdctl-remote") or []
     except PackageNotFoundError:  # run from its sources
-        return f"in the checkout of etcdctl-remote: pip install '.[{extra}]'"
+        return f"in the checkout of etcdctl-remote, run: pip install '.[{extra}]'"
     ours = re.compile(rf"""([^;]+);.*\bextra == ["']{extra}["']""")
     wanted = [found[1].strip() for found in map(ours.match, stated) if found]
     tool = (sys.executable, "-m", "pip", "install") if find_spec("pip") else _UV

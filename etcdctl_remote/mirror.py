@@ -1,4 +1,4 @@
-"""Ask a mirror for a file, with the login that the inventory or `~/.netrc` has for it, and no other host."""
+"""Request a file from a mirror. A login from the inventory or `~/.netrc` is sent only to its own host."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from .secret import Login, Secret
 
 
 def ask(url: str, login: Login | None, timeout: float) -> http.client.HTTPResponse:
-    """Open an address of http or https; HTTPError if the answer is no file."""
+    """Open an http or https URL. Raise HTTPError if the answer is not a file."""
     request = urllib.request.Request(url, headers={"User-Agent": "etcdctl-remote"})  # noqa: S310 (see `words.release_url`)
     opener = urllib.request.build_opener(_Introduced(url, login))
     answer: http.client.HTTPResponse = opener.open(request, timeout=timeout)
@@ -23,26 +23,26 @@ def ask(url: str, login: Login | None, timeout: float) -> http.client.HTTPRespon
 
 
 def proxy_note(url: str) -> str:
-    """Name the proxy that is asked for an address, without the login for it; nothing if there is none."""
+    """Name the proxy used for a URL, without its login; "" if there is none."""
     parts = urlsplit(url)
     proxy = urllib.request.getproxies().get(parts.scheme)
     if not proxy or urllib.request.proxy_bypass(parts.netloc):
         return ""
     place = proxy.rpartition("@")[2].rpartition("//")[2].strip("/")
-    return f" (by way of the proxy {place}: ${parts.scheme}_proxy)"
+    return f" (through the proxy {place} from ${parts.scheme}_proxy)"
 
 
 class _Introduced(urllib.request.BaseHandler):
-    """Says who we are: at once to the mirror itself, and by `~/.netrc` to whoever asks for it.
+    """Adds logins: the inventory's to every request to the mirror, and that of `~/.netrc` when a host asks.
 
-    Invoked for every request, also for those to where the mirror sends us on: a login is for one host.
+    It runs for every request, also after a redirect, because each login is for one host only.
     """
 
     def __init__(self, url: str, login: Login | None) -> None:
         self._mirror, self._login = _origin(url), login
 
     def http_request(self, request: urllib.request.Request) -> urllib.request.Request:
-        """Add the inventory's login; what was meant for a proxy goes no further than to it."""
+        """Add the inventory's login, and keep a proxy's login from being passed on."""
         request.remove_header("Proxy-authorization")
         if self._login and _origin(request.full_url) == self._mirror:
             _introduce(request, self._login)
@@ -51,7 +51,7 @@ class _Introduced(urllib.request.BaseHandler):
     https_request = http_request
 
     def http_error_401(self, request: urllib.request.Request, answer: IO[bytes], *_: Any) -> Any:
-        """Ask once more with the login of `~/.netrc`, if that has one for the host."""
+        """Try again with the login from `~/.netrc`, if it has one for the host."""
         host = urlsplit(request.full_url).hostname
         login = None if request.has_header("Authorization") else netrc_login(host or "")
         if login is None:
@@ -61,15 +61,15 @@ class _Introduced(urllib.request.BaseHandler):
         return self.parent.open(request, timeout=request.timeout)
 
     def http_error_404(self, request: urllib.request.Request, answer: IO[bytes], *_: Any) -> Any:
-        """Do the same where a mirror hides what is there from whom it does not know."""
-        with suppress(UsageError):  # it may as well not be there: that is what is told then
+        """Do the same for a mirror that hides its files from anonymous clients."""
+        with suppress(UsageError):  # the file may really be missing, so report that instead
             return self.http_error_401(request, answer)
 
     http_error_403 = http_error_404
 
 
 def netrc_login(host: str) -> Login | None:
-    """Return what `~/.netrc` has for this very host; its messages are not repeated: a password may be in them."""
+    """Return the `~/.netrc` login for exactly this host. Parser messages are dropped: they may hold a password."""
     try:
         found = netrc.netrc().hosts.get(host)
     except FileNotFoundError:
@@ -78,7 +78,7 @@ def netrc_login(host: str) -> Login | None:
         line = f", line {error.lineno}" if isinstance(error, netrc.NetrcParseError) and error.lineno else ""
         raise UsageError(
             f"{host} asks for a login, and ~/.netrc{line} cannot be read",
-            "mend it; it has to be yours, mode 0600",
+            "fix the file; it must belong to you and have mode 0600",
         ) from None
     return Login(found[0], Secret((found[2] or "").encode())) if found else None
 

@@ -1,4 +1,4 @@
-"""What must never be shown: bytes that hide themselves, and logins that stand in addresses."""
+"""What must never be shown: secret bytes, and logins inside URLs."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ class Login:
 
 
 HIDDEN = "…"
-"""Stands where a secret was."""
+"""Replaces a secret."""
 
 _LOGIN = re.compile(
-    r"(?:://|(?<=http):/|(?<=https):/)(?!/|user:password@)(?:"  # taken for a path it has one slash; so we explain it
+    r"(?:://|(?<=http):/|(?<=https):/)(?!/|user:password@)(?:"  # one slash if it was read as a path; our example stays
     r"[^\s/?#@\[\],:]*:(?!\d{1,5}(?:[\s/?#,;'\"`)]|$))[^\s]{0,300}"  # user:password, also one that is not escaped
     r"|(?P<user>[^\s/?#@,'\"`]+)"
     r")@"
@@ -39,10 +39,10 @@ _LOGIN = re.compile(
 _SIGNED = re.compile(
     r"(?i)(?<=[?&])([a-z0-9_-]*(?:sig|signature|token|secret|password|credential)=)[^\s&'\"`]+"
 )
-"""What signs an address: of a cloud's store, say."""
+"""The signature in a URL, for example of cloud storage."""
 _QUOTED = re.compile(r"(['\"][^'\"@:]*(?:://[^'\"@:]*)?):(?!//)[^'\"]*@")
 _OPEN = ("sftp", "ssh", "scp")
-"""Addresses whose user alone is no secret; elsewhere a token may stand in its place."""
+"""Schemes whose user name is not a secret. In other URLs the user may be a token."""
 
 
 def redacted(text: str) -> str:
@@ -58,7 +58,7 @@ def redacted(text: str) -> str:
 
 
 def redacted_quotes(text: str) -> str:
-    """Do the same to what a message quotes, also where it is no whole address: `'user:password@host'`."""
+    """Also redact quoted parts of a message that are not whole URLs: `'user:password@host'`."""
     return _QUOTED.sub(rf"\1:{HIDDEN}@", redacted(text))
 
 
@@ -72,7 +72,7 @@ def redacted_all(value: object) -> object:
 
 
 def split_login(address: str) -> tuple[str, Login | None]:
-    """Part an address of the web into what may be shown, and the login in it."""
+    """Split a URL into the part that may be shown and its login."""
     scheme, slashes, rest = address.partition("://")
     host = re.split("[/?#]", rest, maxsplit=1)[0]
     given, at, _ = host.rpartition("@")

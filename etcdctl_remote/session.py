@@ -31,16 +31,16 @@ def session(
 ) -> Iterator[Session]:
     """Connect to all hosts of an inventory, in one of three modes.
 
-    `read`: the connections refuse every command that could change a host. `command`: they do
-    not, and the journal is kept. `change`: moreover the lock is taken on every host.
+    `read`: the connections refuse every command that could change a host. `command`: they allow
+    such commands, and the journal is written. `change`: in addition, the lock is taken on every host.
 
-    Hosts that are somebody else's are refused in each of them: see `connect.ownership_checks`.
+    Every mode refuses hosts of another cluster or installation: see `connect.ownership_checks`.
 
-    `partial` goes on when some hosts are unreachable, are somebody else's, lack the interface they are named by, or
-    cannot be locked, and names them in the session; otherwise one of them ends the task. To
-    change something, a majority has to be locked.
+    With `partial`, the task continues without hosts that are unreachable, are not this cluster's, lack their
+    `interface`, or cannot be locked; the session names them. Without it, one such host ends the task. A change
+    always needs the lock on a majority.
 
-    Who is `regaining` the certificates knows the hosts by the cluster's name alone: what is here may be another's.
+    With `regaining`, hosts are recognised by the cluster's name alone: the local certificates may be another cluster's.
     """
     from .observed.answers import MemberConnections
     from .operations.connect import unreachable_hosts
@@ -69,7 +69,7 @@ def _connected(
     """Connect to the hosts that can be reached; the session names the others."""
     from .remote.fleet import Fleet
 
-    # Before any connection is opened: one could get the number of a passphrase's file descriptor.
+    # Before any connection is opened: a connection could reuse the number of a passphrase's file descriptor.
     keys = Keyring(cluster.pki.ca_key, ui.password)
     fleet, unreachable = Fleet.connect(
         cluster, read_only=mode == "read", require_all=False, password=ui.password, tell=ui.tell
@@ -79,17 +79,17 @@ def _connected(
 
 
 def _refuse_edited(path: Path, cluster: ClusterSpec) -> None:
-    """Refuse to act by an inventory that another run, or a person, changed while we waited for lock or answer."""
+    """Refuse if the inventory was edited while this run waited for the lock or for an answer."""
     if reader.load(path) != cluster:
         raise Refused(
-            f"{path} was changed while this run waited; nothing was changed",
-            "look at it, and run the task again",
+            f"{path} was edited while this run waited; nothing was changed",
+            "check the file, then run the task again",
         )
 
 
 @contextmanager
 def _locked(session: Session, task: str, *, partial: bool) -> Iterator[Session]:
-    """Take the lock on every host; with `partial`, leave out whom it cannot be taken on."""
+    """Take the lock on every host. With `partial`, leave out hosts that cannot be locked."""
     from .remote.lock import hold, hold_most
 
     fleet, tell = session.fleet, session.ui.tell
@@ -124,7 +124,7 @@ def _run(
 
 
 def _addressed(session: Session, *, partial: bool) -> Session:
-    """Fill in the addresses that only the hosts know; with `partial`, leave out a host that cannot say its own."""
+    """Fill in the addresses that only the hosts know. With `partial`, leave out hosts that report none."""
     from .operations.connect import interface_addresses
 
     addresses, problems = interface_addresses.read(session.cluster, session.fleet)
@@ -151,14 +151,14 @@ def offline(
 def recorded(
     path: Path, task: str, arguments: Mapping[str, object], ui: UserInterface
 ) -> Iterator[tuple[ClusterSpec, Journal]]:
-    """Work with what an inventory says, and write into its journal; no host is asked."""
+    """Load an inventory and open its journal. Contacts no host."""
     cluster = reader.load(path)
     with _run(cluster, task, arguments, ui) as journal:
         yield cluster, journal
 
 
 def addressed(cluster: ClusterSpec, path: Path, ui: UserInterface) -> ClusterSpec:
-    """Fill in the addresses that only the hosts know; where all are known, none is asked."""
+    """Fill in the addresses that only the hosts know. Contacts no host if all are known."""
     if all(node.address for node in cluster.nodes):
         return cluster
     with session(path, "read addresses", ui=ui) as opened:

@@ -1,4 +1,4 @@
-"""What becomes of a run whose standard output takes nothing more: its reader has gone, or its disk is full."""
+"""Handle a standard output that cannot be written to: its reader has exited, or its disk is full."""
 
 from __future__ import annotations
 
@@ -10,22 +10,22 @@ from types import TracebackType
 from typing import TextIO
 
 READER_GONE = 141
-"""The exit code of a program that SIGPIPE ends: `status | head -1` is no failure to speak of."""
+"""The exit code after SIGPIPE. `status | head -1` needs no error message."""
 
 
 def describe(error: OSError) -> str:
     """Say why nothing more can be written."""
-    return f"standard output cannot be written to: {error.strerror or error}"
+    return f"cannot write to standard output: {error.strerror or error}"
 
 
 def abandon(stream: TextIO) -> None:
-    """Have what is still buffered go nowhere: Python would complain of it when it ends."""
+    """Discard what is still buffered, or Python would complain about it at exit."""
     with suppress(OSError, ValueError):
         os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
 
 
 def ensure_streams() -> None:
-    """Give a run that was started without standard input, output or error (`>&-`) one that goes nowhere."""
+    """Replace a closed standard input, output or error (`>&-`) with /dev/null."""
     if sys.stdin is None:
         sys.stdin = open(os.devnull, encoding="utf-8")  # noqa: SIM115, PTH123 (to the end)
     for name in ("stdout", "stderr"):
@@ -35,7 +35,7 @@ def ensure_streams() -> None:
 
 @contextmanager
 def handle_write_errors() -> Iterator[None]:
-    """End in one line, or in none, whatever was being written: Invoke's own help and lists, too."""
+    """Exit with at most one line on a write error. This also covers Invoke's own help and lists."""
     ensure_streams()
     try:
         try:
@@ -50,7 +50,7 @@ def handle_write_errors() -> Iterator[None]:
 
 
 def note(line: str) -> None:
-    """Write a line to standard error; that nobody can read it changes no exit code."""
+    """Write a line to standard error. A write error is ignored, so it changes no exit code."""
     with suppress(OSError):
         print(line, file=sys.stderr)
 
@@ -80,7 +80,7 @@ def hook(kind: type[BaseException], error: BaseException, trace: TracebackType |
 
 
 def _ours(error: OSError) -> bool:
-    """Tell what a stream says from what a file says, which has a name."""
+    """Whether the error is from a stream. Errors from files carry a file name."""
     return error.filename is None
 
 

@@ -16,7 +16,7 @@ _UNKNOWN = re.compile(r"No idea what '([^']+)' is")
 
 
 def explained(error: ParseError, program: str = "etcdctl-remote") -> str:
-    """Return Invoke's message with what helps: the word that is near, and where the flags are listed."""
+    """Return Invoke's message, with the closest valid word and where to find the flags."""
     said = _FLAG.sub(lambda found: f"--{found[1].strip('_').replace('_', '-')}", Exception.__str__(error))
     task = (error.context.name if error.context else None) or ""
     lines = [said]

@@ -1,7 +1,7 @@
-"""What a host, a member or a store says is data: checked here where it enters, by type, pattern and size.
+"""Check data from a host, a member or a backup location where it enters: by type, pattern and size.
 
-`ValueError` and `TypeError` say that a value is none of what was asked for; whoever reads the answer makes
-"unknown" of that, or an error that names the host. What is only shown to a person is cut and cleaned instead.
+A bad value raises `ValueError` or `TypeError`. The caller turns that into "unknown", or into an error that
+names the host. Text that is only shown to a person is shortened and cleaned instead.
 """
 
 from __future__ import annotations
@@ -10,35 +10,35 @@ import ipaddress
 import re
 
 LARGEST = (1 << 64) - 1
-"""The largest number of etcd's: ids, entries of its log."""
+"""etcd's largest unsigned number: ids, log indexes."""
 SIGNED = (1 << 63) - 1
-"""The largest that etcd counts with a sign: revisions, keys, sizes."""
+"""etcd's largest signed number: revisions, key counts, sizes."""
 LINE = 2000
 """Characters of one line of text that is kept for a person."""
 
 MEMBER = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._:@+-]{0,254}")
-"""A member's name as it may stand in a unit or a command; etcd itself takes any text."""
+"""A member's name that is safe in a unit or a command. etcd itself accepts any text."""
 URL = re.compile(
     r"(?:https?|unixs?)://(?:[A-Za-z0-9._-]{1,253}|\[(?P<six>[0-9A-Fa-f:.]{2,45})\])(?::(?P<port>[0-9]{1,5}))?"
 )
 """An address of a member: no path, no user, nothing to be escaped."""
 RELEASE = re.compile(r"[0-9]{1,4}\.[0-9]{1,4}\.[0-9]{1,4}(?:[-+][A-Za-z0-9.+-]{1,64})?")
 HEX = re.compile(r"[0-9a-f]{1,16}")
-"""An id of etcd's, as we write it down."""
+"""An etcd id in hex."""
 SHA256 = re.compile(r"[0-9a-f]{64}")
 MOMENT = re.compile(r"[0-9]{1,10}(?:\.[0-9]{1,9})?")
-"""Seconds since 1970, up to the year 2286: what comes after that a date may not hold."""
+"""Seconds since 1970, up to the year 2286. Larger values may not fit a date."""
 CONTROL = re.compile("[\x00-\x1f\x7f]")
-"""What ends a line for systemd, a shell or a terminal, or does more."""
+"""Characters that end a line, or do worse, in systemd, a shell or a terminal."""
 
 _UNSEEN = re.compile("[\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2060-\u206f\ud800-\udfff\ufeff]+")
-"""Control characters, line separators, and what is not seen or turns the writing direction."""
+"""Control characters, line separators, invisible characters, and those that change the writing direction."""
 
 
 def number(value: object, most: int = LARGEST) -> int:
     """Return a whole number from 0 to `most`; TypeError or ValueError on anything else."""
     if type(value) is not int:
-        raise TypeError(f"{line(repr(value), 80)} is no whole number")
+        raise TypeError(f"{line(repr(value), 80)} is not a whole number")
     if not 0 <= value <= most:
         raise ValueError(f"{line(value, 40)} is not between 0 and {most}")
     return value
@@ -47,24 +47,24 @@ def number(value: object, most: int = LARGEST) -> int:
 def digits(text: str, most: int = LARGEST) -> int:
     """Read a number that is written as plain digits; ValueError on anything else."""
     if not re.fullmatch(r"[0-9]{1,20}", text):
-        raise ValueError(f"{line(repr(text), 80)} is no whole number")
+        raise ValueError(f"{line(repr(text), 80)} is not a whole number")
     return number(int(text), most)
 
 
 def matching(pattern: re.Pattern[str], value: object) -> str:
-    """Return a text of which all fits the pattern; empty for any other value."""
+    """Return the value if it is a text that fully matches the pattern, else ""."""
     return value if isinstance(value, str) and pattern.fullmatch(value) else ""
 
 
 def member(name: object, id: int) -> str:
-    """Return a member's name; one with characters that no name of ours has is called by its id. Empty stays empty."""
+    """Return a member's name, or its hex id if the name has unsafe characters. Empty stays empty."""
     if name in ("", None):
         return ""
     return matching(MEMBER, name) or f"{id:x}"
 
 
 def url(value: object) -> str:
-    """Return an address of a member; empty for anything that is none."""
+    """Return the value if it is a valid member URL, else ""."""
     found = URL.fullmatch(value) if isinstance(value, str) else None
     if found is None:
         return ""
@@ -77,7 +77,7 @@ def url(value: object) -> str:
 
 
 def seconds(text: str) -> float | None:
-    """Read a time since 1970; None for anything that is none."""
+    """Parse seconds since 1970; None if the text is not valid."""
     return float(text) if MOMENT.fullmatch(text) else None
 
 
@@ -88,6 +88,6 @@ def line(value: object, most: int = LINE) -> str:
 
 
 def clean(value: object, most: int = LINE) -> str:
-    """Return a text as it is, blanks at its ends too; one that a terminal cannot show in one line as `line` does."""
+    """Return a short, printable text unchanged, outer spaces included. Pass anything else through `line`."""
     plain = isinstance(value, str) and value.isprintable() and len(value) <= most
     return str(value) if plain else line(value, most)

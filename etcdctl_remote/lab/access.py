@@ -14,7 +14,7 @@ from .hosts import execute, write
 from .model import Lab, Node, each
 
 GIVEN = "/root/.password"
-"""Where a node reads a password: no other user of this computer sees it there, as he would in a command line."""
+"""The file from which a node reads a password. On a command line, other users of this computer could see it."""
 
 
 def make_key(folder: Path) -> None:
@@ -26,7 +26,8 @@ def make_key(folder: Path) -> None:
     found = folder.lstat()
     if not stat.S_ISDIR(found.st_mode) or found.st_uid != os.geteuid():
         raise Refused(
-            f"{folder} is for a lab's keys, and somebody else's", "remove it, or take another folder"
+            f"cannot store the lab's keys in {folder}: it is not a folder that you own",
+            "remove it, or run the task in another folder",
         )
     folder.chmod(0o700)
     key = Ed25519PrivateKey.generate()

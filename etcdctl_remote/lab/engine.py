@@ -1,4 +1,4 @@
-"""The container engine: the one that answers, else Debian's `docker.io`, installed and started."""
+"""The container engine: use a running one, or else install and start Debian's `docker.io`."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def connect(say: Say = quiet) -> DockerClient:
         start(say)
         client = answering()
     if client is None:
-        raise Failed("the container engine stopped answering", f"its log: {LOG}")
+        raise Failed("the container engine stopped responding", f"see its log: {LOG}")
     return client
 
 
@@ -53,9 +53,9 @@ def _client() -> DockerClient:
 def start(say: Say = quiet) -> None:
     """Start the engine and wait until it answers: by systemd where that runs, else by ourselves."""
     if os.environ.get("DOCKER_HOST"):
-        raise Failed(f"no container engine answers at DOCKER_HOST={os.environ['DOCKER_HOST']}")
+        raise Failed(f"no container engine responds at DOCKER_HOST={os.environ['DOCKER_HOST']}")
     if os.geteuid() != 0:
-        raise Failed("no container engine answers", "start docker, or run this as root")
+        raise Failed("no container engine responds", "start docker, or run this as root")
     daemon = need("dockerd", "docker.io", "iptables", say=say)
     need("iptables", "iptables", say=say)
     _iptables_work()
@@ -72,8 +72,10 @@ def _iptables_work() -> None:
     try:
         sh(["iptables", "-t", "nat", "-L", "-n"])
     except Failed as error:
-        hint = "the kernel needs nf_tables or ip_tables with NAT; or update-alternatives --config iptables"
-        raise Failed(f"no container network without iptables: {error.message}", hint) from error
+        hint = (
+            "the kernel needs nf_tables or ip_tables with NAT; or try `update-alternatives --config iptables`"
+        )
+        raise Failed(f"the container network needs iptables, which failed: {error.message}", hint) from error
 
 
 def _spawn(daemon: str) -> subprocess.Popen[bytes]:
@@ -89,9 +91,13 @@ def _await(process: subprocess.Popen[bytes] | None) -> None:
     deadline = time.monotonic() + START_SECONDS
     while answering() is None:
         if process is not None and process.poll() is not None:
-            raise Failed(f"dockerd ended with exit {process.returncode}: {_last_error()}", f"its log: {LOG}")
+            raise Failed(
+                f"dockerd exited with code {process.returncode}: {_last_error()}", f"see its log: {LOG}"
+            )
         if time.monotonic() > deadline:
-            raise Failed(f"the engine did not answer within {START_SECONDS:.0f} s", f"its log: {LOG}")
+            raise Failed(
+                f"the container engine did not respond within {START_SECONDS:.0f} s", f"see its log: {LOG}"
+            )
         time.sleep(0.3)
 
 

@@ -33,7 +33,7 @@ STATE = f"{LABEL}.state"
 BOOT_SECONDS = 60.0
 NETWORK_TRIES = 5
 CAPABILITIES = ["SYS_ADMIN", "NET_ADMIN", "NET_RAW", "SYS_NICE", "SYS_PTRACE", "IPC_LOCK"]
-"""What systemd, iptables and etcd need; no SYS_TIME, for a node's clock is the machine's."""
+"""What systemd, iptables and etcd need. No SYS_TIME, because a node shares the machine's clock."""
 
 
 def start_all(name: str, shape: Shape, folder: Path, tag: str) -> None:
@@ -66,7 +66,7 @@ def start_all(name: str, shape: Shape, folder: Path, tag: str) -> None:
 
 
 def _endpoint(client: DockerClient, network: str, address: str, address6: str) -> Any:
-    """Fix a container's addresses: the engine's own choice may change at a reboot."""
+    """Pin a container's addresses: the engine's own choice may change at a reboot."""
     endpoint: Any = client.api.create_endpoint_config(ipv4_address=address, ipv6_address=address6 or None)
     return client.api.create_networking_config({network: endpoint})  # type: ignore[arg-type]
 
@@ -130,7 +130,7 @@ def _network(
                 last = error
                 continue
             return network, subnet4, subnet6 if both else None
-    raise Failed(f"the engine gives no network for lab {name}: {last}") from last
+    raise Failed(f"the container engine cannot create a network for lab {name}: {last}") from last
 
 
 def remove_network(network: Network) -> bool:
@@ -177,7 +177,7 @@ def await_boot(node: Node) -> str:
             _still_on(node)
             time.sleep(0.2)
     waited = f"{node.name} did not come up within {BOOT_SECONDS:.0f} s: {seen}"
-    raise TimedOut(waited, f"docker logs {node.container}")
+    raise TimedOut(waited, f"see `docker logs {node.container}`")
 
 
 def _still_on(node: Node) -> None:
@@ -185,12 +185,12 @@ def _still_on(node: Node) -> None:
     handle = node.handle()
     if handle.status == "exited":
         last = handle.logs(tail=3).decode(errors="replace").strip()
-        hint = "often the inotify limit: sysctl fs.inotify.max_user_instances=1024"
-        raise Failed(f"{node.name} went off while booting: {last or 'no message'}", hint)
+        hint = "the inotify limit is a common cause: run `sysctl fs.inotify.max_user_instances=1024`"
+        raise Failed(f"{node.name} stopped while booting: {last or 'no message'}", hint)
 
 
 def execute(node: Node, script: str, *args: str) -> str:
-    """Run a shell script as root on a node, past SSH: for set-up only. Failed if it fails."""
+    """Run a shell script as root on a node, without SSH: for set-up only. Raise Failed if it fails."""
     words = ("sh", "-c", script, "sh", *args)
     out, err, status = _entered(node, words) or _asked(node, words)
     if status:
@@ -200,9 +200,9 @@ def execute(node: Node, script: str, *args: str) -> str:
 
 
 def _entered(node: Node, words: Sequence[str]) -> tuple[str, str, int] | None:
-    """Enter the node's namespaces, which takes a tenth of what the engine needs; None where we cannot.
+    """Run a command in the node's namespaces, ten times faster than through the engine; None if not possible.
 
-    We can as root on the engine's own machine: there its process carries the container's id.
+    This works as root on the engine's own machine, where the node's process has the container's id in its cgroup.
     """
     enter = shutil.which("nsenter")
     if enter is None or os.geteuid() != 0:
@@ -244,7 +244,9 @@ def _output(api: APIClient, ran: str) -> bytes:
     url = f"{api.base_url}/v{api.api_version}/exec/{ran}/start"
     answer = api.post(url, json={"Detach": False, "Tty": False}, timeout=None)
     if not answer.ok:
-        raise Failed(f"the engine did not run it: {answer.status_code} {answer.text.strip()}")
+        raise Failed(
+            f"the container engine did not run the command: {answer.status_code} {answer.text.strip()}"
+        )
     return answer.content
 
 
@@ -255,11 +257,11 @@ def _exit(api: APIClient, ran: str) -> int:
         if status is not None:
             return status
         time.sleep(0.02)
-    raise Failed("the engine never told how it ended")
+    raise Failed("the container engine did not report the command's exit code")
 
 
 def _streams(packed: bytes) -> tuple[str, str]:
-    """Take standard output and error apart: frames of a stream's number, a length and that much."""
+    """Separate standard output and error. Each frame has a stream number, a length and the data."""
     found = {1: bytearray(), 2: bytearray()}
     at = 0
     while at + 8 <= len(packed):
@@ -270,7 +272,7 @@ def _streams(packed: bytes) -> tuple[str, str]:
 
 
 def write(node: Node, path: str, content: bytes, mode: int = 0o644) -> None:
-    """Put a file on a node, owned by root, past SSH."""
+    """Put a file on a node, owned by root, without SSH."""
     place = PurePosixPath(path)
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w") as tar:
@@ -278,4 +280,4 @@ def write(node: Node, path: str, content: bytes, mode: int = 0o644) -> None:
         entry.size, entry.mode = len(content), mode
         tar.addfile(entry, io.BytesIO(content))
     if not node.handle().put_archive(str(place.parent), packed.getvalue()):
-        raise Failed(f"{node.name}: the engine did not take {path}")
+        raise Failed(f"{node.name}: the container engine could not write {path}")

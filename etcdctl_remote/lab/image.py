@@ -1,7 +1,7 @@
 """Node images: a plain Debian server with systemd and sshd, made from the machine's own mirror.
 
 No registry is needed: `mmdebstrap` makes the root file system (about 30 s), the engine imports
-it. An image is named after its recipe, so a second run finds it and a changed recipe makes anew.
+it. An image is named after its recipe, so a second run reuses it and a changed recipe builds a new one.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ def ensure(os_name: str, say: Say = quiet) -> str:
     try:
         client.images.get(tag)
     except ImageNotFound:
-        say(f"making the {os_name} node image (about half a minute, once)")
+        say(f"building the {os_name} node image (about half a minute, only the first time)")
         _make(suite, tag, say)
     return tag
 
@@ -54,12 +54,12 @@ def ensure(os_name: str, say: Say = quiet) -> str:
 def suite_of(os_name: str) -> str:
     """Give Debian's suite; UsageError for a system the lab has no recipe for."""
     if os_name not in SUITES:
-        raise UsageError(f"no lab image for {os_name!r}", f"one of: {', '.join(SUITES)}")
+        raise UsageError(f"no lab image for {os_name!r}", f"use one of: {', '.join(SUITES)}")
     return SUITES[os_name]
 
 
 def recipe_digest(suite: str) -> str:
-    """Name all that goes into an image."""
+    """Return a digest of everything that goes into an image."""
     recipe = "\n".join([suite, *_packages(suite), script("customise")])
     return hashlib.sha256(recipe.encode()).hexdigest()[:12]
 
@@ -74,7 +74,7 @@ def _make(suite: str, tag: str, say: Say) -> None:
         try:
             _bootstrap(suite, tag, Path(work), say)
         except Failed as error:
-            say(f"mmdebstrap cannot make it ({error.message}); trying a registry's debian:{suite}")
+            say(f"mmdebstrap cannot build the image ({error.message}); trying debian:{suite} from a registry")
             _build(suite, tag, Path(work), error)
 
 
@@ -94,7 +94,7 @@ def _bootstrap(suite: str, tag: str, work: Path, say: Say) -> None:
 
 
 def _build(suite: str, tag: str, work: Path, first: Failed) -> None:
-    """Make the image on top of a registry's, where mmdebstrap has no way."""
+    """Build the image on top of a registry's image, for when mmdebstrap fails."""
     from docker.errors import APIError, BuildError
 
     lines = [
@@ -110,4 +110,4 @@ def _build(suite: str, tag: str, work: Path, first: Failed) -> None:
         connect().images.build(path=str(work), tag=tag, rm=True)
     except (APIError, BuildError) as error:
         tried = {"mmdebstrap": first.message, "registry": str(error)}
-        raise Failed("no source gives a node image", "see both reasons above", tried) from error
+        raise Failed("cannot build a node image", "fix one of the two errors above", tried) from error

@@ -14,7 +14,7 @@ from pathlib import Path
 from ..errors import Failed
 
 Say = Callable[[str], None]
-"""Told what is being done, one short line at a time."""
+"""Receives progress, one short line at a time."""
 
 CAP_SYS_RESOURCE = 24
 """Bit number, from linux/capability.h."""
@@ -49,7 +49,7 @@ def sh(
     except FileNotFoundError as error:
         raise Failed(f"{argv[0]} is not installed on this machine") from error
     except subprocess.TimeoutExpired as error:
-        raise Failed(f"{' '.join(argv[:3])} did not end within {timeout:.0f} s") from error
+        raise Failed(f"{' '.join(argv[:3])} did not finish within {timeout:.0f} s") from error
     if done.returncode:
         tail = "\n".join(done.stderr.strip().splitlines()[-8:]) or "no message"
         raise Failed(f"{' '.join(argv[:3])}: exit {done.returncode}: {tail}")
@@ -98,7 +98,7 @@ def may_raise_limits() -> bool:
 
 
 def open_files(wanted: int = 65536) -> int:
-    """How many open files a node may have: the wish, or this machine's own ceiling below it."""
+    """Return how many open files a node may have: `wanted`, or this machine's limit if that is lower."""
     if may_raise_limits():
         return wanted
     _soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
@@ -108,9 +108,11 @@ def open_files(wanted: int = 65536) -> int:
 def make_room(say: Say = quiet) -> None:
     """Raise the kernel's limit on inotify instances, which all containers of this machine share.
 
-    Past it a node's systemd ends, or never gets ready, at boot. It lasts until the machine reboots.
+    Above the limit, a node's systemd exits or hangs at boot. The change lasts until the machine reboots.
     """
     with contextlib.suppress(OSError, ValueError):
         if int(INOTIFY.read_text(encoding="ascii")) < INOTIFY_WANTED:
             INOTIFY.write_text(str(INOTIFY_WANTED), encoding="ascii")
-            say(f"raised fs.inotify.max_user_instances to {INOTIFY_WANTED}, for many nodes side by side")
+            say(
+                f"raised fs.inotify.max_user_instances to {INOTIFY_WANTED}, so that many nodes can run at once"
+            )

@@ -24,9 +24,9 @@ class Shape:
     nodes: int = 3
     os: str = "debian12"
     jump: bool = False
-    """One more host in front, that reaches the nodes."""
+    """Whether there is a jump host in front of the nodes."""
     disks: Mapping[str, int] = field(default_factory=dict)
-    """Small disks of their own (tmpfs), mount point to MiB: to be filled up."""
+    """Small separate disks (tmpfs) that tests can fill up: mount point to MiB."""
     owner: str = ""
     """`pid:start` of the test run it belongs to; empty for a lab that stays until `down`."""
 
@@ -64,7 +64,7 @@ class Lab:
 
     @property
     def password(self) -> Path:
-        """The file with what sudo asks `admin` for, in this lab only."""
+        """The file with the sudo password of `admin` in this lab."""
         return self.state / "password"
 
     @property
@@ -88,7 +88,7 @@ class Lab:
 
 
 def each(things: Sequence[T], do: Callable[[T], R]) -> list[R]:
-    """Do something to all side by side, in order; the first failure is raised when all ended."""
+    """Run `do` on all things in parallel, and return the results in order. The first failure is raised at the end."""
     if not things:
         return []
     with ThreadPoolExecutor(max_workers=min(8, len(things))) as pool:

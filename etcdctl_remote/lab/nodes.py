@@ -1,6 +1,6 @@
 """Labs: nodes with their own addresses on a network of their own, found again by their labels.
 
-A lab belongs to the folder that holds its files: its name is known there, and another folder may have one of the same name.
+A lab belongs to the folder that holds its files. Another folder may have a lab of the same name.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def up(
     version: str = "3.6.14",
     say: Say = quiet,
 ) -> Lab:
-    """Start a lab, or give the one of this name if it stands with the same shape.
+    """Start a lab, or return the existing one of this name if it has the same shape.
 
     `state` is the folder for all labs' files: the lab's are in `state/name`.
     """
@@ -79,7 +79,7 @@ def list_labs() -> list[Lab]:
 
 
 def belongs(state: Path, folder: Path) -> bool:
-    """Whether a lab belongs to a folder. One whose own is not to be seen from here may be in use all the same."""
+    """Whether a lab belongs to this folder. A lab whose folder is not visible from here may still be in use."""
     return state.resolve() == folder
 
 
@@ -104,7 +104,7 @@ def down(name: str, say: Say = quiet, *, state: Path = DEFAULT_STATE) -> bool:
     if containers or networks:
         shutil.rmtree(folder, ignore_errors=True)
     if kept:
-        say(f"the engine still holds the empty network of lab {name}; it lets go at its next start")
+        say(f"the container engine keeps the empty network of lab {name} until the engine restarts")
     return bool(containers)
 
 
@@ -121,36 +121,41 @@ def _remove(container: Container) -> None:
 
 def _check(name: str, shape: Shape) -> None:
     if not re.fullmatch(r"[a-z0-9][a-z0-9-]{0,30}", name):
-        raise UsageError(f"not a name for a lab: {name!r}", "lower-case letters, digits and dashes")
+        raise UsageError(f"not a valid lab name: {name!r}", "use lower-case letters, digits and dashes")
     if not 1 <= shape.nodes <= 50:
-        raise UsageError(f"a lab cannot have {shape.nodes} nodes", "1 to 50")
+        raise UsageError(f"a lab cannot have {shape.nodes} nodes", "use 1 to 50")
     image.suite_of(shape.os)
 
 
 def _again(lab: Lab, shape: Shape, version: str, say: Say) -> Lab:
-    """Take up a lab that stands already: started again if it was stopped."""
+    """Reuse an existing lab, and start its nodes if they were stopped."""
     there = (len(lab.nodes), lab.os, lab.jump is not None, sorted(lab.disks))
     if there != (shape.nodes, shape.os, shape.jump, sorted(shape.disks)):
         seen = f"{len(lab.nodes)} {lab.os} nodes{' and a jump host' if lab.jump else ''}"
-        raise Refused(f"lab {lab.name} stands already, with {seen}", f"`lab.down --name {lab.name}`")
+        raise Refused(
+            f"lab {lab.name} already exists, with {seen}", f"to delete it, run `lab.down --name {lab.name}`"
+        )
     if not lab.key.is_file():
-        raise Refused(f"lab {lab.name} has lost its files ({lab.state})", f"`lab.down --name {lab.name}`")
+        raise Refused(
+            f"lab {lab.name} has lost its files ({lab.state})",
+            f"to delete it, run `lab.down --name {lab.name}`",
+        )
     each(lab.hosts, lambda node: node.handle().start())
     each(lab.hosts, await_boot)
     if not lab.inventory.is_file():
         access.write_inventory(lab, version)
-    say(f"lab {lab.name} stands already: {_told(lab)}")
+    say(f"lab {lab.name} already exists: {_told(lab)}")
     if not lab.password.is_file():
         say(
-            f"lab {lab.name} is of a former release: the password of its admin is published, and other machines may "
-            f"reach it. Make it anew: `lab.down --name {lab.name}`, then `lab.up --name {lab.name}`"
+            f"lab {lab.name} is from an older etcdctl-remote: its admin password is public, and other machines may "
+            f"be able to reach it. Create it again: `lab.down --name {lab.name}`, then `lab.up --name {lab.name}`"
         )
     return lab
 
 
 def _told(lab: Lab) -> str:
     nodes = ", ".join(f"{node.name} {node.address}" for node in lab.hosts)
-    return f"{nodes}; sudo's password for admin: {lab.password}" if lab.password.is_file() else nodes
+    return f"{nodes}; the sudo password of admin is in {lab.password}" if lab.password.is_file() else nodes
 
 
 def _settle(lab: Lab, version: str) -> None:
@@ -168,7 +173,7 @@ def _settle(lab: Lab, version: str) -> None:
 def _found(name: str, state: Path) -> Lab:
     lab = find(name, state)
     if lab is None:
-        raise Failed(f"lab {name} has vanished from the engine")
+        raise Failed(f"the container engine no longer has lab {name}")
     return lab
 
 

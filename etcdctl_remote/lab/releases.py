@@ -30,7 +30,7 @@ BUILT_WITH_GO = ("3.5.33", "3.6.14", "3.7.1")
 DEBIAN_SUITES = {"3.4.23": "bookworm", "3.5.16": "trixie", "3.5.30": "forky"}
 """Which Debian suite packages which etcd."""
 FOR_TESTS = ("3.6.14", "3.5.33", "3.7.1", "3.4.23")
-"""One of each minor, the one that everybody needs first."""
+"""One of each minor version; the one that most tests need comes first."""
 PROGRAMS = ("etcd", "etcdctl", "etcdutl")
 OFFICIAL_SECONDS = 3.0
 
@@ -94,7 +94,7 @@ def _sha256(path: Path) -> str:
 
 
 def _obtain(version: str, archive: Path, say: Say) -> None:
-    """Try each source in turn; all their reasons if none gives."""
+    """Try each source in turn. If all fail, report the reason of each."""
     sources: dict[str, Callable[[str, str, Path, Say], None]] = {
         "official": _official,
         "debian": _debian,
@@ -109,10 +109,10 @@ def _obtain(version: str, archive: Path, say: Say) -> None:
                 reasons[name] = error.message if isinstance(error, Problem) else str(error)
                 continue
             _publish(Path(work), archive)
-            say(f"etcd {version} is ready, from: {name}")
+            say(f"etcd {version} is ready (source: {name})")
             return
-    hint = "put the archive and SHA256SUMS there by hand, or give this machine a Go toolchain"
-    raise Failed(f"no source gives etcd {version} ({archive.parent})", hint, reasons)
+    hint = "put the archive and SHA256SUMS in that folder by hand, or install a Go toolchain"
+    raise Failed(f"cannot get etcd {version} from any source (folder: {archive.parent})", hint, reasons)
 
 
 def _publish(work: Path, archive: Path) -> None:
@@ -133,7 +133,7 @@ def _publish(work: Path, archive: Path) -> None:
 
 
 def _official(version: str, name: str, work: Path, say: Say) -> None:
-    """Download, given that the address answers at all: where there is no route, say so fast."""
+    """Download the official archive. Test the connection first, to fail fast if there is no route."""
     official = ReleaseSpec()
     _answers(urllib.parse.urlsplit(official.url).hostname or "")
     acquire(official, Version.parse(version), _machine_of(name), work, say).path.replace(work / name)
@@ -143,7 +143,7 @@ def _answers(host: str) -> None:
     try:
         socket.create_connection((host, 443), OFFICIAL_SECONDS).close()
     except OSError as error:
-        raise Failed(f"{host} does not answer: {error}") from error
+        raise Failed(f"{host} does not respond: {error}") from error
 
 
 # -- Go modules ----------------------------------------------------------------------------
@@ -156,10 +156,10 @@ def _go(version: str, name: str, work: Path, say: Say) -> None:
     own requires them. The programs are static, as the official ones are.
     """
     if Version.parse(version) < Version(3, 5, 0):
-        raise Failed("there are no modules by path before 3.5")
+        raise Failed("etcd before 3.5 cannot be built from Go modules")
     go = need_go()
     machine = _machine_of(name)
-    say(f"building etcd {version} for {machine} from Go modules (minutes, once)")
+    say(f"building etcd {version} for {machine} from Go modules (takes minutes, only the first time)")
     source = work / "source"
     source.mkdir()
     (source / "go.mod").write_text("module lab\n\ngo 1.21\n", encoding="ascii")
@@ -188,10 +188,10 @@ def need_go() -> str:
 
 
 def _debian(version: str, name: str, work: Path, say: Say) -> None:
-    """Repack Debian's own packages, through an apt with folders of its own: the machine's stays."""
+    """Repack Debian's packages. apt runs with its own folders, so the machine's apt is not changed."""
     suite = DEBIAN_SUITES.get(version)
     if suite is None:
-        raise Failed(f"no Debian suite that we know packages {version}")
+        raise Failed(f"no known Debian suite has etcd {version}")
     if name != archive_name(version):
         raise Failed("only this machine's own architecture is taken from Debian")
     mirror = debian_mirror()
@@ -235,7 +235,7 @@ def _is(version: str, tree: Path) -> None:
     said = subprocess.run([str(tree / "etcd"), "--version"], capture_output=True, text=True, check=False)  # noqa: S603
     first = said.stdout.splitlines()[:1]
     if first != [f"etcd Version: {version}"]:
-        raise Failed(f"the package holds {first or said.stderr.strip()}, not {version}")
+        raise Failed(f"the package contains {first or said.stderr.strip()}, not {version}")
 
 
 def _pack(name: str, tree: Path, work: Path, origin: str) -> None:

@@ -1,4 +1,4 @@
-"""Shell programs that set up lab nodes, past SSH. No task sends them to a host of an inventory."""
+"""Shell scripts that set up lab nodes without SSH. No task sends them to a host of an inventory."""
 
 from __future__ import annotations
 
