@@ -1,58 +1,56 @@
-# An example that shows every key. A cluster needs no more than `cluster`, `version`, `nodes` with
-# one address each, and mostly `ssh.user`; `invoke init` writes that. Everything else is shown with
-# its default, or with an example where there is none.
+# An example with every key. A cluster needs only `cluster`, `version`, `nodes` and usually
+# `ssh.user`; `etcdctl-remote init` writes those. docs/inventory.md lists the defaults.
 #
-# Editors that speak to yaml-language-server check and complete it with the schema that
-# `invoke init --schema` prints.
+# `etcdctl-remote init --schema` prints a JSON Schema for editors that use yaml-language-server.
 
-cluster: demo                       # letters, digits, . _ -; certificates and journal carry it
-version: "3.6.14"                   # in quotes, or YAML makes a number of 3.10
+cluster: demo                       # letters, digits, . _ -; cannot be changed later
+version: "3.6.14"                   # the etcd version, in quotes
 
-nodes:                              # the members, by their etcd name; an odd count
-  kube-node1: 172.27.129.105        # the short form: what etcd binds and advertises
+nodes:                              # by member name; use an odd number of nodes
+  kube-node1: 172.27.129.105        # the short form: the address that etcd binds and advertises
 
   kube-node2:                       # the long form
     address: 172.27.129.111         # IPv4 or IPv6
-    advertise: 203.0.113.11         # what others dial, if it differs (NAT); a DNS name is fine
-    host: bastion-node2.example     # what SSH dials, if it differs; an OpenSSH alias is fine
-    names: [etcd2.example.org]      # more names and addresses in this node's certificates
-    settings:                       # over the cluster's settings
+    advertise: 203.0.113.11         # the address or DNS name that others connect to (NAT)
+    host: bastion-node2.example     # where SSH connects; may be an OpenSSH alias
+    names: [etcd2.example.org]      # more names and addresses for this node's certificates
+    settings:                       # overrides the cluster's settings
       log-level: debug
-    ssh:                            # over the cluster's ssh, key by key
+    ssh:                            # overrides the cluster's ssh, key by key
       port: 2222
 
   kube-node3:
     interface: wg0                  # take the address from this interface instead
-    host: 172.27.129.112            # then SSH needs something to dial
+    host: 172.27.129.112            # required with `interface`
 
-# How hosts are reached. What is not said comes from your own OpenSSH configuration and agent.
+# How to log in to the hosts. Keys that you leave out come from your OpenSSH configuration.
 ssh:
   user: ops                         # root, or a user with sudo (a password is asked for once)
   port: 22
-  key: ~/.ssh/id_ed25519            # paths: ~ is your home, others start at this file
-  jump: [ops@bastion.example:22]    # one hop or more, first hop first; none: no jump host
+  key: ~/.ssh/id_ed25519            # ~ is your home; relative paths start at this file
+  jump: [ops@bastion.example:22]    # jump hosts, first hop first, or `none`
   known_hosts: known_hosts          # unknown or changed host keys are refused, on jump hosts too
-  host_keys: strict                 # accept-new: remember the keys of new hosts
-  timeout: 10                       # seconds for connecting, and for the login
+  host_keys: strict                 # or accept-new, which records the keys of new hosts
+  timeout: 10                       # seconds to connect, and to log in
 
-# Where etcd comes from. The checksum is always verified: the one below, else SHA256SUMS beside
-# the archive (over https, or lying beside a local file).
+# Where etcd comes from. The archive is always verified, against `sha256` or else against the
+# file SHA256SUMS beside it. Plain http needs `sha256`.
 release:
   url: https://github.com/etcd-io/etcd/releases/download
   archive: releases/etcd-v{version}-linux-{arch}.tar.gz   # a local file instead of the download
   sha256:
     etcd-v3.6.14-linux-amd64.tar.gz: "0000000000000000000000000000000000000000000000000000000000000000"
 
-# etcd's flags by name, without the dashes. A flag that etcd renamed may have either name.
-# Names, URLs, certificates and initial-* are ours. null takes a default of ours back.
+# etcd's flags, without the dashes. If etcd renamed a flag, use either name. null gives etcd's own
+# default. You cannot set names, URLs, certificates or initial-*.
 settings:
   auto-compaction-mode: periodic
   auto-compaction-retention: 1h
   quota-backend-bytes: 8589934592
   feature-gates: {CompactHashCheck: true, InitialCorruptCheck: true}
 
-# Options of the unit's [Service] section, over the hardened defaults. null removes one, a list
-# repeats it. For anything else, drop-ins in etcd.service.d/ are left alone.
+# Options for the unit's [Service] section. They override the hardened defaults. null removes a
+# default; a list repeats the option. For anything else, use drop-ins in etcd.service.d/.
 service:
   LimitNOFILE: 65536
   Nice: -10
@@ -60,51 +58,51 @@ service:
   OOMScoreAdjust: null
   Environment: [GOMAXPROCS=4]
 
-# Where things live on a node. Directories of etcd's own, on a disk: the system's are refused, and /run.
+# Paths on the hosts. config, data and wal must be directories for etcd alone, and not under /run.
 paths:
   bin: /usr/local/bin               # symbolic links into /opt/etcd/v3.6.14
-  config: /etc/etcd                 # certificates, etcdctl.env; a directory of etcd's own
-  data: /var/lib/etcd               # 0700, created only if absent
-  wal: /var/lib/etcd-wal            # the write-ahead log on a disk of its own; left out: below data
+  config: /etc/etcd                 # certificates and etcdctl.env
+  data: /var/lib/etcd               # created with mode 0700 if missing
+  wal: /var/lib/etcd-wal            # the write-ahead log on its own disk; default: inside data
 
 ports:
   client: 2379
   peer: 2380
-  metrics: 2381                     # one more https port for /metrics and /health, client
-                                    # certificate needed; left out: those are on the client port
+  metrics: 2381                     # an extra https port for /metrics and /health; it needs a
+                                    # client certificate. Default: only the client port
 
-user: etcd                          # system user and group, made if absent
+user: etcd                          # system user and group, created if missing
 
-# Certificates. A CA key never leaves this computer.
+# Certificates. No host ever gets a CA key.
 pki:
-  peer_ca: separate                 # same: one CA, and every client could speak raft
-  key: ecdsa-p256                   # ecdsa-p384, rsa-2048, rsa-3072, rsa-4096
+  peer_ca: separate                 # or same: one CA, so any client could act as a member
+  key: ecdsa-p256                   # or ecdsa-p384, rsa-2048, rsa-3072, rsa-4096
   ca_days: 3650
   leaf_days: 365
-  names: [etcd.example.org]         # in every server and peer certificate, a load balancer's
-  ca_key:                           # how the CA keys lie on this computer
-    protect: age                    # none: in the clear, for you alone; passphrase: asked for once a run
+  names: [etcd.example.org]         # for all server and peer certificates, e.g. a load balancer
+  ca_key:                           # how the CA keys are encrypted on this computer
+    protect: age                    # or passphrase, or none (the default: unencrypted)
     recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]   # or SSH public keys
-    identity: ~/.config/age/identity.txt   # what opens them: an age identity or an SSH private key
-# Instead of the last two, with `protect: passphrase`:
-#    passphrase: env:ETCD_CA_PASSPHRASE     # or fd:NUMBER; left out, it is asked for
-# Instead of `ca_key`, where the CA keys are on another computer:
+    identity: ~/.config/age/identity.txt   # the age identity or SSH private key that decrypts them
+# With `protect: passphrase`, instead of `recipients` and `identity`:
+#    passphrase: env:ETCD_CA_PASSPHRASE     # or fd:NUMBER; default: ask once per run
+# Instead of `ca_key`, if an external CA signs:
 #  external:
-#    trust: etcd-root.crt            # the root CA, or several, that clients and servers trust
-#    peer_trust: etcd-peer-root.crt  # the same for peers; left out with `peer_ca: same`
-#    folder: certs/demo/requests     # requests are written here, and taken when they lie here signed
+#    trust: etcd-root.crt            # the root CAs that clients and servers trust
+#    peer_trust: etcd-peer-root.crt  # the same for peers; leave it out with `peer_ca: same`
+#    folder: certs/demo/requests     # tasks write requests here; put the signed certificates beside them
 # Instead of `folder`:
-#    command: [./sign, --profile, etcd]   # a request on standard input, the chain on standard output
+#    command: [./sign, --profile, etcd]   # reads a request, prints the certificate chain
 #    peer_command: [./sign, --profile, etcd-peer]
 
-# Where backups of the cluster's data go, and which of them stay.
+# Where backups are stored, and which ones are kept.
 backup:
-  to:                               # one place or several
-    - backups                       # a folder, here beside this file
-    - sftp://backup@nas.example/srv/etcd     # by your OpenSSH configuration, like the hosts; /~/etcd: below the home
-    - s3://my-bucket/etcd           # gs://, az:// likewise; keys and tokens come from the environment
-    - s3://my-bucket/etcd?endpoint=https://minio.example:9000&region=eu-1   # a store that is not Amazon's
-  encrypt: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]   # or SSH public keys; left out: in the clear
-  identity: ~/.config/age/identity.txt   # what opens them
-  keep: {last: 7, hourly: 0, daily: 7, weekly: 5, monthly: 12}   # the newest of each so many; 0 switches one off
-  max_age: 24h                      # how old the newest drilled backup may be
+  to:                               # one or more backup locations
+    - backups                       # a folder beside this file
+    - sftp://backup@nas.example/srv/etcd     # uses your OpenSSH configuration; /~/etcd is in the home directory
+    - s3://my-bucket/etcd           # or gs://, az://; credentials come from the environment
+    - s3://my-bucket/etcd?endpoint=https://minio.example:9000&region=eu-1   # S3-compatible storage
+  encrypt: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]   # or SSH public keys; default: unencrypted
+  identity: ~/.config/age/identity.txt   # the key that decrypts them
+  keep: {last: 7, hourly: 0, daily: 7, weekly: 5, monthly: 12}   # the last 7, one a day for 7 days, and so on; 0 turns one off
+  max_age: 24h                      # age limit for the newest backup that passed a test restore
