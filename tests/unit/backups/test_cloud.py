@@ -23,7 +23,7 @@ from etcdctl_remote.errors import Failed, Problem, Refused, Unreachable, UsageEr
 from tests.unit.pki import openssl
 
 S3 = parse("s3://backups/etcd")
-PAGE = Path(__file__).parents[3] / "docs" / "backup-stores.md"
+PAGE = Path(__file__).parents[3] / "docs" / "backups.md"
 
 
 @pytest.fixture(autouse=True)
