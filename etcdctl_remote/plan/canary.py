@@ -1,7 +1,7 @@
-"""What a canary counts while a plan runs, and what it reports: applications see the same.
+"""What a canary counts while a plan runs, and what it reports. Applications see the same.
 
-Times are what one client saw that asks all the time, so they are never shorter than what they measure: a gap
-runs from one acknowledgement to the next, a stop from one answer of a member to its next.
+Times are measured by one client that sends requests all the time, so they are upper bounds. A gap
+runs from one acknowledged write to the next, a stop from one answer of a member to its next.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ class Report:
     acknowledged: int = 0
     """Writes."""
     lost: int | None = None
-    """Of those, how many a linearizable read did not find at the end; None: `why` it was not asked."""
+    """How many of those a linearizable read did not find at the end. None if it was not checked; see `why`."""
     stale: int = 0
     """Linearizable reads that did not see a write that was acknowledged before they began."""
     longest_gap: float = 0.0
@@ -32,7 +32,7 @@ class Report:
 
     @property
     def grave(self) -> bool:
-        """Whether an acknowledged write was not there, for good or for a moment."""
+        """Whether an acknowledged write was missing, permanently or for a moment."""
         return bool(self.lost or self.stale)
 
     @property
@@ -56,7 +56,7 @@ class _Beat:
         self.last, self.missed = now, False
 
     def until(self, now: float) -> float:
-        """Return the longest, with a silence that still goes on."""
+        """Return the longest time without an answer, including one that has not ended yet."""
         return max(self.longest, now - self.last) if self.missed and self.last is not None else self.longest
 
 
@@ -70,7 +70,7 @@ class Tally:
         self.acknowledged = self.stale = 0
 
     def asked(self) -> None:
-        """Count from when a member could be asked first: a cluster may keep the first write waiting, too."""
+        """Start the clock when a member can first be asked: the first write may have to wait, too."""
         with self._lock:
             if self._writes.last is None:
                 self._writes.last = self._clock()
@@ -82,12 +82,12 @@ class Tally:
             self._writes.answered(self._clock(), always=True)
 
     def refused(self) -> None:
-        """Note that no member took a write: the gap goes on, also if the run ends in it."""
+        """Record that no member accepted a write. The gap continues, and counts even if the run ends in it."""
         with self._lock:
             self._writes.missed = True
 
     def missed_read(self) -> None:
-        """Count a read that did not see what it had to."""
+        """Count a read that missed an acknowledged write."""
         with self._lock:
             self.stale += 1
 
@@ -109,7 +109,7 @@ class Tally:
             self._nodes[node].missed = True
 
     def unseen(self, node: str) -> None:
-        """Note that the way to a node is gone: whether it answers is not known."""
+        """Record that the connection to a node is lost, so it is unknown whether the node responds."""
         with self._lock:
             self._nodes[node] = _Beat()
 

@@ -1,6 +1,6 @@
-"""The entries of a journal, read back: each is checked here, and what is damaged is passed over.
+"""Read the entries of a journal back. Each is checked here, and damaged ones are skipped.
 
-A journal lies beside its inventory for years: laptops die in mid-line, disks fill, people edit and merge.
+A journal is kept beside its inventory for years: computers crash in mid-line, disks fill, people edit and merge.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _KINDS: dict[type | tuple[type, ...], str] = {
     dict: "arguments",
     list: "stages hosts",
 }
-"""What a field holds in whatever event it stands, if anything; other fields are a newer release's."""
+"""The type of each field, in any event. Unknown fields come from a newer version of this program."""
 _FIELDS = {name: kind for kind, names in _KINDS.items() for name in names.split()}
 _NEEDED = {
     "revision": ("at", "cluster_id", "revision"),
@@ -33,23 +33,23 @@ _NEEDED = {
     "defragmented": ("host", "before", "after", "seconds"),
     "backup": ("manifest",),
 }
-"""What later runs go by, beside `run` and `event`."""
+"""The fields that later runs rely on, besides `run` and `event`."""
 _BEGINS, _ENDS = '{"run": ', "}"
-"""How our lines do: one that only begins so was cut off."""
+"""How our lines begin and end. A line with this beginning but another end was truncated."""
 SHOWN = 60
-"""Characters of a damaged line that are shown, to find it by."""
+"""Characters of a damaged line that are shown, so that the user can find it."""
 BLOCK = 1 << 16
 """Bytes that are read at once."""
 
 
 def quiet(line: str) -> None:
-    """Tell nobody."""
+    """Discard the line."""
 
 
 def entries(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Entry]:
-    """Read these lines, but for those that are damaged: `tell` is told of them at the end, or where no more is read.
+    """Yield the entries of these lines. Damaged lines are skipped, and reported to `tell` when reading stops.
 
-    Not of one that was cut off, as a dead laptop leaves its last one.
+    A truncated line is not reported: that is what a crash leaves behind.
     """
     damaged: list[str] = []
     try:
@@ -62,11 +62,11 @@ def entries(lines: Iterable[str], tell: Tell = quiet) -> Iterator[Entry]:
     finally:
         if damaged:
             more = f", and {len(damaged) - 1} more" * (len(damaged) > 1)
-            tell(f"passed over a damaged line of the journal: {damaged[0]!r}{more}")
+            tell(f"skipped a damaged line of the journal: {damaged[0]!r}{more}")
 
 
 def entry(line: str) -> Entry | None:
-    """Read one line; None if it is no entry: cut off, no object, or with fields of another kind."""
+    """Read one line; None if it is truncated, is not a JSON object, or has a field of the wrong type."""
     try:
         found = json.loads(line)
     except (ValueError, RecursionError):
@@ -75,7 +75,7 @@ def entry(line: str) -> Entry | None:
 
 
 def backwards(path: Path) -> Iterator[str]:
-    """Read a file's lines, the last one first, with no more in memory than a few of them; none if there is no file."""
+    """Yield a file's lines, the last one first, without loading the whole file; none if there is no file."""
     try:
         if not path.exists():
             return
@@ -89,7 +89,7 @@ def backwards(path: Path) -> Iterator[str]:
             yield rest.decode("utf-8", "replace")
     except OSError as error:
         raise UsageError(
-            f"{path} cannot be read: {error.strerror}", "make it yours, or move it away"
+            f"{path} cannot be read: {error.strerror}", "make it readable for your user, or move it away"
         ) from error
 
 

@@ -1,4 +1,4 @@
-"""What happens while a plan runs, as data: progress, journal and tests listen to the same."""
+"""What happens while a plan runs, as data. The progress display, the journal and tests get the same events."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class StepStarted:
     host: str
     step: str
     stops: bool = False
-    """Whether it takes that host's etcd away, for a moment or for good."""
+    """Whether it makes that host's etcd unavailable, briefly or permanently."""
 
 
 @dataclass(frozen=True)
@@ -41,7 +41,7 @@ class StepDone:
 
 @dataclass(frozen=True)
 class Said:
-    """Something the operator should know of a step that has succeeded."""
+    """A remark for the operator about a step that has succeeded."""
 
     host: str
     text: str
@@ -64,7 +64,7 @@ class Transferred:
     done: int
     total: int
     things: bool = False
-    """Whether it is things that are counted, hosts say, and no bytes."""
+    """Whether the numbers count items, such as hosts, instead of bytes."""
 
 
 @dataclass(frozen=True)
@@ -83,14 +83,14 @@ class Watched:
 
 @dataclass(frozen=True)
 class Reached:
-    """All members run a release now: an upgrade or a downgrade is at its end, or at a stop on its way."""
+    """All members now run this version: the target of an upgrade or downgrade, or an intermediate version."""
 
     release: str
 
 
 @dataclass(frozen=True)
 class Defragmented:
-    """A member's database had so many bytes `before` and `after`, and the member answered nobody for `seconds`."""
+    """A member was defragmented: its database's bytes `before` and `after`, and the `seconds` it was unavailable."""
 
     host: str
     before: int
@@ -100,7 +100,7 @@ class Defragmented:
 
 @dataclass(frozen=True)
 class AtRevision:
-    """The cluster is at a revision now: what an age means is known by that later."""
+    """The cluster's current revision. Later runs use it to turn an age into a revision."""
 
     cluster_id: int
     revision: int
@@ -108,13 +108,13 @@ class AtRevision:
 
 @dataclass(frozen=True)
 class BackedUp:
-    """A backup is stored with what was said of it: where no key speaks for it, the journal does."""
+    """A backup and its manifest were stored. The journal vouches for a backup that no key has signed."""
 
     name: str
     sha256: str
-    """Of the file as it is stored, in hex."""
+    """The checksum of the stored file, in hex."""
     manifest: str
-    """The sum of all that its manifest says."""
+    """The checksum of the manifest's contents."""
 
 
 Event = (
@@ -135,7 +135,7 @@ Listener = Callable[[Event], None]
 
 
 def broadcast(*listeners: Listener) -> Listener:
-    """Tell each listener in turn; called from several threads at once."""
+    """Return a listener that calls each of these in turn. It is called from several threads at once."""
 
     def tell(event: Event) -> None:
         for listener in listeners:

@@ -1,7 +1,7 @@
-"""Run a plan: stage by stage, hosts side by side, each stage behind its gate.
+"""Run a plan: stage by stage, hosts in parallel, each stage behind its gate.
 
-This is the one place where steps run, so it is the one choke point: nothing disturbs a member
-unless its stage's gate is a `Permit` for that, and held on an observation younger than two seconds.
+Steps run only here. So nothing disturbs a member unless the gate of its stage is a `Permit` for that,
+and was open on an observation younger than two seconds.
 """
 
 from __future__ import annotations
@@ -27,25 +27,25 @@ FRESH = 2.0
 """Seconds: an observation older than this decides nothing."""
 
 JUST_NOW = FRESH / 2
-"""Seconds for which what was seen before a stage may open its gate."""
+"""Seconds for which the observation that ended one stage may open the gate of the next."""
 
 SETTLE = 15.0
-"""Seconds a gate is asked again before its no is taken: an election passes in one or two, a full disk queue in ten."""
+"""Seconds for which a closed gate is asked again: an election takes one or two, a full disk queue ten."""
 
 PASSING = 60.0
-"""Seconds it is asked again at most while its reason goes away by itself: a host that came up a moment ago, or is busy."""
+"""The same limit for a reason that goes away by itself: a host that has just booted, or is busy."""
 
 BEGUN = 5.0
-"""Seconds after that look within which a step that disturbs begins on its host, or not at all: a link may stall."""
+"""Seconds after the observation within which a disturbing step must start on its host: a connection may stall."""
 
 ATTEMPTS = 3
-"""Times it is asked at least: a busy host gets a second chance, however long its answer takes."""
+"""Times a gate is asked at least: a busy host gets a second chance, however long its answer takes."""
 
 PATIENCE = 4.0
 """Seconds a process may be gone while we wait for it; systemd restarts a crashed one after 5."""
 
 CRASHES = 3
-"""Times a process may crash while we wait for it: looks that are seconds apart can miss every absence."""
+"""Times a process may crash while we wait for it: observations seconds apart can miss every absence."""
 
 
 LONGEST_PAUSE = 1.0
@@ -53,12 +53,12 @@ LONGEST_PAUSE = 1.0
 
 
 class AllLinks(tuple[str, ...]):
-    """All nodes, dialled for their links; those in `shown` for what their ports show as well."""
+    """All nodes, to be asked for their links. Those in `shown` are also asked for their certificates."""
 
     shown: Collection[str]
 
     def __new__(cls, nodes: Iterable[str], shown: Collection[str] = ()) -> AllLinks:
-        """Make it of the names of the nodes."""
+        """Take the names of the nodes."""
         made = super().__new__(cls, nodes)
         made.shown = shown
         return made
@@ -66,28 +66,28 @@ class AllLinks(tuple[str, ...]):
 
 @dataclass(frozen=True)
 class Executor:
-    """What running a plan needs: the hosts, a way to observe them, somebody to tell."""
+    """What running a plan needs: the hosts, a way to observe them, and a listener."""
 
     fleet: Fleet
     observe: Callable[[Collection[str]], ClusterState]
-    """Looks at all hosts, and dials the ports of the nodes that are named."""
+    """Observes all hosts, and connects to the ports of the named nodes."""
     tell: Listener
     explain: Callable[[ClusterState, str], Problem] = lambda now, reason: TimedOut(reason)
-    """Turns "this did not come true in time" into an error that says why."""
+    """Turns a wait that timed out into an error that says why."""
     still_ours: Callable[[], None] = lambda: None
-    """Raises when the lock on some host was lost: another run may be at work there."""
+    """Raises if the lock on some host was lost: another run may be working there."""
     disturbs: Callable[[Step], object] = disturbance
-    """Whether what was seen before a step is no word about what is true after it."""
+    """Whether a step makes earlier observations invalid."""
     interval: float = 0.1
-    """Seconds between observations while waiting, at first: each costs the hosts work, so a long wait is looked at less."""
+    """Initial seconds between observations while waiting. Each costs the hosts work, so the interval grows."""
     clock: Callable[[], float] = clock
     """The clock of `ClusterState.taken_at`."""
     sleep: Callable[[float], None] = time.sleep
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> ClusterState | None:
-        """Run every stage; stop at the first that fails. The plan was made of what was `seen`.
+        """Run every stage, and stop at the first that fails. `seen` is the observation behind the plan.
 
-        Return what was seen of all hosts after the last step; None where nobody looked since.
+        Return the observation after the last step; None if there was none.
         """
         refuse_unpermitted(plan)
         refuse_recorded(self.fleet, plan)
@@ -104,10 +104,10 @@ class Executor:
         return after
 
     def _check(self, stage: Stage, last: ClusterState | None = None) -> ClusterState | None:
-        """Ask the gate until it is open; return what opened it, None where there is no gate.
+        """Ask the gate until it is open. Return the observation that opened it; None if there is no gate.
 
-        What was seen `last` may do for a permit, if all of it was seen just now and nobody was disturbed
-        since: one look less.
+        A permit may use the `last` observation, if that is complete and recent and no member was disturbed
+        since. That saves one observation.
         """
         if stage.gate is None:
             return None
@@ -125,30 +125,30 @@ class Executor:
             if next(asked) >= ATTEMPTS and self.clock() > end:
                 raise Refused(
                     f"{stage.title}: {reason}",
-                    "mend that first, then run the task again: it goes on from here",
+                    "fix that first, then run the task again: it continues from here",
                     rerun=True,
                 )
             self._pause(reason, began, now)
 
     def _pause(self, reason: str, began: float, now: ClusterState) -> None:
-        """Tell what is waited for, and let the hosts be as long as that look took them: they have etcd to start.
+        """Report what is awaited, and sleep so that the hosts have time to start etcd.
 
-        And a tenth of the time it took so far: that is no loss.
+        The pause is as long as the last observation took, or a tenth of the wait so far if that is longer.
         """
         self.tell(Waiting(reason))
         clock = self.clock()
         self.sleep(max(self.interval, min(LONGEST_PAUSE, max(clock - now.taken_at, (clock - began) / 10))))
 
     def _just_seen(self, now: ClusterState) -> bool:
-        """Whether it is no older than a moment, and every member was asked for its links."""
+        """Whether the observation is recent, and has the links of every member."""
         return self.clock() - now.taken_at < JUST_NOW and all(host.wire for host in now.hosts.values())
 
     def _asked(self, gate: Gate) -> tuple[ClusterState, str | None]:
-        """Say why a gate is closed by what is seen now; what was seen too slowly opens none: the next may be quicker."""
+        """Observe, and say why the gate is closed. A slow observation opens no gate; the next may be quicker."""
         now = self.observe(AllLinks(self.fleet.hosts) if isinstance(gate, Permit) else ())
         reason = gate(now)
         if reason is None and self.clock() - now.taken_at > FRESH:
-            said = f"the hosts took more than {FRESH:g} s to answer, and a stale answer decides nothing"
+            said = f"the hosts took more than {FRESH:g} s to respond, which is too slow for a reliable safety check"
             reason = Transient(said, PASSING)
         return now, reason
 
@@ -161,7 +161,7 @@ class Executor:
         )
 
     def _steps(self, host: Host, steps: list[Step], stage: Stage, seen: ClusterState | None) -> None:
-        """Run one host's steps. The journal, or a step before, may have kept us waiting: the gate is asked again then."""
+        """Run one host's steps. The gate is asked again if the journal or an earlier step has delayed us."""
         for step in steps:
             self.tell(StepStarted(step.host, str(step), stops(step)))
             began = self.clock()
@@ -181,7 +181,7 @@ class Executor:
     def _step(
         self, step: Step, host: Host, stage: Stage, seen: ClusterState | None, *, gated: bool
     ) -> tuple[str | None, ClusterState | None]:
-        """Run one step on what was just seen; return what it says, and what was seen last."""
+        """Run one step on a fresh observation. Return the step's remark, and the latest observation."""
         tried = itertools.count(1)
         while True:
             self.still_ours()
@@ -201,12 +201,12 @@ class Executor:
         self.tell(Transferred(host, done, total))
 
     def _wait(self, gate: Gate, stage: Stage, *, whole: bool) -> ClusterState:
-        """Observe until the gate holds; at the deadline, explain what stands in the way.
+        """Observe until the gate holds; at the deadline, explain why it does not.
 
-        With `whole`, every node is asked for its links: a permit is asked next, and takes no less.
+        With `whole`, every node is asked for its links, because the next stage has a permit that needs them.
 
-        A member whose process stays gone, or keeps crashing, will not come back by waiting longer, nor
-        will a host that is out of reach: no connection is made twice in a run.
+        The wait ends early if a process stays gone or keeps crashing, or if a host is unreachable:
+        a run never reconnects.
         """
         began = self.clock()
         end = began + stage.deadline
@@ -225,7 +225,7 @@ class Executor:
             if crashed and lost:
                 raise Unreachable(
                     f"{stage.title}: {reason}",
-                    "mend the link, then run the task again: it goes on",
+                    "fix the connection, then run the task again: it continues from here",
                     lost,
                     rerun=True,
                 )
@@ -239,11 +239,11 @@ class Executor:
 
 
 def _fallen(unit: UnitState) -> bool:
-    """Whether no process is there, nor about to be by itself."""
+    """Whether etcd is not running, and is not about to start by itself."""
     return not (unit.running or unit.preparing)
 
 
 def due(host: Host, seen: ClusterState | None) -> Host:
-    """The same host, where what is written first has to begin soon after the host was `seen`."""
+    """Return the host with a deadline: its first write must start soon after the host was `seen`."""
     state = seen.hosts.get(host.name) if seen else None
     return host if state is None or state.up is None else Fenced(host.name, host, Due(state.up + BEGUN))

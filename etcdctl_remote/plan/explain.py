@@ -16,12 +16,12 @@ from .causes import KNOWN, Cause
 from .gates import silence
 
 LINES = 400
-"""How far back the journal is read: etcd says some 60 lines until it is ready, a panic 60 more."""
+"""How far back the journal is read: etcd logs about 60 lines until it is ready, and a panic adds 60."""
 SHOWN = 2
 """Decisive lines shown for each node."""
 GRAVE = ("fatal", "panic", "dpanic", "error")
 ENDING = re.compile("use of closed network connection|http: Server closed|context canceled")
-"""What etcd calls an error whenever it is stopped."""
+"""Errors that etcd logs at every normal stop."""
 
 
 @dataclass(frozen=True)
@@ -36,7 +36,7 @@ class Line:
 
     @property
     def tells(self) -> str:
-        """What patterns are looked for in: `msg: error` of etcd's own, else the text."""
+        """The text that patterns are matched against: `msg: error` for etcd's JSON, else the whole line."""
         if not self.fields:
             return self.text
         parts = (self.fields.get("msg"), self.fields.get("error"), self.fields.get("reason"))
@@ -44,7 +44,7 @@ class Line:
 
 
 def journal_command() -> Command:
-    """Read what etcd said last; whoever explains does not wait for a sick disk for long."""
+    """Read etcd's latest log lines, with a short timeout in case the disk hangs."""
     return replace(units.journal(LINES), timeout=20.0)
 
 
@@ -54,25 +54,27 @@ def journal_lines(output: str) -> list[str]:
 
 
 def explain(now: ClusterState, reason: str, journals: Mapping[str, Sequence[str]]) -> Problem:
-    """Turn "this did not come true" into an error that says, node by node, why not and what helps."""
+    """Turn a condition that was not met into an error that says, node by node, why not and what helps."""
     hosts: dict[str, str] = {}
     fixes: dict[str, None] = {}
     for node in sorted({*journals, *now.unreachable}):
         room = full(now.hosts[node]) if node in now.hosts and not now.hosts[node].serving else ""
         told, fix = (
-            (room, "each line names what to do") if room else explain_node(node, journals.get(node, ()))
+            (room, "follow the advice for each host above")
+            if room
+            else explain_node(node, journals.get(node, ()))
         )
-        hosts[node] = told or silence(now, node) or "it serves"
+        hosts[node] = told or silence(now, node) or "it is healthy"
         if fix:
             fixes[fix] = None
     failed = any(host.unit.active == "failed" for host in now.hosts.values())
-    mend = "mend what the journal names (`logs` shows all of it; a setting: in the inventory), then run the task again"
+    mend = "fix the error in etcd's log (`logs` shows all of it; settings are in the inventory), then run the task again"
     hint = "; ".join(fixes) or mend
     return (Failed if failed else TimedOut)(reason, hint, hosts)
 
 
 def explain_node(node: str, journal: Iterable[str]) -> tuple[str, str]:
-    """Say what one node's journal tells of its last start, and the fix; both empty if nothing does."""
+    """Return what one node's journal says about its last start, and the fix; both empty if it says nothing."""
     for lines in _starts(journal):
         known = _recognise(lines)
         if known:
@@ -82,16 +84,16 @@ def explain_node(node: str, journal: Iterable[str]) -> tuple[str, str]:
             return cause.means.format_map(values).rstrip(": ") + shown, cause.fix.format_map(values)
         grave = _distinct(line for line in lines if line.level in GRAVE and not ENDING.search(line.tells))
         if grave:
-            return "etcd says" + "".join(f"\n      {_short(line)}" for line in grave[-SHOWN:]), ""
+            return "etcd logged" + "".join(f"\n      {_short(line)}" for line in grave[-SHOWN:]), ""
     return "", ""
 
 
 def _starts(journal: Iterable[str]) -> list[list[Line]]:
-    """Group entries by start of the unit; the last one, and the one before if that failed.
+    """Group entries by start of the unit. Return the last start, and the one before if that failed.
 
-    A unit that is started again and again has just begun when we look: what the start before
-    said is then the answer. One that was stopped in order has nothing to do with it. Lines of a
-    process that is gone before journald looks carry no id: they belong where they stand.
+    A unit in a restart loop may have only just started, so the start before has the answer. A start that
+    ended with a clean stop is irrelevant. Lines of a process that exited before journald looked have no id;
+    they are assigned by their position.
     """
     starts: dict[str, list[Line]] = {}
     start = ""
@@ -117,7 +119,7 @@ def parse(entry: str) -> Line | None:
     if not message:
         return None
     start = str(said.get("_SYSTEMD_INVOCATION_ID") or said.get("INVOCATION_ID") or "")
-    if said.get("INVOCATION_ID"):  # of systemd's own lines the other is pid 1's
+    if said.get("INVOCATION_ID"):  # in systemd's own lines, the other id is that of pid 1
         start = str(said["INVOCATION_ID"])
     try:
         fields = json.loads(message) if message.startswith("{") else {}
@@ -127,7 +129,7 @@ def parse(entry: str) -> Line | None:
 
 
 def _recognise(lines: Sequence[Line]) -> tuple[Cause, list[Line]] | None:
-    """Find the most telling known cause and the distinct lines that show it."""
+    """Find the most specific known cause and the distinct lines that show it."""
     decisive = [line for line in lines if line.level not in ("info", "debug")]
     for cause in KNOWN:
         told = _distinct(line for line in decisive if cause.pattern.search(line.tells))
@@ -137,7 +139,7 @@ def _recognise(lines: Sequence[Line]) -> tuple[Cause, list[Line]] | None:
 
 
 def _distinct(lines: Iterable[Line]) -> list[Line]:
-    """Each thing said once; Go says a panic again after etcd has logged it."""
+    """Drop repeated lines: Go prints a panic again after etcd has logged it."""
     return list({line.tells.removeprefix("panic: "): line for line in lines}.values())
 
 
@@ -149,7 +151,7 @@ class _Blank(dict[str, str]):
 
 
 def _values(cause: Cause, told: Sequence[Line], node: str) -> _Blank:
-    """Collect what the pattern caught: of all lines for peers, else of the last."""
+    """Collect the pattern's groups: `peers` from all lines, the others from the last line that has them."""
     found = [match for line in told if (match := cause.pattern.search(line.tells))]
     values = _Blank(node=node)
     for match in found:

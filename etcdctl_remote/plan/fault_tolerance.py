@@ -1,6 +1,7 @@
-"""How many more voters a cluster may lose, by the links that stand between those that serve. Pure.
+"""How many more voters a cluster can lose, given the links between its healthy members. Pure.
 
-Two followers that do not reach each other are no quorum without the third: it bears no loss, though all three serve.
+Two followers that cannot reach each other are not a quorum without the leader. Such a cluster tolerates no
+failure, although all three members are healthy.
 """
 
 from __future__ import annotations
@@ -15,19 +16,19 @@ from .may import together
 from .quorum_view import MemberView, quorum_view
 
 TRIALS = 10_000
-"""Losses of one size that are tried, one by one: all of up to fifteen voters. Of more it may say less than is borne."""
+"""Combinations of failures that are tried for each count: enough for fifteen voters. Beyond, the result may be too low."""
 
 
 @dataclass(frozen=True)
 class BrokenLink:
-    """Two members that serve, and have no link."""
+    """Two healthy members that have no link."""
 
     one: str
     other: str
 
 
 def broken_links(now: ClusterState) -> tuple[BrokenLink, ...]:
-    """Name the pairs of voters that serve and have no link, in one direction at least."""
+    """Name the pairs of healthy voters that have no link, in at least one direction."""
     live = [voter for voter in quorum_view(now).voters if voter.live]
     return tuple(
         BrokenLink(*sorted((one.name, other.name)))
@@ -41,12 +42,12 @@ def _apart(one: MemberView, other: MemberView) -> bool:
 
 
 def tolerates(now: ClusterState) -> int | None:
-    """Say how many more voters may be lost before writes stop; -1 if they have, None if nobody may tell."""
+    """Return how many more voters may fail before writes stop; -1 if they have stopped, None if unknown."""
     spare = now.tolerates
     if spare is None or not now.has_quorum:
         return spare
     if spare <= 0 or not broken_links(now):
-        return max(spare, 0)  # a member that answers nobody but its peers may be what makes the quorum
+        return max(spare, 0)  # the quorum may depend on a member that responds only to its peers
     voters = quorum_view(now).voters
     live, need = [voter for voter in voters if voter.live], quorum(len(voters))
     for lost in range(1, spare + 1):
@@ -60,10 +61,10 @@ def _left(live: list[MemberView], lost: int) -> Iterator[tuple[MemberView, ...]]
 
 
 def describe(now: ClusterState) -> str:
-    """Say who has no link to whom, and what that costs; empty where all are linked."""
+    """Say which members have no link, and what that costs; empty if all are linked."""
     pairs = ", ".join(f"{cut.one} and {cut.other}" for cut in broken_links(now))
     if not pairs:
         return ""
     spare, seen = tolerates(now), now.tolerates
-    costs = "" if spare == seen else f", so the cluster bears the loss of {spare} more, not of {seen}"
-    return f"{pairs} serve, and do not reach each other on the peer port{costs}"
+    costs = "" if spare == seen else f", so the cluster's failure tolerance is {spare} instead of {seen}"
+    return f"{pairs} are healthy but cannot reach each other on the peer port{costs}"

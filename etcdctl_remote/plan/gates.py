@@ -1,6 +1,6 @@
-"""Statements that must be true before or after a stage. Pure functions of one observation.
+"""Conditions that must hold before or after a stage. Pure functions of one observation.
 
-What may be done to a member is another question: see `may`.
+Whether a member may be disturbed is decided in `may`.
 """
 
 from __future__ import annotations
@@ -23,17 +23,17 @@ def all_serve(nodes: Collection[str]) -> Gate:
             return "; ".join(silent)
         if len(now.cluster_ids) > 1:
             ids = ", ".join(f"{id:x} on {' '.join(on)}" for id, on in now.cluster_ids.items())
-            return f"more than one cluster answers: {ids}"
+            return f"more than one cluster responds: {ids}"
         return None
 
     return gate
 
 
 def caught_up(nodes: Collection[str], lag: int = LAG) -> Gate:
-    """Every one of `nodes` serves and has applied to within `lag` entries all that is committed.
+    """Every one of `nodes` is healthy, and is at most `lag` entries behind what is committed.
 
-    That it serves proves the most: for a linearizable read it had applied all that was
-    committed by then. Hosts are not asked at one instant: under load some are always behind.
+    Health is the stronger proof: to answer a linearizable read, a member has applied all that was
+    committed by then. Hosts are not observed at the same instant, so under load some always seem behind.
     """
     serve = all_serve(nodes)
 
@@ -50,13 +50,13 @@ def caught_up(nodes: Collection[str], lag: int = LAG) -> Gate:
 
 
 def no_quorum(now: ClusterState) -> str | None:
-    """Nobody serves, as far as everybody says: restarting all at once interrupts nobody."""
+    """All hosts confirm that there is no quorum, so restarting all members at once interrupts no client."""
     if now.has_quorum:
         return "the members have elected a leader since the plan was made"
     if now.unreachable:
         return "; ".join(f"{node}: {why}" for node, why in sorted(now.unreachable.items()))
     if now.uncertain:
-        return f"{', '.join(now.uncertain)} runs, and does not tell whether there is a quorum"
+        return f"etcd is running on {', '.join(now.uncertain)} but does not report whether it has a quorum"
     return None
 
 
@@ -66,7 +66,7 @@ def nobody_runs(nodes: Collection[str]) -> Gate:
     def gate(now: ClusterState) -> str | None:
         up = [f"{node}: {now.unreachable[node]}" for node in sorted(nodes) if node in now.unreachable]
         up += [
-            f"{node}: etcd runs"
+            f"{node}: etcd is running"
             for node in sorted(nodes)
             if node in now.hosts and now.hosts[node].unit.running
         ]
@@ -76,27 +76,27 @@ def nobody_runs(nodes: Collection[str]) -> Gate:
 
 
 def restarted(node: str, outdated: Callable[[UnitState], bool]) -> Gate:
-    """`node` runs with what is wanted, serves, and has caught up.
+    """`node` runs with the desired configuration, is healthy, and has caught up.
 
-    Without the first of them the old process, which ends in a moment, would do.
+    Without the first condition, the old process would pass just before it exits.
     """
     ready = caught_up([node])
 
     def gate(now: ClusterState) -> str | None:
         host = now.hosts.get(node)
         if host and host.unit.running and outdated(host.unit):
-            return f"{node}: the former process has not ended yet"
+            return f"{node}: the old process has not exited yet"
         if host and not host.unit.running and host.unit.result == "success":
-            return f"{node}: the former process has ended, and no other is there yet (etcd is {host.unit.active})"
+            return f"{node}: the old process has exited, and the new one has not started yet (etcd is {host.unit.active})"
         return ready(now)
 
     return gate
 
 
 def linked(node: str) -> Gate:
-    """The links of `node` to all others that serve stand, as far as it tells.
+    """`node` has links to all other healthy members, as far as it reports them.
 
-    A member that has lost the way to one of its peers stays healthy while it has one to another.
+    Health alone does not show that: a member that cannot reach one peer stays healthy while it reaches another.
     """
     return lambda now: _about(node, _unlinked(now, node))
 
@@ -111,24 +111,26 @@ def _unlinked(now: ClusterState, node: str) -> str:
 
 
 SEASONED = 7.0
-"""Seconds for which a member has to serve until its links count for a removal: etcd wants five
-(`HealthInterval` in server/etcdserver/server.go), and counts from the moment a link stands."""
+"""Seconds for which a member must be up before its links count for a removal. etcd requires five
+(`HealthInterval` in server/etcdserver/server.go), counted from when a link is established."""
 
 
 def up_long_enough(now: ClusterState) -> str | None:
-    """No member serves for so short a time that etcd refuses to remove one ("unhealthy cluster")."""
+    """No member started so recently that etcd would refuse a removal ("unhealthy cluster")."""
     ages = {name: host.unit.age for name, host in now.hosts.items() if host.serving}
     young = {name: age for name, age in ages.items() if age is not None and age < SEASONED}
     if not young:
         return None
     since = ", ".join(f"{name} started {age:.0f} s ago" for name, age in sorted(young.items()))
-    return Transient(f"{since}: etcd removes nobody right after that", SEASONED - min(young.values()))
+    return Transient(
+        f"{since}: etcd refuses to remove a member so soon after a start", SEASONED - min(young.values())
+    )
 
 
 def shows(node: str, client: str, peer: str) -> Gate:
     """New connections to both ports of `node` see these certificates, and it has its links.
 
-    `client` and `peer` are fingerprints. Nothing that was not seen passes.
+    `client` and `peer` are fingerprints. A certificate that was not observed does not pass.
     """
     return lambda now: _about(node, not_shown(now, node, client, peer))
 
@@ -137,14 +139,14 @@ def not_shown(now: ClusterState, node: str, client: str, peer: str) -> str:
     """Say why `node` does not pass `shows`; empty if it does."""
     host = now.hosts.get(node)
     if host is None or host.wire is None:
-        return now.unreachable.get(node) or "nobody has dialled it"
+        return now.unreachable.get(node) or "its ports were not checked"
     for port, served, wanted in (("client", host.wire.client, client), ("peer", host.wire.peer, peer)):
         if not served.certificate:
-            return f"what its {port} port shows was not seen: {served.error}"
+            return f"cannot read the certificate on its {port} port: {served.error}"
         if served.fingerprint != wanted:
-            return f"its {port} port still shows another certificate"
+            return f"its {port} port still serves a different certificate"
         if not served.accepted:
-            return f"its {port} port does not take our certificate: {served.error}"
+            return f"its {port} port rejects the certificate of etcdctl-remote: {served.error}"
     return _unlinked(now, node)
 
 
@@ -158,12 +160,12 @@ def _denials(now: ClusterState) -> str:
 
 
 def why_silent(now: ClusterState, node: str) -> str | None:
-    """Name a node that does not serve and say why, or return None if it serves."""
+    """Name an unhealthy node and say why it is; None if it is healthy."""
     return _about(node, silence(now, node))
 
 
 def silence(now: ClusterState, node: str) -> str:
-    """Say why a node does not serve; empty if it does."""
+    """Say why a node is unhealthy; empty if it is healthy."""
     host = now.hosts.get(node)
     if host is None:
         return now.unreachable.get(node) or "not observed"
@@ -173,7 +175,7 @@ def silence(now: ClusterState, node: str) -> str:
         return f"etcd is {host.unit.active} ({host.unit.sub}, {host.unit.result})"
     if host.denied:
         return denial(node, host)
-    return host.endpoint_error or host.members_error or "etcd does not answer yet"
+    return host.endpoint_error or host.members_error or "etcd does not respond yet"
 
 
 def _about(node: str, why: str) -> str | None:

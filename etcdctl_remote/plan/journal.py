@@ -3,8 +3,8 @@
 One JSON object a line, flushed to disk before the step it announces touches its host. No
 secrets: steps are titles, errors are messages, and file contents never enter.
 
-Texts are for people, and no later run goes by them. Beside them stand the `kind` of a stage and the `code` of an
-error, which stay when a text is reworded. Older journals lack these two.
+Texts are for people, and no later run depends on them. Code uses the `kind` of a stage and the `code` of an
+error, which do not change when a text is reworded. Older journals lack these two.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ from .events import (
 from .step import Plan
 
 PATIENCE = 5.0
-"""Seconds to wait for another run to write its line: it takes a flush to disk."""
+"""Seconds to wait for another run to write its line, which includes a flush to disk."""
 
 
 def beside(inventory: Path) -> Path:
@@ -59,7 +59,7 @@ def lines(path: Path) -> Iterator[str]:
                 yield from (line.rstrip("\n") for line in file)
     except OSError as error:
         raise UsageError(
-            f"{path} cannot be read: {error.strerror}", "make it yours, or move it away"
+            f"{path} cannot be read: {error.strerror}", "make it readable for your user, or move it away"
         ) from error
 
 
@@ -69,9 +69,9 @@ def read(path: Path) -> list[str]:
 
 
 def saved(lines: Iterable[str]) -> tuple[tuple[str, ...], frozenset[str]]:
-    """Return the names of the backups that were made here, in their order; and the sums of all that was noted of any.
+    """Return the names of the backups taken from here, in order, and the checksums of all recorded manifests.
 
-    What `backup.verify` notes says nothing of when that backup was made.
+    An entry of `backup.verify` adds only a checksum: it does not show when that backup was taken.
     """
     runs, made, sums = set[str](), list[str](), set[str]()
     for entry in entries(line for line in lines if '"backup"' in line):
@@ -100,24 +100,25 @@ class Journal:
         self._warned = False
         self._shown: Plan | None = None
         self.exit = 0
-        """How a run ends that raises nothing."""
+        """The exit code of a run that raises nothing."""
 
     def start(self, task: str, cluster: str, arguments: dict[str, Any]) -> None:
-        """Say who begins which task. UsageError if the journal cannot be written: nothing was begun."""
+        """Record the user and the task. UsageError if the journal cannot be written; the task then does not start."""
         who = operator()
         try:
             about = {"task": task, "cluster": cluster, "who": who, "pid": os.getpid(), "arguments": arguments}
             self._append("start", **about, clock=round(clock(), 3), boot=boot())
         except BlockingIOError as error:
             raise Failed(
-                f"{self._path}: cannot write the journal: {error.strerror}", "end it, or let it go on"
+                f"{self._path}: cannot write the journal: {error.strerror}",
+                "stop that run, or resume it if it is suspended",
             ) from error
         except OSError as error:
-            self._warned = True  # by what is raised
+            self._warned = True  # the error below is the warning
             raise UsageError(
                 f"{self._path}: cannot write the journal: {error.strerror}",
-                "every run that can change a host is noted there: move away what is no file, make it writable, or free some "
-                "space",
+                "every run that can change a host must be recorded there: make sure that it is a regular file, that you "
+                "can write to it, and that the disk has free space",
             ) from error
 
     def plan(self, plan: Plan) -> None:
@@ -136,7 +137,7 @@ class Journal:
         self._write("plan", title=plan.title, changes=plan.changes, stages=stages)
 
     def __call__(self, event: Event) -> None:
-        """Record what a listener is told, but for the passing: bytes and waiting."""
+        """Record an event, except for transfer progress and waiting."""
         match event:
             case StageStarted(number, total, title, hosts, kind):
                 self._write("stage", number=number, total=total, title=title, hosts=hosts, kind=kind.value)
@@ -167,7 +168,7 @@ class Journal:
         self._write("end", exit=status, **{name: value for name, value in error.items() if value})
 
     def _write(self, event: str, **fields: Any) -> None:
-        """Append an entry. A disk that is full by now makes no step a failed one: it is said once."""
+        """Append an entry. If the disk has filled up by now, warn once and do not fail the step."""
         try:
             self._append(event, **fields)
         except OSError as error:
@@ -191,7 +192,7 @@ class Journal:
 
 
 def _hold(descriptor: int, patience: float) -> None:
-    """Take the file's lock; OSError if another run holds it for long: suspended in mid-line, or stuck."""
+    """Take the file's lock; OSError if another run holds it for long, because it is suspended or stuck."""
     end = time.monotonic() + patience
     while True:
         try:
@@ -199,7 +200,7 @@ def _hold(descriptor: int, patience: float) -> None:
         except BlockingIOError as error:
             if time.monotonic() > end:
                 raise BlockingIOError(
-                    error.errno, "another run holds it and does not go on; `fuser` names it"
+                    error.errno, "another run has locked it and is not making progress (find it with `fuser`)"
                 ) from None
             time.sleep(0.02)
         else:
@@ -207,13 +208,13 @@ def _hold(descriptor: int, patience: float) -> None:
 
 
 def _after_torn(descriptor: int) -> bytes:
-    """End a line that a full disk or a dead machine cut off, so that it spoils no other."""
+    """End a line that a full disk or a crash has truncated, so that it does not damage the next."""
     size = os.fstat(descriptor).st_size
     return b"" if size == 0 or os.pread(descriptor, 1, size - 1) == b"\n" else b"\n"
 
 
 def boot() -> str:
-    """Name this laptop's present boot: what `clock` says is comparable within one. Empty where it is not told."""
+    """Return this computer's boot id, or an empty string. Values of `clock` are comparable only within one boot."""
     path = Path("/proc/sys/kernel/random/boot_id")
     return path.read_text("ascii").strip() if path.is_file() else ""
 

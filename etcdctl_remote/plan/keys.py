@@ -1,4 +1,4 @@
-"""Keys go to hosts only where nothing keeps a copy of them on the way."""
+"""Private keys are sent to hosts only if sudo does not record them on the way."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from .steps.node import WriteFiles
 
 
 def refuse_recorded(fleet: Fleet, plan: Plan) -> None:
-    """Refuse a plan that sends keys through a sudo that records them: before its first step, all hosts at once."""
+    """Refuse a plan that sends keys through a sudo that records them. All hosts are checked before the first step."""
     sent = {
         step.host: None
         for stage in plan.stages
@@ -19,8 +19,10 @@ def refuse_recorded(fleet: Fleet, plan: Plan) -> None:
     }
     if sent:
         try:
-            fleet.each(lambda host: host.run(HARMLESS), tuple(sent), doing="asking whether keys may be sent")
+            fleet.each(
+                lambda host: host.run(HARMLESS), tuple(sent), doing="checking whether keys can be sent safely"
+            )
         except Refused as refused:
             raise Refused(
-                "no key may be sent; nothing was changed", refused.hint, refused.by_host
+                "private keys cannot be sent safely; nothing was changed", refused.hint, refused.by_host
             ) from refused

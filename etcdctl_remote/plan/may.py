@@ -1,12 +1,12 @@
-"""The one gate: may this be done to that member, as the cluster is now? Pure.
+"""The gate: may this be done to that member, in the cluster's present state? Pure.
 
-It counts every *listed* member: voters, learners, those that never started, those that are dead,
-those of which no inventory knows. A voter counts for what is left only if it is *steady*: it answers
-a linearizable read itself, has applied what the others have, its host is not about to go down, is
-not at the hands of a package manager, and did not just come up. Of the steady ones those count that
-still reach each other: see `Wire.links`. How a member stands is in `quorum_view`.
+It counts every member in the member list: voters, learners, members that never started, dead members
+and members that are not in the inventory. A remaining voter counts only if it is *steady*: it answers
+a linearizable read itself and is not far behind, and its host is not shutting down, is not changing
+packages and did not just boot. Steady voters count only if they can reach each other: see `Wire.links`.
+`quorum_view` works out the state of each member.
 
-Three answers: yes; yes, if somebody takes a risk that is named; no. Nothing overrides a no.
+There are three answers: yes; yes, if the operator accepts a stated risk; no. Nothing overrides a no.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from .quorum_view import JUST_BOOTED, LAG, MemberView, QuorumView, quorum_view
 
 
 class Act(StrEnum):
-    """What can be done to a member that others may notice."""
+    """An action on a member that clients or other members may notice."""
 
     STOP = "stop"
     RESTART = "restart"
@@ -31,29 +31,27 @@ class Act(StrEnum):
 
 
 PASSING = frozenset({Act.RESTART, Act.DEFRAGMENT})
-"""After these the member is back by itself."""
+"""After these acts the member comes back by itself."""
 ABSENT = PASSING | {Act.STOP}
-"""During these it does not answer, and stays a voter."""
+"""During these acts the member is unavailable, but remains a voter."""
 
 
 class Risk(Enum):
-    """What an allowed act may cost; each has to be taken by somebody."""
+    """What an allowed act may cost. The operator has to accept each risk."""
 
-    SPARE = (
-        "while it is away the others are just a quorum: if one more fails then, the cluster stops answering"
-    )
-    THIN = "what is left is just a quorum, for good or while another member is not well: one more failure stops the cluster"
-    OUTAGE = "the cluster stops answering: there is no member to spare"
+    SPARE = "no spare member while one is unavailable: one more failure in that time stops the cluster"
+    THIN = "no spare member left: one more failure stops the cluster"
+    OUTAGE = "the cluster will be unavailable: too few members remain for a quorum"
 
     @property
     def named(self) -> bool:
-        """Whether it takes the cluster's name: the first is what every restart of three members is like."""
+        """Whether accepting it requires the cluster's name. Not `SPARE`: every restart of one in three has it."""
         return self is not Risk.SPARE
 
 
 @dataclass(frozen=True)
 class Intent:
-    """One act on one member: a node's name, or the hex id of a member that no inventory names."""
+    """One act on one member. The target is a node's name, or the hex id of a member not in the inventory."""
 
     act: Act
     target: str
@@ -66,16 +64,16 @@ class Verdict:
     refusals: tuple[str, ...] = ()
     risks: tuple[Risk, ...] = ()
     waits: float = 0.0
-    """Seconds after which a refusal passes by itself, if nothing else changes."""
+    """Seconds after which a refusal may end by itself, if nothing else changes."""
 
     @property
     def named(self) -> tuple[Risk, ...]:
-        """The risks that take the cluster's name."""
+        """The risks that the operator must confirm with the cluster's name."""
         return tuple(risk for risk in self.risks if risk.named)
 
 
 def may(intents: Collection[Intent], now: ClusterState) -> Verdict:
-    """Judge acts by a fresh observation; those of one kind are done at one time."""
+    """Judge acts by a fresh observation. Acts of the same kind count as simultaneous."""
     on = quorum_view(now)
     acts: dict[Act, list[str]] = {}
     for intent in intents:
@@ -90,7 +88,7 @@ def may(intents: Collection[Intent], now: ClusterState) -> Verdict:
 
 
 def judge(act: Act, targets: Collection[str], on: QuorumView) -> Verdict:
-    """Judge one act on one member, or on several at one time."""
+    """Judge one act on one member, or on several at the same time."""
     if _whole(act, targets, on):
         answers = on.untold or on.uncertain or any(voter.live for voter in on.voters)
         return Verdict(risks=(Risk.OUTAGE,) if answers else ())
@@ -107,7 +105,7 @@ def judge(act: Act, targets: Collection[str], on: QuorumView) -> Verdict:
 
 
 def _whole(act: Act, targets: Collection[str], on: QuorumView) -> bool:
-    """Whether the whole cluster is stopped, or restarted at one time: nobody is left who could tell."""
+    """Whether the act stops the whole cluster, or restarts all of it at once."""
     everybody = bool(on.nodes) and set(targets).issuperset(on.nodes)
     if act is Act.RESTART:
         elsewhere = (voter for voter in on.voters if voter.name not in targets)
@@ -116,7 +114,7 @@ def _whole(act: Act, targets: Collection[str], on: QuorumView) -> bool:
 
 
 def _weighed(act: Act, taken: tuple[MemberView, ...], on: QuorumView) -> Verdict:
-    """Weigh what is left of the voters: of those that are steady, as many as reach each other."""
+    """Compare the remaining voters with the quorum. Only steady voters that reach each other count."""
     others = tuple(voter for voter in on.voters if voter not in taken)
     left, voters = _afterwards(act, taken, others, on)
     need, count = quorum(voters), len(together(left))
@@ -127,74 +125,82 @@ def _weighed(act: Act, taken: tuple[MemberView, ...], on: QuorumView) -> Verdict
         return Verdict(risks=(Risk.SPARE if well else Risk.THIN,))
     if act in PASSING and len(on.voters) <= 2 and all(voter.steady for voter in others):
         return Verdict(risks=(Risk.OUTAGE,))
-    return Verdict(
-        (_short(taken, others, f"only {count} of {voters} voters would serve, {need} are needed"),)
-    )
+    said = f"only {count} of {voters} voters would be available, but a quorum needs {need}"
+    return Verdict((_short(taken, others, said),))
 
 
 def _costs(act: Act, taken: Collection[MemberView]) -> bool:
-    """Whether an act takes a voter away that answers, or may vote without answering us."""
+    """Whether an act takes away a voter that responds, or one that may be voting without responding to us."""
     return act in (*ABSENT, Act.REMOVE) and any(m.voter and (m.live or m.votes) for m in taken)
 
 
 def _short(taken: Collection[MemberView], others: Collection[MemberView], said: str) -> str:
-    """Say how many would be left of how many, who of the others does not count, and why."""
+    """Word the refusal for too few voters: which of the others do not count, and why."""
     names = ", ".join(sorted(member.name for member in taken))
     why = [voter.why for voter in others if not voter.steady]
     why += [f"{voter.name} has no link to {', '.join(sorted(voter.cut))}" for voter in others if voter.cut]
-    return f"without {names} {said} ({'; '.join(why)}: mend that first)" if why else f"without {names} {said}"
+    return (
+        f"without {names}, {said} ({'; '.join(why)}: fix that first)" if why else f"without {names}, {said}"
+    )
 
 
 def _without_quorum(act: Act, on: QuorumView) -> Verdict:
-    """Where nobody answers, nothing that answers is interrupted; nothing else can be done."""
+    """Without a quorum, a stop or restart interrupts no client. All other acts are impossible."""
     if act not in (Act.RESTART, Act.STOP):
         return Verdict(
-            ("no member answers a linearizable read: the quorum is lost; `start`, or see `status`",)
+            (
+                "the cluster has no quorum (no member answers a linearizable read): run `start`, or see `status`",
+            )
         )
     if not on.uncertain:
         return Verdict()
     who = ", ".join(on.uncertain)
-    return Verdict((f"{who} runs, and does not tell whether there is a quorum: see `health` and `logs`",))
+    return Verdict(
+        (f"etcd is running on {who} but does not report whether it has a quorum: see `health` and `logs`",)
+    )
 
 
 def _unfit(act: Act, name: str, on: QuorumView) -> Iterator[str]:
-    """Say what stands in the way of one act, whatever the counts."""
+    """Yield the reasons against an act that do not depend on the number of voters."""
     target = on.find(name)
     if target is None:
         if act is not Act.STOP:
-            yield f"{name} is no member of the cluster: see `members`"
+            yield f"{name} is not a member of the cluster: see `members`"
         return
     others = [member for member in on.members if member is not target]
     if corrupt := [member.name for member in others if member.corrupt]:
         yield f"{', '.join(corrupt)} raised the alarm {CORRUPT}: see `status` first"
     if target.corrupt and act not in (Act.REMOVE, Act.MOVE_LEADER):
-        yield f"{target.name} raised the alarm {CORRUPT}: replace it (`replace-node`), nothing else"
+        yield f"{target.name} raised the alarm {CORRUPT}: replace it with `replace-node`, and do nothing else to it"
     if act is Act.REMOVE and target.voter and len(on.voters) == 1:
-        yield f"{target.name} is the only voter: `destroy` ends a cluster"
+        yield f"{target.name} is the only voter: to remove the whole cluster, use `destroy`"
     if act is not Act.REMOVE and target.leaving:
-        yield f"{target.leaving}: wait until that is over"
+        yield f"{target.leaving}: wait until that has finished"
     if act in ABSENT:
         yield from _ghosts(others)
     if act is Act.PROMOTE:
         yield from _unpromotable(target)
     if act is Act.MOVE_LEADER and not any(other.voter and other.steady for other in others):
-        yield "no other voter is well enough to lead"
+        yield "no other voter is healthy enough to become the leader"
 
 
 def _ghosts(others: Collection[MemberView]) -> Iterator[str]:
-    """Voters that count and can never answer: a roll-out that went past them would end without a quorum."""
+    """Refuse because of voters that count for the quorum but cannot respond: a rollout would lose the quorum."""
     for member in others:
         if member.voter and not member.started:
-            yield f"{member.name} is a voter that never started: `remove-node --name {member.name}`, or start it"
+            yield f"{member.name} is a voter that never started: run `remove-node --name {member.name}`, or start it"
         elif member.voter and not member.known:
-            yield f"{member.name} is a voter that is in no inventory: put it there, or `remove-node --name {member.name}`"
+            yield (
+                f"{member.name} is a voter but is not in the inventory: "
+                f"add it there, or run `remove-node --name {member.name}`"
+            )
 
 
 def _unpromotable(target: MemberView) -> Iterator[str]:
     if target.voter:
-        yield f"{target.name} is a voter already"
+        yield f"{target.name} is already a voter"
     elif not target.started or not target.live:
-        yield f"{target.name} does not answer: start it first (`add-node`), see `logs --node {target.name}`"
+        yield f"{target.name} does not respond: start it first with `add-node`, or see `logs --node {target.name}`"
     elif target.lag > LAG:
         yield f"{target.name} is {target.lag} entries behind the leader: wait until it has caught up"
 
@@ -202,7 +208,7 @@ def _unpromotable(target: MemberView) -> Iterator[str]:
 def _afterwards(
     act: Act, taken: Collection[MemberView], others: Collection[MemberView], on: QuorumView
 ) -> tuple[tuple[MemberView, ...], int]:
-    """Return the steady voters that are left, and how many voters will be listed."""
+    """Return the steady voters that remain, and the number of voters in the member list afterwards."""
     if act is Act.REMOVE:
         return _steady(others), len(others)
     if act is Act.PROMOTE:
@@ -215,7 +221,7 @@ def _steady(members: Collection[MemberView]) -> tuple[MemberView, ...]:
 
 
 def together(members: Collection[MemberView]) -> tuple[MemberView, ...]:
-    """Return the largest group that one of them could lead: whom it has links with, and itself."""
+    """Return the largest group that one member could lead: itself and the members it has links with."""
     groups = [
         tuple(each for each in members if each.name not in lead.cut and lead.name not in each.cut)
         for lead in members

@@ -1,6 +1,6 @@
 """Which steps disturb a member, and the gate that permits them.
 
-The executor takes no such step out of a stage whose gate is not a `Permit` for it: nothing else
+The executor runs such a step only if the gate of its stage is a `Permit` for it. Nothing else
 stops, restarts, removes, promotes or defragments a member, or moves the leader.
 """
 
@@ -21,7 +21,7 @@ from .steps.upkeep import Defragment
 
 
 def disturbance(step: Step) -> Intent | None:
-    """Say what a step does to which member that others may notice; None if nothing."""
+    """Return how a step disturbs which member; None if it disturbs none."""
     match step:
         case RestartEtcd():
             return Intent(Act.RESTART, step.host)
@@ -35,28 +35,28 @@ def disturbance(step: Step) -> Intent | None:
             return Intent(Act.REMOVE, target)
         case PromoteMember(target=target):
             return Intent(Act.PROMOTE, target)
-        case MoveMember(target=target):  # the others look for it elsewhere until it restarts
+        case MoveMember(target=target):  # the others cannot reach it until it restarts
             return Intent(Act.RESTART, target)
         case _:
             return None
 
 
 def stops(step: Step) -> bool:
-    """Whether a step takes the etcd of its own host away, for a moment or for good."""
+    """Whether a step makes the etcd on its own host unavailable, briefly or permanently."""
     found = disturbance(step)
     return found is not None and found.act in ABSENT and found.target == step.host
 
 
 @dataclass(frozen=True)
 class Permit:
-    """The gate of a stage that disturbs members: open as long as all it does may be done."""
+    """The gate of a stage that disturbs members. It is open while `may` allows all its intents."""
 
     intents: tuple[Intent, ...]
     accepted: frozenset[Risk] = frozenset()
-    """The risks that the operator saw in the plan, and took."""
+    """The risks that the operator saw in the plan and accepted."""
     also: Gate | None = None
     hopeless: tuple[str, ...] = ()
-    """What was seen when the plan was made and does not pass by itself: with that it stays closed."""
+    """Refusals seen during planning that will not end by themselves, so the gate would stay closed."""
 
     def __call__(self, now: ClusterState) -> str | None:
         """Say why it must not be done now; None if it may."""
@@ -66,7 +66,7 @@ class Permit:
         new = [risk.value for risk in verdict.risks if risk not in self.accepted]
         if not (verdict.refusals or new):
             return None
-        said = "; ".join(verdict.refusals) or f"{'; '.join(new)}: that was not so when the plan was agreed to"
+        said = "; ".join(verdict.refusals) or f"{'; '.join(new)} (this risk was not in the confirmed plan)"
         return Transient(said, verdict.waits) if verdict.waits else said
 
     def covers(self, intent: Intent) -> bool:
@@ -85,17 +85,17 @@ def over(steps: Iterable[Step], *, accepted: Collection[Risk] = (), also: Gate |
 
 
 def stopping(now: ClusterState) -> Permit:
-    """Make the gate for stopping whatever runs on all hosts: whoever plans that has it agreed to by name."""
+    """Make the gate for stopping etcd on all hosts. The caller must have it confirmed with the cluster's name."""
     return permit(*(Intent(Act.STOP, name) for name in now.hosts), accepted=(Risk.OUTAGE,))
 
 
 def planned(
     *intents: Intent, now: ClusterState, mended: Collection[str] = (), also: Gate | None = None
 ) -> Permit:
-    """Make the gate with the risks that can be seen when the plan is made: the plan shows them.
+    """Make a gate that accepts the risks visible during planning; the plan shows them.
 
-    `mended` are the nodes that serve by then, as far as the plan brings that about; and a host that
-    came up a moment ago is one like any other by then.
+    `mended` are the nodes that earlier stages will have made healthy. A host that has just booted
+    counts as steady, because it will be by then.
     """
     seen = quorum_view(without_recent_boots(now))
     imagined = replace(seen, members=_mended(seen, mended))
@@ -111,22 +111,22 @@ def planned(
 
 
 def _calm(member: MemberView) -> MemberView:
-    """Imagine a member that answers without what may pass: entries to catch up with, a link to be made."""
+    """Return a live member without its temporary problems, such as lag or a missing link."""
     return replace(member, lag=0, cut=frozenset(), unsteady="", leaving="") if member.live else member
 
 
 def refuse_hopeless(plan: Plan) -> None:
-    """Refuse a plan before its first step where a gate on its way is bound to stay closed."""
+    """Refuse a plan before its first step if one of its gates is certain to stay closed."""
     for stage in plan.stages:
         if isinstance(stage.gate, Permit) and stage.gate.hopeless:
             raise Refused(
                 f"{stage.title}: {'; '.join(stage.gate.hopeless)}; nothing was changed",
-                "mend that first, then run the task again",
+                "fix that first, then run the task again",
             )
 
 
 def without_recent_boots(now: ClusterState) -> ClusterState:
-    """Imagine that no host came up a moment ago: the gate waits that long."""
+    """Pretend that no host has just booted: the gate waits until that no longer matters."""
     return replace(now, hosts={name: replace(host, booted=None) for name, host in now.hosts.items()})
 
 
@@ -144,11 +144,11 @@ def risks(plan: Plan) -> tuple[Risk, ...]:
 
 
 UNNAMED = tuple(risk for risk in Risk if not risk.named)
-"""What `--yes` is enough for."""
+"""The risks that `--yes` alone accepts."""
 
 
 def within(plan: Plan, agreed: Collection[Risk]) -> Plan:
-    """The plan with gates that take no other risks than the operator agreed to."""
+    """Return the plan with gates that accept only the risks that the operator agreed to."""
     stages = tuple(
         replace(stage, gate=replace(stage.gate, accepted=stage.gate.accepted & frozenset(agreed)))
         if isinstance(stage.gate, Permit)
@@ -159,12 +159,12 @@ def within(plan: Plan, agreed: Collection[Risk]) -> Plan:
 
 
 def refuse_unpermitted(plan: Plan) -> None:
-    """Refuse a plan with a step that disturbs a member behind no gate that was asked about it."""
+    """Refuse a plan in which a step disturbs a member without a `Permit` for it."""
     for stage in plan.stages:
         for step in stage.steps:
             intent = disturbance(step)
             if intent and not (isinstance(stage.gate, Permit) and stage.gate.covers(intent)):
                 raise Refused(
-                    f"{stage.title}: no gate was asked whether to {intent.act} {intent.target}; nothing was changed",
-                    "this is a fault of the program: report it with this line",
+                    f"{stage.title}: the plan has no safety check for '{intent.act} {intent.target}'; nothing was changed",
+                    "this is a bug in etcdctl-remote: please report it with this message",
                 )

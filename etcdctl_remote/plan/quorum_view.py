@@ -1,4 +1,4 @@
-"""The cluster as the gate sees it: how every listed member stands, made of one observation. Pure."""
+"""The cluster as the gate sees it: the state of every member in the member list, from one observation. Pure."""
 
 from __future__ import annotations
 
@@ -9,40 +9,40 @@ from ..observed.auth import denial
 from ..observed.state import CORRUPT, NOBODY, ClusterState, HostState, Member
 
 LAG = 5000
-"""Entries that a member may be behind; from there on etcd itself refuses writes until it has
+"""Entries that a member may be behind. Beyond that, etcd itself refuses writes until it has
 applied more (`maxGapBetweenApplyAndCommitIndex` in server/etcdserver/v3_server.go)."""
 
 JUST_BOOTED = 15.0
-"""Seconds after its start in which a host is not steady: what brought it down may do so again."""
+"""Seconds after its boot in which a host is not steady: what brought it down may do so again."""
 
 
 @dataclass(frozen=True)
 class MemberView:
-    """One listed member, as far as the gate cares."""
+    """What the gate needs to know about one member."""
 
     name: str
-    """Its node; else what it calls itself, if nobody else is called so; else its id in hex."""
+    """The name of its node; else its own name, if that is unique; else its id in hex."""
     voter: bool = True
     started: bool = True
     known: bool = True
     """Whether the inventory has it."""
     live: bool = True
-    """Whether it answers: a voter a linearizable read, a learner its status."""
+    """Whether it responds: a voter to a linearizable read, a learner to a status request."""
     votes: bool = False
-    """Whether it may be one of the quorum although it does not answer us: it runs, or others have links to it."""
+    """Whether it may be voting although it does not respond to us: it runs, or others have links to it."""
     lag: int = 0
-    """Entries that it has not applied yet of those known to be committed; below 0 where it tells of more."""
+    """Committed entries that it has not applied yet. Negative if it has applied more than we know of."""
     cut: frozenset[str] = frozenset()
     """Live members it has no link with."""
     corrupt: bool = False
     unsteady: str = ""
-    """Why its host cannot be counted on; empty if it can."""
+    """Why its host is not reliable right now; empty if it is."""
     leaving: str = ""
-    """Why nothing can be done on its host now: it goes down, or its packages change."""
+    """Why nothing can be done on its host now: it is shutting down, or its packages are being changed."""
 
     @property
     def steady(self) -> bool:
-        """Whether it counts for what is left."""
+        """Whether it counts as one of the remaining voters."""
         return self.live and self.lag <= LAG and not self.unsteady and not self.corrupt
 
     @property
@@ -51,9 +51,9 @@ class MemberView:
         if not self.started:
             return f"{self.name} never started"
         if not self.known:
-            return f"{self.name} is in no inventory"
+            return f"{self.name} is not in the inventory"
         if not self.live:
-            return f"{self.name} does not answer"
+            return f"{self.name} does not respond"
         if self.lag > LAG:
             return f"{self.name} is {self.lag} entries behind"
         return f"{self.name} has corrupt data" if self.corrupt else self.unsteady
@@ -61,15 +61,15 @@ class MemberView:
 
 @dataclass(frozen=True)
 class QuorumView:
-    """The cluster, as far as the gate cares."""
+    """What the gate needs to know about the cluster."""
 
     members: tuple[MemberView, ...]
     nodes: tuple[str, ...] = ()
     """The nodes of the inventory that were observed."""
     untold: str = ""
-    """Why nobody may judge at all: etcd's auth denies it, two clusters answer, or who knows whose data is wrong."""
+    """Why no verdict is possible: etcd's auth denies access, two clusters respond, or a CORRUPT alarm names no member."""
     uncertain: tuple[str, ...] = ()
-    """Nodes that run and do not tell whether they have a quorum behind them."""
+    """Nodes whose etcd is running but does not report whether it has a quorum."""
 
     @cached_property
     def voters(self) -> tuple[MemberView, ...]:
@@ -80,16 +80,16 @@ class QuorumView:
 
 
 def quorum_view(now: ClusterState) -> QuorumView:
-    """Make of an observation what the gate judges."""
+    """Reduce an observation to what the gate needs."""
     nodes = owners(now)
     members = tuple(_standing(member, nodes.get(member.id), now) for member in now.members)
     return QuorumView(members, tuple(now.hosts), _untold(now), now.uncertain)
 
 
 def owners(now: ClusterState) -> dict[int, str]:
-    """Map listed members to nodes: by the id a host reports, else by the one it is marked with.
+    """Map members to nodes: by the id that a host reports, else by the id in its marker.
 
-    By a name only where nothing else tells, and it is one member's and one node's alone.
+    The name is the last resort, and is used only if exactly one member and one node have it.
     """
     found: dict[int, str] = {}
     for name, host in now.hosts.items():
@@ -111,18 +111,17 @@ def _untold(now: ClusterState) -> str:
         return "; ".join(f"{node}: {denial(node, now.hosts[node])}" for node in now.denied)
     if len(now.cluster_ids) > 1:
         ids = ", ".join(f"{id:x} on {' '.join(on)}" for id, on in now.cluster_ids.items())
-        return f"more than one cluster answers: {ids}"
+        return f"more than one cluster responds: {ids}"
     if _accused(now) == {NOBODY}:
-        return (
-            f"the alarm {CORRUPT} says that members hold different data, and not whose is wrong: see `alarms`"
-        )
+        return f"the members hold different data, and the alarm {CORRUPT} does not name the faulty one: see `alarms`"
     return ""
 
 
 def _accused(now: ClusterState) -> set[int]:
-    """Whom alarms about data that differs name: ids, and `NOBODY` where one names none.
+    """Return the member ids that CORRUPT alarms name, with `NOBODY` for an alarm that names none.
 
-    Where another names somebody, they are about him: etcd before 3.6 goes on raising nobody's until he is replaced.
+    If one alarm names a member, the unnamed ones are about that member too. etcd before 3.6 keeps raising them
+    until it is replaced.
     """
     said = (alarm for host in now.hosts.values() if host.endpoint for alarm in host.endpoint.alarms)
     return {id for id, kind in said if kind == CORRUPT}
@@ -159,20 +158,20 @@ def _standing(member: Member, node: str | None, now: ClusterState) -> MemberView
 
 
 def _called(member: Member, now: ClusterState) -> str:
-    """Name a member of no node, as nobody else is named."""
+    """Give a unique name to a member that has no node."""
     others = [other.name for other in now.members if other is not member]
     taken = member.name in (*others, *now.hosts)
     return f"{member.id:x}" if taken or not member.name else member.name
 
 
 def _linked(member: Member, now: ClusterState) -> bool:
-    """Whether a member that serves has a link to it, by its metrics."""
+    """Whether the metrics of a healthy member show a link to this one."""
     wires = [host.wire for host in now.hosts.values() if host.serving]
     return any(member.id in wire.links for wire in wires if wire and wire.links is not None)
 
 
 def _silent(host: HostState) -> bool:
-    """Whether its process may vote: it runs, and does not say that it has no leader."""
+    """Whether its process may be voting: it runs, and does not report that it has no leader."""
     return host.unit.running and not (host.endpoint and host.endpoint.leader == 0)
 
 
@@ -187,7 +186,7 @@ def _live(member: Member, host: HostState) -> bool:
 
 
 def _cut(name: str, host: HostState, now: ClusterState) -> frozenset[str]:
-    """Name the live members to which it has no link; where its links are not seen, nothing is known."""
+    """Name the live members to which it has no link; none if its links were not observed."""
     if host.wire is None or host.wire.links is None:
         return frozenset()
     links = host.wire.links
@@ -200,15 +199,15 @@ def _cut(name: str, host: HostState, now: ClusterState) -> frozenset[str]:
 
 def _leaving(name: str, host: HostState) -> str:
     if host.halting:
-        return f"{name} is going down ({host.halting})"
-    return f"{name}: packages are being changed there ({host.packaging})" if host.packaging else ""
+        return f"{name} is shutting down ({host.halting})"
+    return f"packages are being changed on {name} ({host.packaging})" if host.packaging else ""
 
 
 def _unsteady(name: str, host: HostState) -> str:
     if leaving := _leaving(name, host):
         return leaving
     if host.unit.ending:
-        return f"{name}: etcd is about to restart there"
+        return f"etcd is about to restart on {name}"
     if host.booted is not None and host.booted < JUST_BOOTED:
-        return f"{name} came up {host.booted:.0f} s ago"
+        return f"{name} booted only {host.booted:.0f} s ago"
     return ""

@@ -1,4 +1,4 @@
-"""Desired minus observed, for one host: the steps that make it so. Pure."""
+"""The steps that bring one host from its observed state to the desired one. Pure."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .steps.timer import InstallTimer
 
 
 def files(want: HostSpec, now: HostState) -> list[Step]:
-    """Return the steps that bring directories, files, links and the unit to what is wanted.
+    """Return the steps that bring directories, files, links and the unit to the desired state.
 
     The unit goes last: it must never name a file that is not there yet.
     """
@@ -36,7 +36,7 @@ def writing(
     dirs: Iterable[DirSpec] = (),
     links: Iterable[LinkSpec] = (),
 ) -> Iterator[WriteFiles]:
-    """Return the step that writes what of these is not as it is wanted; none if all is."""
+    """Yield the step that writes those of these that differ; nothing if none differs."""
     dirs = tuple(spec for spec in dirs if _dir_differs(spec, now.paths.get(spec.path)))
     links = tuple(spec for spec in links if _link_differs(spec, now.paths.get(spec.path)))
     plain = differing(files, now)
@@ -46,12 +46,12 @@ def writing(
 
 
 def differing(files: Iterable[FileSpec], now: HostState) -> tuple[FileSpec, ...]:
-    """Return the files that are not there as they are wanted."""
+    """Return the files that are missing or differ."""
     return tuple(spec for spec in files if _file_differs(spec, now.paths.get(spec.path)))
 
 
 def timer_step(node: str, units: tuple[FileSpec, ...], now: HostState) -> InstallTimer:
-    """Return the step that writes a service and its timer, and has the timer run."""
+    """Return the step that writes a service and its timer, and starts the timer."""
     return InstallTimer(node, units, _diffs(differing(units, now), (), (), now))
 
 
@@ -80,7 +80,7 @@ def _dir_differs(want: DirSpec, now: PathState | None) -> bool:
 
 
 def _does(want: DirSpec, now: PathState) -> bool:
-    """Whether a directory will do as it is: what root puts there is safe, and whoever needs it gets at it."""
+    """Whether a directory can stay as it is: root's files are safe in it, and those who need them have access."""
     return now.holds_files_for("" if want.mode & 1 else want.group)
 
 
@@ -111,7 +111,7 @@ def _diffs(
 
 
 def _file_diff(want: FileSpec, now: PathState | None) -> str:
-    """Show the change of one file; of key material only that it changes."""
+    """Show the change of one file. For a private key, show only that it changes."""
     rights = f"{want.mode:04o} {want.owner}:{want.group}"
     if want.secret:
         return f"{want.path}: {rights} (private key, not shown)"
@@ -123,4 +123,4 @@ def _file_diff(want: FileSpec, now: PathState | None) -> str:
     after = want.data.decode("utf-8", "replace").splitlines()
     name = want.path if now else f"{want.path} (new, {rights})"
     shown = "\n".join(difflib.unified_diff(before, after, want.path, name, lineterm="", n=2))
-    return shown or f"{want.path}: {rights} (only line ends differ)"
+    return shown or f"{want.path}: {rights} (only line endings differ)"

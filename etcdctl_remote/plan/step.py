@@ -1,4 +1,4 @@
-"""The nouns of a plan: steps, stages, gates. Data and one verb; no dependencies, no rollback."""
+"""The parts of a plan: steps, stages and gates. There are no dependencies between steps, and no rollback."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Progress = Callable[[int, int], None]
 """Called with (bytes done, bytes in all) while a step transfers."""
 
 Gate = Callable[[ClusterState], str | None]
-"""A statement about a fresh observation: None while it is true, else the reason it is not."""
+"""A condition on a fresh observation: None if it holds, else the reason why it does not."""
 
 
 class Transient(str):
@@ -23,7 +23,7 @@ class Transient(str):
     seconds: float
 
     def __new__(cls, text: str, seconds: float) -> Transient:
-        """Make it of its text, and the seconds it may take at most."""
+        """Take the text, and the seconds that the reason may last at most."""
         made = super().__new__(cls, text)
         made.seconds = seconds
         return made
@@ -45,7 +45,7 @@ class Step(Protocol):
         ...
 
     def run(self, host: Host, progress: Progress) -> str | None:
-        """Do it; what it returns is told: done, but not quite as it says."""
+        """Run the step. A returned text is shown: the step succeeded, but not quite as its title says."""
         ...
 
 
@@ -54,16 +54,16 @@ class StageKind(enum.StrEnum):
 
     OTHER = "other"
     SWITCH_CERTIFICATES = "switch-certificates"
-    """Gives a running member other leaves or revocation lists, without a restart."""
+    """Gives a running member new certificates or revocation lists, without a restart."""
     STOP_REMOVED = "stop-removed"
-    """Stops the etcd of a member that is off the list."""
+    """Stops the etcd of a member that was removed from the cluster."""
     UNINSTALL_REMOVED = "uninstall-removed"
-    """Takes etcd off the host of a member that is off the list."""
+    """Uninstalls etcd from the host of a member that was removed from the cluster."""
 
 
 @dataclass(frozen=True)
 class Stage:
-    """Steps done side by side on several hosts; one host's steps in their order."""
+    """Steps that run in parallel across hosts, and in order on each host."""
 
     title: str
     steps: tuple[Step, ...]
@@ -74,7 +74,7 @@ class Stage:
     deadline: float = 120.0
     """Seconds to wait for `until`."""
     dials: tuple[str, ...] = ()
-    """Nodes whose ports are dialled anew for `until`: it says what they show on the wire."""
+    """Nodes whose ports get a new connection for `until`, which checks what they present."""
     kind: StageKind = StageKind.OTHER
 
     @property
@@ -84,7 +84,7 @@ class Stage:
 
 
 class Fact(str):
-    """A note of what is as it was asked for: no warning."""
+    """A note that confirms what was asked for. It is not a warning."""
 
 
 @dataclass(frozen=True)
@@ -96,12 +96,12 @@ class Plan:
     notes: tuple[str, ...] = ()
     """What the operator should know before saying yes."""
     left_out: tuple[str, ...] = ()
-    """Nodes for which nothing can be done that should be; a note says why."""
+    """Nodes that need a change which cannot be made; a note says why."""
     incomplete: bool = False
-    """Whether a host that was seen is among them, or a member runs and does not serve: carried out,
-    the task has failed all the same."""
+    """Whether the task fails even if the plan succeeds: an observed host is left out, or a running member is
+    unhealthy."""
     named: bool = False
-    """Whether it takes the cluster's name to agree to it, whatever its steps are."""
+    """Whether the operator must confirm it with the cluster's name, whatever its steps are."""
 
     def __bool__(self) -> bool:
         return any(stage.steps for stage in self.stages)

@@ -1,4 +1,4 @@
-"""Statements about versions: what the members have agreed on, in which format they keep their data. Pure."""
+"""Conditions on versions: the cluster version that the members agreed on, and their storage version. Pure."""
 
 from __future__ import annotations
 
@@ -9,26 +9,26 @@ from .step import Gate
 
 
 def agreed_on(line: str, nodes: Collection[str]) -> Gate:
-    """Every one of `nodes`, dialled, says that the version of the cluster is of this line.
+    """Every one of `nodes` reports this minor version as the cluster version.
 
-    The leader sets it to the lowest line among all members, every four seconds, while all can be reached.
+    The leader sets it to the lowest minor version of all members, every four seconds, while all are reachable.
     """
 
     return _told(agreed, "the cluster version", line, nodes)
 
 
 def stored_as(line: str, nodes: Collection[str]) -> Gate:
-    """Every one of `nodes` keeps its data in the format of this line: a binary of it can read that."""
-    return _told(_storage, "the format of its data", line, nodes)
+    """Every one of `nodes` stores its data in the format of this minor version, so its binaries can read it."""
+    return _told(_storage, "the storage version", line, nodes)
 
 
 def _told(ask: Callable[[ClusterState, str], str], what: str, line: str, nodes: Collection[str]) -> Gate:
-    """Every one of `nodes` tells a version of this line."""
+    """Every one of `nodes` reports a version that belongs to this minor version."""
 
     def gate(now: ClusterState) -> str | None:
         told = {name: ask(now, name) for name in sorted(nodes)}
         waiting = [
-            f"{name}: {what} is {version or 'not told'}, awaited is {line}"
+            f"{name}: {what} is {version or 'unknown'}, expected {line}"
             for name, version in told.items()
             if line_of(version) != line
         ]
@@ -38,25 +38,25 @@ def _told(ask: Callable[[ClusterState, str], str], what: str, line: str, nodes: 
 
 
 def no_downgrade(now: ClusterState) -> str | None:
-    """No member says that a downgrade is under way."""
+    """No member reports a downgrade in progress."""
     told = {name: host.endpoint.downgrade for name, host in now.hosts.items() if host.endpoint}
-    under = [f"{name}: a downgrade to {to} is under way" for name, to in sorted(told.items()) if to]
+    under = [f"{name}: a downgrade to {to} is in progress" for name, to in sorted(told.items()) if to]
     return "; ".join(under) or None
 
 
 def going_back(now: ClusterState) -> str:
-    """Return to which release a downgrade is under way, as any member tells; empty for none."""
+    """Return the target of the downgrade that any member reports; empty if there is none."""
     return max((host.endpoint.downgrade for host in now.hosts.values() if host.endpoint), default="")
 
 
 def agreed(now: ClusterState, node: str) -> str:
-    """Return the version of the cluster as a dialled node tells it; empty if it does not."""
+    """Return the cluster version that a node reported on its port; empty if it reported none."""
     host = now.hosts.get(node)
     return host.wire.cluster_version if host and host.wire else ""
 
 
 def line_of(version: str) -> str:
-    """Return the line of a version, `3.6` for 3.6.14."""
+    """Return the minor version, `3.6` for 3.6.14."""
     return version.rpartition(".")[0]
 
 

@@ -1,4 +1,4 @@
-"""The step that hands leadership over."""
+"""The step that transfers leadership."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from ...remote.host import Command, Host
 from ..step import Progress
 
 LEADS_STILL = 69
-"""Exit code of the far script for leadership that etcd did not hand over (EX_UNAVAILABLE)."""
+"""Exit code of the script if etcd did not transfer leadership (EX_UNAVAILABLE)."""
 
 LEADERLESS = 68
-"""Its exit code for a member that knows no leader for three seconds (EX_NOHOST): it leads nobody itself."""
+"""Its exit code if the member has had no leader for three seconds (EX_NOHOST), so it is not the leader either."""
 
 
 @dataclass(frozen=True)
 class MoveLeader:
-    """Hand leadership over to another member before this one stops; a leader that keeps it does not stop.
+    """Transfer leadership to another member before this one stops. If the transfer fails, it is not stopped.
 
-    Where etcd's auth denies us to ask for it, that is said: told to stop, etcd hands over by itself.
+    If etcd's auth denies the request, that is only reported: etcd transfers leadership by itself when it stops.
     """
 
     host: str
@@ -30,14 +30,14 @@ class MoveLeader:
     etcdctl: tuple[str, ...]
     """The etcdctl call on this host up to the sub-command."""
     stops: bool = True
-    """Whether this member stops next: then etcd hands over, also where we may not ask for it."""
+    """Whether this member stops next. Then etcd transfers leadership even if we may not ask for it."""
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"hand leadership over to {self.to}, if {self.host} leads"
+        return f"transfer leadership to {self.to}, if {self.host} is the leader"
 
     def needless(self, now: ClusterState) -> bool:
-        """Whether it was seen to follow another just now, and stops next: should it lead after all, etcd hands over."""
+        """Whether it was just seen as a follower, and stops next. If it is the leader after all, etcd handles that."""
         host = now.hosts.get(self.host)
         seen = host.endpoint if host else None
         return self.stops and seen is not None and seen.leader not in (0, seen.member_id)
@@ -49,20 +49,20 @@ class MoveLeader:
         except CommandFailed as error:
             said = untrusted.line((error.stderr.strip() or "no message").split("\n")[-1])
             if error.exit_status == LEADERLESS and self.stops:
-                return f"{said}; its gate is asked again before it stops"
+                return f"{said}; the safety check runs again before it stops"
             if error.exit_status != LEADS_STILL:
                 raise
             if DENIAL.search(said) and not self.stops:
                 raise self._denied(error, said) from error
             if DENIAL.search(said):
-                return f"etcd's auth denies us `move-leader` ({said}): it hands over by itself as it stops"
+                return f"etcd's auth denies `move-leader` ({said}); etcd transfers leadership by itself when it stops"
             raise CommandFailed(
                 self.host,
                 str(self),
                 error.exit_status,
                 said,
-                f"{self.host} leads on, and its etcd is as it was: see that {self.to} is well, then run the task again; "
-                "`move-leader --to` names another",
+                f"{self.host} is still the leader, and its etcd is unchanged. Make sure that {self.to} is healthy, then "
+                "run the task again; or choose another member with `move-leader --to`",
             ) from error
         return None
 
@@ -71,7 +71,8 @@ class MoveLeader:
             self.host,
             str(self),
             error.exit_status,
-            f"etcd's auth denies us `move-leader` ({said})",
-            f"{self.host} leads on, and nothing stops: it takes an etcd user with the role root, on {self.host} "
+            f"etcd's auth denies `move-leader` ({said})",
+            f"{self.host} is still the leader, and nothing was stopped. This needs an etcd user with the role root: "
+            f"on {self.host}, run "
             f"`sudo {self.etcdctl[0]}.sh --user root move-leader {self.member_id:x}`",
         )

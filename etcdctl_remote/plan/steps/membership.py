@@ -20,48 +20,48 @@ T = TypeVar("T")
 
 
 UNHEALTHY = "etcdserver: unhealthy cluster"
-"""etcd's word while a voter is not linked for 5 s yet (`HealthInterval`): before 3.5.30 and 3.6.11
-while any is not, later while fewer are than a majority of one more."""
+"""etcd's error while voters have not been connected for 5 s (`HealthInterval`). Before 3.5.30 and 3.6.11, one such
+voter causes it. Later versions need only as many connected voters as the quorum with one more member."""
 
 BEHIND = "in sync with leader"
-"""etcd's word while a learner has less than nine tenths of the leader's log."""
+"""etcd's error while a learner has less than nine tenths of the leader's log."""
 
 LINKED = 20
-"""Seconds for fresh links to count."""
+"""Seconds to wait until etcd counts new links."""
 
 IN_SYNC = 60
-"""Seconds for a learner that has caught up by our measure to have done so by etcd's."""
+"""Seconds to wait until etcd agrees that a learner has caught up."""
 
 
 @dataclass(frozen=True)
 class JoinAsLearner:
-    """Add this host to the member list as a learner, and write down here which member it is.
+    """Add this host to the member list as a learner, and record its member id on the host.
 
-    Asked for from here, of the voters: where the way to them is cut nothing is added.
+    The request goes from this host to the voters, so nothing is added if the host cannot reach them.
     """
 
     host: str
     peer_url: str
     cluster: str
     identity: str
-    """The file that says whose member this host is."""
+    """The file that records this host's cluster and member id."""
     etcdctl: tuple[str, ...]
     """etcdctl of this host against the voters, up to the sub-command."""
     listed: bool = False
-    """Whether somebody has added it already, as a voter perhaps."""
+    """Whether it is already in the member list, perhaps as a voter."""
     diff: str = ""
 
     def __str__(self) -> str:
         if self.listed:
-            return f"write down which member {self.host} ({self.peer_url}) is"
+            return f"record the member id of {self.host} ({self.peer_url})"
         return f"add {self.host} ({self.peer_url}) to the member list as a learner"
 
     def run(self, host: Host, progress: Progress) -> None:
         mine = _at(listed(host, self.etcdctl), self.peer_url) or self._added(host)
         if mine.started:
             raise Refused(
-                f"{self.host}: {self.peer_url} is member {mine.id:x} already, and it has been ready",
-                f"see `members`; `replace-node --name {self.host}` if its data is gone",
+                f"{self.host}: {self.peer_url} already belongs to member {mine.id:x}, which has run before",
+                f"see `members`; if its data is lost, run `replace-node --name {self.host}`",
             )
         whose, _ = _read(host, self.etcdctl, answers.listed_by)
         marker = Marker(self.cluster, f"{whose:x}", f"{mine.id:x}", self.host)
@@ -79,16 +79,17 @@ class JoinAsLearner:
         mine = _at(listed(host, self.etcdctl), self.peer_url)
         if mine is None:
             raise Failed(
-                f"{self.host}: etcd added it, and does not list it", "see `members`, then run it again"
+                f"{self.host}: etcd added it, but it is not in the member list",
+                "see `members`, then run the task again",
             )
         return mine
 
 
 _WHY_NOT_ADDED = {
-    UNHEALTHY: "etcd adds nobody while a voter is cut off (before 3.5.30 and 3.6.11 any one, later too many for a "
-    "majority of one more): see `members` and `status`; a dead one is replaced with `replace-node`, which removes first. "
-    "If all is well there, etcd believes in a cut that is over: `restart`",
-    "too many learner": "one learner at a time: `promote` it, or remove it",
+    UNHEALTHY: "etcd refuses to add a member while too many voters are disconnected (before 3.5.30 and 3.6.11, even one). "
+    "See `members` and `status`. Replace a dead voter with `replace-node`, which removes it first. "
+    "If all members are healthy, etcd still counts a connection failure that is over: run `restart`",
+    "too many learner": "etcd allows one learner at a time: `promote` the existing learner, or remove it",
     "Peer URLs already exists": "another member has this address: see `members`",
     "not enough started members": "a member was added and never started: see `members`",
 }
@@ -96,7 +97,7 @@ _WHY_NOT_ADDED = {
 
 @dataclass(frozen=True)
 class PromoteMember:
-    """Make a learner a voter; etcd itself decides whether it has caught up. Asked of a voter."""
+    """Ask a voter to promote a learner. etcd itself decides whether the learner has caught up."""
 
     host: str
     target: str
@@ -112,9 +113,7 @@ class PromoteMember:
     def run(self, host: Host, progress: Progress) -> None:
         mine = _at(listed(host, self.etcdctl), self.peer_url)
         if mine is None:
-            raise Failed(
-                f"{self.target}: {self.peer_url} is not in the member list any more", "see `members`"
-            )
+            raise Failed(f"{self.target}: {self.peer_url} is no longer in the member list", "see `members`")
         if not mine.learner:
             return
         words = ("member", "promote", f"{mine.id:x}")
@@ -127,14 +126,14 @@ class PromoteMember:
 
 
 _WHY_NOT_PROMOTED = {
-    BEHIND: "etcd promotes nobody with less than nine tenths of the leader's log: `status` shows how far behind it "
-    "is; nothing is lost meanwhile, a learner does not vote. Run it again once it has caught up"
+    BEHIND: "etcd promotes a learner only when it has 90 % of the leader's log; `status` shows how far behind it is. "
+    "Waiting is safe, because a learner does not vote. When it has caught up, run the task again"
 }
 
 
 @dataclass(frozen=True)
 class RemoveMember:
-    """Remove a member from the list, by its id, asked of one that stays."""
+    """Ask a member that stays to remove another from the member list, by its id."""
 
     host: str
     target: str
@@ -159,15 +158,16 @@ class RemoveMember:
 
 
 _WHY_NOT_REMOVED = {
-    UNHEALTHY: "etcd removes nobody that is alive while too few of the others have had their links for five seconds: "
-    "see `members` and `status`, then run it again. If all is well there, etcd believes in a cut that is over: `restart`",
-    "not enough started members": "without it too few members would have started: see `members`",
+    UNHEALTHY: "etcd refuses to remove a live member until enough of the others have been connected for five seconds. "
+    "See `members` and `status`, then run the task again. "
+    "If all members are healthy, etcd still counts a connection failure that is over: run `restart`",
+    "not enough started members": "too few started members would remain: see `members`",
 }
 
 
 @dataclass(frozen=True)
 class MoveMember:
-    """Tell the cluster a voter's new peer URL. Never a learner: etcd before 3.5.31 and 3.6.12 made it a voter."""
+    """Change a voter's peer URL. Never a learner's: before 3.5.31 and 3.6.12, that made it a voter."""
 
     host: str
     target: str
@@ -177,13 +177,13 @@ class MoveMember:
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"tell the members that {self.target} ({self.member_id:x}) moves to {self.peer_url}"
+        return f"change the peer URL of {self.target} ({self.member_id:x}) to {self.peer_url}"
 
     def run(self, host: Host, progress: Progress) -> None:
         members = listed(host, self.etcdctl)
         mine = next((member for member in members if member.id == self.member_id), None)
         if mine is None or mine.learner:
-            what = "a learner" if mine else "no member any more"
+            what = "a learner" if mine else "no longer a member"
             raise Refused(f"{self.target} is {what}: nothing was changed", "see `members`")
         if self.peer_url in mine.peer_urls:
             return
@@ -192,7 +192,7 @@ class MoveMember:
             host.run(Command(scripts.load("etcdctl/change"), words, about=str(self), timeout=30))
         except CommandFailed as error:
             raise _told(
-                error, {"Peer URLs already exists": "another member has it: see `members`"}
+                error, {"Peer URLs already exists": "another member has this peer URL: see `members`"}
             ) from error
 
 
@@ -212,7 +212,7 @@ def _read(host: Host, etcdctl: Sequence[str], reader: Callable[[str], T]) -> T:
 
 def _asked(host: Host, etcdctl: Sequence[str]) -> str:
     words = (*etcdctl, "-w", "json", "member", "list")
-    about = "ask for the member list"
+    about = "read the member list"
     try:
         text = host.run(
             Command(scripts.load("etcdctl/read"), words, about=about, writes=False, timeout=30)

@@ -1,4 +1,4 @@
-"""Every kind of step the product takes. Each is idempotent and takes one or two round trips."""
+"""Steps that install, start, stop and remove etcd on a host. Each is idempotent and takes one or two round trips."""
 
 from __future__ import annotations
 
@@ -23,17 +23,17 @@ if TYPE_CHECKING:
     from ...pki.authority import Credential
 
 HEAD_START = 3.0
-"""Seconds a member has until the next one starts without it: a large database takes longer to load."""
+"""Seconds to wait for a member before the next one starts anyway: a large database takes longer to load."""
 
 
 BAD_ARCHIVE = 65
-"""Exit code of the far script for an archive that is not what we need (EX_DATAERR)."""
+"""Exit code of the script if the archive has no usable etcd (EX_DATAERR)."""
 
 IN_USE = 73
-"""Exit code of the far script for data that an etcd has, or may have in a moment (EX_CANTCREAT)."""
+"""Exit code of the script if an etcd uses the data, or is about to (EX_CANTCREAT)."""
 
 ASIDE = "moved-aside"
-"""Beginning of the directory that holds moved data inside a mount point; no data of a member."""
+"""Prefix of the directory that holds moved data inside a mount point. It does not count as a member's data."""
 
 
 @dataclass(frozen=True)
@@ -87,10 +87,10 @@ class InstallRelease:
             raise self._explained(error) from error
 
     def _explained(self, error: CommandFailed) -> CommandFailed:
-        """Say whose the archive is that we sent, and what to do about a full disk."""
+        """Add a hint for a wrong archive or a full disk."""
         hint = (
-            f"{self.archive} is no release archive of etcd {self.version} for this host: see `release` in the "
-            "inventory, and whether `release.sha256` pins the sum of the right one"
+            f"{self.archive} is not a release archive of etcd {self.version} for this host: check `release` in the "
+            "inventory, and that `release.sha256` is the checksum of the right archive"
             if error.exit_status == BAD_ARCHIVE
             else files.explained(error).hint
         )
@@ -139,7 +139,7 @@ class InstallUnit:
 
 @dataclass(frozen=True)
 class LoadUnit:
-    """Have systemd read the unit and start it at boot: what a cut-off run left undone."""
+    """Have systemd load the unit and enable it at boot. An interrupted run may have left that undone."""
 
     host: str
     diff: str = ""
@@ -153,21 +153,21 @@ class LoadUnit:
 
 @dataclass(frozen=True)
 class StartEtcd:
-    """Ask systemd to start etcd without waiting: it is ready only once a quorum is."""
+    """Ask systemd to start etcd without waiting: etcd is ready only once there is a quorum."""
 
     host: str
     diff: str = ""
     after: tuple[tuple[str, int], ...] = ()
     """Addresses and peer ports of members that start before it, each of which gets a `HEAD_START`.
 
-    A member with data asks the others for the hash of theirs before it answers itself. Those that start in the
-    same instant wait for each other until etcd gives up: seven seconds for each (`InitialCorruptCheck`).
+    A member with data asks the others for the hash of their data before it responds itself. Members that start at
+    the same instant wait for each other until etcd gives up, after seven seconds each (`InitialCorruptCheck`).
     """
     own: Credential | None = field(default=None, repr=False, compare=False)
-    """The host's peer certificate, with which they are asked: without one they only shake hands, which they do
-    long before they answer."""
+    """The host's peer certificate, to send those members a request. Without it, only the TLS handshake can be tested,
+    which succeeds long before they respond."""
     wait: bool = False
-    """Whether the host then waits a moment for etcd to be ready. That costs it nothing; each observation does."""
+    """Whether the host then waits briefly for etcd to be ready. Waiting costs the host less than being observed."""
 
     def __str__(self) -> str:
         return "start etcd"
@@ -205,10 +205,10 @@ class StopEtcd:
     host: str
     diff: str = ""
     after: tuple[tuple[str, int], ...] = ()
-    """Addresses and peer ports of members that go before it, for which it waits a `HEAD_START` at most."""
+    """Addresses and peer ports of members that stop before it. It waits for them for `HEAD_START` at most."""
     replaced: bool = False
-    """Whether other data takes the place of its own next: then it has a second, and is killed. All that it has
-    acknowledged is in its log, as after a loss of power; for the streams that clients watch it would wait seven more."""
+    """Whether its data is replaced next. Then it is killed after a second, since clients' watch streams would delay
+    it for seven more. As after a power loss, all that it has acknowledged is in its log."""
 
     def __str__(self) -> str:
         return "stop etcd"
@@ -225,13 +225,13 @@ class StopEtcd:
 
 @dataclass(frozen=True)
 class MoveAside:
-    """Rename a directory to `<path>.<date>`: data is never deleted by anything but consent."""
+    """Rename a directory to `<path>.<date>`. Data is never deleted without the operator's consent."""
 
     host: str
     path: str
     stamp: str
     identity: str = ""
-    """The file that says whose data it is: a copy goes along, so that the move can be undone."""
+    """The file that records which member the data belongs to. A copy moves along, so that the move can be undone."""
     diff: str = ""
 
     def __str__(self) -> str:
@@ -244,7 +244,7 @@ class MoveAside:
 
 @dataclass(frozen=True)
 class SetAside:
-    """Move an unfinished first start aside, within its directory; a log with a record in it stays."""
+    """Move the files of an unfinished first start aside, within their directory. A log with records stays."""
 
     host: str
     data: str
@@ -252,11 +252,16 @@ class SetAside:
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"move what a first start left in {self.data} aside, unless its log has a record"
+        return f"move aside what an unfinished first start left in {self.data}, unless its log has records"
 
     def run(self, host: Host, progress: Progress) -> None:
         seen = host.run(
-            Command(scripts.load("data/holds"), (self.data, self.wal), about="look at the data", writes=False)
+            Command(
+                scripts.load("data/holds"),
+                (self.data, self.wal),
+                about="inspect the data directory",
+                writes=False,
+            )
         )
         if Data.NO_LOG in read_contents(seen.text.splitlines()):
             places = (self.data, self.wal) if self.wal else (self.data,)
@@ -271,8 +276,8 @@ class SetAside:
 
     def _hint(self) -> str:
         return (
-            f"stop what has {self.data} open (`sudo systemctl stop etcd`; started by hand: `ps -C etcd -o pid,args`, "
-            "and end it), then run the task again"
+            f"stop the etcd that uses {self.data} with `sudo systemctl stop etcd` (if it was started by hand, find it with "
+            "`ps -C etcd -o pid,args` and stop it), then run the task again"
         )
 
 
@@ -284,9 +289,9 @@ class Remove:
     title: str
     paths: tuple[str, ...]
     parents: tuple[str, ...] = ()
-    """Directories that go as well if they are empty then."""
+    """Directories that are removed too, if they are empty then."""
     certificates: str = ""
-    """The directory that has a directory for each set of certificates: only those in it are ours."""
+    """The directory with one subdirectory for each set of certificates. Only those subdirectories are removed."""
     diff: str = ""
 
     def __str__(self) -> str:

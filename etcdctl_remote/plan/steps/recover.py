@@ -1,4 +1,4 @@
-"""The step that takes all that a surviving member holds out of a copy of its data."""
+"""The step that takes a snapshot from a copy of a surviving member's data."""
 
 from __future__ import annotations
 
@@ -16,16 +16,16 @@ from ..step import Progress
 from .snapshot import Incomplete, received
 
 _UNDECODABLE = r"proto:\s"
-"""How etcd ends at a record that is no protobuf message. The copy has no peers, so it came from the log."""
+"""etcd's error for a record that is not valid protobuf. The copy has no peers, so the record came from the log."""
 
 
 class Unreadable(Failed):
-    """The data of a survivor is damaged: to try it again is of no use."""
+    """The data of a survivor is damaged, so trying again does not help."""
 
 
 @dataclass(frozen=True)
 class SnapshotFromData:
-    """Start a copy of a member's data alone, all of its log committed, and bring its snapshot to this computer."""
+    """Start a copy of a member's data on its own, with its whole log committed, and download its snapshot."""
 
     host: str
     data: str
@@ -39,7 +39,7 @@ class SnapshotFromData:
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"copy {self.data}/member, start the copy alone, and save all it holds"
+        return f"copy {self.data}/member, start a temporary etcd on the copy, and save a snapshot of it"
 
     def run(self, host: Host, progress: Progress) -> None:
         done = 0
@@ -60,5 +60,5 @@ class SnapshotFromData:
                 raise
             raise Unreadable(
                 f"{self.host}: its data is damaged, and etcd cannot start with it: {error.why}",
-                "take that of another node, or a backup",
+                "recover from another node, or restore a backup",
             ) from error

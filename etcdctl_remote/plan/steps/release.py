@@ -1,4 +1,4 @@
-"""Steps of an upgrade or a downgrade that stop nobody: they ask, copy, and tell etcd what is coming."""
+"""Steps of an upgrade or a downgrade that stop no member: checks, snapshots, and requests to etcd."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from .membership import listed
 from .snapshot import received, said
 
 ROOM = 5
-"""A fifth of a database is to stay free where its snapshot lies for a moment."""
+"""A fifth of the database's size must stay free on the disk that briefly holds its snapshot."""
 
 
 @dataclass(frozen=True)
 class CheckV2Store:
     """Look for data of the v2 API in a member's snapshot and log: 3.6 does not start on it.
 
-    It reads only, and a member may run meanwhile (seen with 3.4.23 and 3.5.33): without
-    `enable-v2` nobody can add any.
+    It only reads, and the member may keep running (seen with 3.4.23 and 3.5.33): without
+    `enable-v2`, no client can add v2 data.
     """
 
     host: str
@@ -33,7 +33,7 @@ class CheckV2Store:
     diff: str = ""
 
     def __str__(self) -> str:
-        return "look for data of the v2 API, which etcd 3.6 has no more"
+        return "check for v2 API data, which etcd 3.6 no longer supports"
 
     def run(self, host: Host, progress: Progress) -> None:
         wal = (f"--wal-dir={self.wal}",) if self.wal else ()
@@ -42,21 +42,22 @@ class CheckV2Store:
             host.run(Command(scripts.load("releases/check_v2"), words, about=str(self), timeout=600.0))
         except CommandFailed as error:
             raise Refused(
-                f"{self.host}: {said(error.stderr)} ({self.data}): etcd 3.6 would not start on it; nothing was stopped",
-                "migrate or delete what was written by the v2 API, and switch `enable-v2` off; it is out of the log "
-                "once etcd has written a snapshot and the log files before it are gone",
+                f"{self.host}: etcd 3.6 would not start with the data in {self.data}: {said(error.stderr)}; "
+                "nothing was stopped",
+                "migrate or delete the v2 API data, and turn `enable-v2` off; the data stays in the log until "
+                "etcd has written a snapshot and deleted the older log files",
             ) from error
 
 
 @dataclass(frozen=True)
 class SaveSnapshot:
-    """Save a snapshot of one member, have etcd's own tool open it, and bring it to this computer, its sum verified."""
+    """Save a snapshot of one member, check it with etcd's own tool, download it, and verify its checksum."""
 
     host: str
     etcdctl: tuple[str, ...]
     into: Path
     keep: int = 5
-    """How many there may be of one release; the oldest go."""
+    """How many snapshots of one etcd version are kept; the oldest are deleted."""
     size: int = 0
     """Of the database, in bytes."""
     diff: str = ""
@@ -69,7 +70,8 @@ class SaveSnapshot:
             self._fetch(host)
         except OSError as error:
             raise Failed(
-                f"{self}: {error.strerror or error}; nothing was stopped", "make room there, or make it yours"
+                f"{self}: {error.strerror or error}; nothing was stopped",
+                "free some space there, or make the folder writable for your user",
             ) from error
         except Failed as problem:
             raise Failed(f"{problem.message}; nothing was stopped", problem.hint) from problem
@@ -100,7 +102,7 @@ class SaveSnapshot:
 
 @dataclass(frozen=True)
 class EnableDowngrade:
-    """Tell the cluster that it goes back to a line: it changes its format, and takes old binaries from then on."""
+    """Enable a downgrade to a minor version. The cluster changes its storage format, and accepts older binaries."""
 
     host: str
     line: str
@@ -109,7 +111,7 @@ class EnableDowngrade:
     diff: str = ""
 
     def __str__(self) -> str:
-        return self.title or f"tell the cluster that it goes back to {self.line}"
+        return self.title or f"enable the downgrade to {self.line}"
 
     def run(self, host: Host, progress: Progress) -> None:
         host.run(
@@ -119,7 +121,7 @@ class EnableDowngrade:
 
 @dataclass(frozen=True)
 class CancelDowngrade:
-    """Take that back; without one it does nothing."""
+    """Cancel an enabled downgrade; do nothing if there is none."""
 
     host: str
     etcdctl: tuple[str, ...]
@@ -127,7 +129,7 @@ class CancelDowngrade:
     diff: str = ""
 
     def __str__(self) -> str:
-        return self.title or "cancel the downgrade that is under way"
+        return self.title or "cancel the downgrade in progress"
 
     def run(self, host: Host, progress: Progress) -> None:
         host.run(Command(scripts.load("releases/cancel_downgrade"), self.etcdctl, about=str(self)))
@@ -135,11 +137,11 @@ class CancelDowngrade:
 
 @dataclass(frozen=True)
 class RewriteMembers:
-    """Have every member write into its database who is a member, as all know it: nothing changes, and nobody restarts.
+    """Have every member rewrite the member list in its database. The list does not change, and no member restarts.
 
-    3.6 starts from what stands there. Before 3.5.20 etcd kept a learner there as one for good, and a member that
-    runs a newer patch learns better only of those that start after it (etcd-io/etcd#19557; seen with 3.5.16, 3.5.33
-    and 3.6.14). Telling the cluster the address that a member has writes its line anew, everywhere.
+    3.6 starts from that stored list. Before 3.5.20, etcd never updated a learner there after its promotion. A member on a
+    newer patch corrects only the entries of members that start after it (etcd-io/etcd#19557; seen with 3.5.16, 3.5.33
+    and 3.6.14). Setting a member's peer URL to its present value rewrites its entry on all members.
     """
 
     host: str
@@ -147,7 +149,7 @@ class RewriteMembers:
     diff: str = ""
 
     def __str__(self) -> str:
-        return "have every member write down anew who is one: etcd 3.6 starts from that"
+        return "refresh the member list in every member's database: etcd 3.6 reads it from there"
 
     def run(self, host: Host, progress: Progress) -> None:
         for member in listed(host, self.etcdctl):
@@ -160,7 +162,7 @@ class RewriteMembers:
 
 @dataclass(frozen=True)
 class AwaitSnapshot:
-    """Wait until a member has written a snapshot beyond an index, so that it never reads the log before."""
+    """Wait until a member has written a snapshot beyond an index, so that it never reads the older log again."""
 
     host: str
     data: str
@@ -168,7 +170,7 @@ class AwaitSnapshot:
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"wait for its snapshot beyond index {self.beyond}"
+        return f"wait until it has written a snapshot beyond index {self.beyond}"
 
     def run(self, host: Host, progress: Progress) -> None:
         host.run(

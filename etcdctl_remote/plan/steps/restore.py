@@ -1,12 +1,12 @@
-"""Steps of a restore: new data is made beside the old while that still serves, and then they change places.
+"""Steps of a restore: the new data is prepared beside the old while etcd still runs, and then the two are swapped.
 
 On a host the data directory holds:
 
     member/               what etcd uses
-    restored/             made of a snapshot, whole, never used yet
-    moved-aside.STAMP/    what was used until then, and `etcdctl-remote.identity`, which says whose it was
+    restored/             restored from a snapshot, complete, not used yet
+    moved-aside.STAMP/    the data from before, with `etcdctl-remote.identity`, which records its member
 
-A log on a disk of its own has the same three names there, with `wal` for `member`. Nothing but `restored` is
+A log on its own disk has the same three names there, with `wal` for `member`. Only `restored` is
 ever deleted.
 """
 
@@ -22,26 +22,26 @@ from ..step import Progress
 from .node import ASIDE, IN_USE
 
 BAD, NO_ROOM = 65, 28
-"""Exit codes of `scripts/restore/prepare.sh`: etcd does not take the snapshot; it would not fit."""
+"""Exit codes of `scripts/restore/prepare.sh`: etcd rejects the snapshot; there is not enough free space."""
 MARGIN = 256 << 20
-"""Bytes that stay free beside what is restored: two pieces of the log, and what etcd writes until somebody looks."""
+"""Bytes that stay free beside the restored data: two log files, and what etcd writes until an operator checks."""
 
 RAISE = "--raise-revision="
-"""A flag of ours, `LEAST:ABOVE`: each host makes `--bump-revision` of it once it has the snapshot, and sees its revision.
-By so many at least, and so far that the new history begins at `ABOVE` at least."""
+"""Our own flag, `LEAST:ABOVE`. Each host turns it into `--bump-revision` once it can read the snapshot's revision.
+The revision is raised by at least `LEAST`, and to at least `ABOVE`."""
 
 IDENTITY = "etcdctl-remote.identity"
-"""The name, beside what was moved aside, of what says whose it was."""
+"""The file beside data that was moved aside, which records the member that the data belonged to."""
 
 
 def restore_timeout(size: int) -> float:
-    """Return the seconds for sending so many bytes and restoring them: at 100 kB a second; a dead link is noticed before."""
+    """Return the seconds allowed to upload and restore a snapshot, at 100 kB/s. A dead connection is noticed earlier."""
     return 3600.0 + size / 100e3
 
 
 @dataclass(frozen=True)
 class PrepareData:
-    """Send a snapshot to a host and make a member's data of it, beside what is there: nobody notices."""
+    """Upload a snapshot and restore it beside the member's present data. Clients notice nothing."""
 
     host: str
     snapshot: Path
@@ -49,11 +49,11 @@ class PrepareData:
     data: str
     wal: str
     words: tuple[str, ...]
-    """etcd's tool and its flags, but for the places; and `RAISE`."""
+    """etcd's tool and its flags, without the directories; and `RAISE`."""
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"restore the snapshot into {self.data}/restored, beside what is there"
+        return f"restore the snapshot into {self.data}/restored, next to the existing data"
 
     def run(self, host: Host, progress: Progress) -> None:
         size = self.snapshot.stat().st_size
@@ -81,50 +81,51 @@ class PrepareData:
                 if error.exit_status not in (BAD, NO_ROOM):
                     raise
                 raise Refused(
-                    f"{self.host}: it cannot be restored there: {error.stderr.strip()[-500:]}; what is there stays as it is",
-                    "make room there, then run the task again"
+                    f"{self.host}: cannot restore the snapshot: {error.stderr.strip()[-500:]}; "
+                    "the existing data is unchanged",
+                    "free some space on that host, then run the task again"
                     if error.exit_status == NO_ROOM
-                    else "`backup.verify`",
+                    else "check the backup with `backup.verify`",
                 ) from error
 
 
 @dataclass(frozen=True)
 class Places:
-    """Where a host has its data, and what of it a restore has moved where."""
+    """Where a host has its data, and the names under which a restore moves data aside."""
 
     data: str
     wal: str
     config: str
     kept: str
-    """The stamp of what was there before; runs that go on with a restore keep it."""
+    """The stamp of the data from before the restore. Runs that continue a restore keep it."""
     made: str
-    """The stamp of what a restore made and is given up."""
+    """The stamp of restored data that is given up again."""
 
     @property
     def first(self) -> bool:
-        """Whether no run before this one has moved anything: what is there now is what will be kept."""
+        """Whether no earlier run has moved anything, so the present data is the data to keep."""
         return self.made.startswith(self.kept)
 
     @property
     def words(self) -> tuple[str, ...]:
-        """Spell them for the scripts."""
+        """The arguments for the scripts."""
         return self.data, self.wal, self.config, f"{ASIDE}.{self.kept}", f"{ASIDE}.{self.made}"
 
 
 @dataclass(frozen=True)
 class SwapData:
-    """Move what etcd used aside, and what was restored into its place: renames only, and only while no etcd runs."""
+    """Move etcd's data aside, and the restored data into its place. It only renames, and only while no etcd runs."""
 
     host: str
     places: Places
     mark: str
-    """Whose member the restored one is: the content of `identity`."""
+    """The restored member's identity: the content of `identity`."""
     diff: str = ""
 
     def __str__(self) -> str:
         data, kept = self.places.data, self.places.kept
         where = f" to {data}/{ASIDE}.{kept}" if self.places.first else ""
-        return f"move {data}/member aside{where}, and the restored one into its place"
+        return f"move {data}/member aside{where}, and put the restored data in its place"
 
     def run(self, host: Host, progress: Progress) -> None:
         _moved(host, Command(scripts.load("restore/swap"), (*self.places.words, self.mark), about=str(self)))
@@ -132,7 +133,7 @@ class SwapData:
 
 @dataclass(frozen=True)
 class PutBack:
-    """Put back what a restore moved aside; what it had made is moved aside in turn."""
+    """Put back the data that a restore moved aside. The restored data is moved aside in turn."""
 
     host: str
     places: Places
@@ -153,5 +154,6 @@ def _moved(host: Host, command: Command) -> None:
             raise
         raise Failed(
             f"{host.name}: {error.stderr.strip()}; its data was not touched",
-            "`sudo systemctl stop etcd` there (started by hand: `ps -C etcd -o pid,args`), then run the task again",
+            "run `sudo systemctl stop etcd` on that host (if etcd was started by hand, find it with "
+            "`ps -C etcd -o pid,args` and stop it), then run the task again",
         ) from error

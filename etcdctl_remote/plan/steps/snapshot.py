@@ -1,11 +1,11 @@
-"""Bring a member's snapshot to this computer as it comes, without a file on the node.
+"""Stream a member's snapshot to this computer, without a file on the node.
 
-etcdctl writes a snapshot to `<path>.part`, syncs it and renames it. Where that is a link to a pipe all of it comes
-through, and then the sync fails (seen with 3.4.23, 3.5.33, 3.6.14 and 3.7.1): so what decides is the sum that etcd
-puts behind each snapshot, not the exit code.
+etcdctl writes a snapshot to `<path>.part`, syncs it and renames it. If that path is a link to a pipe, all data comes
+through, and then the sync fails (seen with 3.4.23, 3.5.33, 3.6.14 and 3.7.1). So success is judged by the checksum
+that etcd appends to each snapshot, not by the exit code.
 
-A linearizable read through the same member goes before it: so every write that was acknowledged until then is in it,
-whichever member it is.
+A linearizable read on the same member comes first. So the snapshot has every write that was acknowledged until then,
+whichever member it comes from.
 """
 
 from __future__ import annotations
@@ -27,23 +27,23 @@ from ...remote.host import Command, Host
 
 _LONGEST = 1000
 _MEMBER = re.compile(rb'{"id":\d+,"peerURLs":\[([^]]{1,500})\][^{}]{0,200}?"name":"([^"\\]{1,200})"')
-"""A member in etcd's database, and the most bytes that it takes."""
+"""A member's entry in etcd's database. `_LONGEST` is its greatest length."""
 GROWTH = 1 << 30
-"""Bytes by which a database may grow from a look to its snapshot, beside that it may double."""
+"""Bytes by which a database may grow between its observation and its snapshot, in addition to doubling."""
 TRAILER = 32
 """Bytes at the end of a snapshot: the SHA-256 of all before."""
 
 
 @dataclass
 class TrailerCheck:
-    """Hash all but the last 32 bytes of what comes, and hold it against those."""
+    """Hash all but the last 32 bytes of a stream, and compare the hash with those bytes."""
 
     total: hashlib._Hash = field(default_factory=hashlib.sha256)
     tail: bytes = b""
     size: int = 0
 
     def take(self, data: bytes) -> None:
-        """Take in the next piece."""
+        """Add the next piece."""
         self.size += len(data)
         joined = self.tail + data
         self.total.update(joined[:-TRAILER])
@@ -51,12 +51,12 @@ class TrailerCheck:
 
     @property
     def sound(self) -> bool:
-        """Whether it is a whole snapshot: bbolt's pages, and their sum behind them."""
+        """Whether it is a complete snapshot: bbolt's pages, followed by their checksum."""
         return self.size % 512 == TRAILER and self.total.digest() == self.tail
 
     @property
     def whole(self) -> str:
-        """The sum of all that came, the last 32 bytes too, in hex."""
+        """The checksum of the whole stream, including the last 32 bytes, in hex."""
         total = self.total.copy()
         total.update(self.tail)
         return total.hexdigest()
@@ -71,7 +71,7 @@ class Sums:
 
 
 def members(path: Path) -> dict[str, str]:
-    """Find the members that a snapshot lists: peer URLs by name. Free pages are read, too: some may be gone since."""
+    """Return the peer URLs of a snapshot's members, by name. Free pages are read too, so removed members may appear."""
     found: dict[str, str] = {}
     tail = b""
     with path.open("rb") as file:
@@ -83,7 +83,7 @@ def members(path: Path) -> dict[str, str]:
 
 
 def fetch(host: Host, etcdctl: tuple[str, ...], into: Path, sent: Callable[[int], None], told: int) -> Sums:
-    """Write a member's snapshot to a new file, for its owner only; Failed unless all of it came."""
+    """Write a member's snapshot to a new file that only its owner can read; Failed unless it is complete."""
     return received(
         host, Command(scripts.load("backups/snapshot"), etcdctl, about="save a snapshot"), into, sent, told
     )
@@ -92,9 +92,9 @@ def fetch(host: Host, etcdctl: tuple[str, ...], into: Path, sent: Callable[[int]
 def received(
     host: Host, command: Command, into: Path, sent: Callable[[int], None], told: int | None = None
 ) -> Sums:
-    """Write what a command sends to a new file; Failed unless that is a whole snapshot.
+    """Write a command's output to a new file; Failed unless it is a complete snapshot.
 
-    It has an end: at what a database that had `told` bytes can have become, and before the disk here is full.
+    The size is limited: to what a database of `told` bytes can have grown to, and to the free space on this disk.
     """
     try:
         free = shutil.disk_usage(into.parent).free
@@ -103,7 +103,7 @@ def received(
     except OSError as error:
         raise Failed(
             f"{into.parent}: the snapshot cannot be written: {error.strerror or error}",
-            "make room there, or name another place by XDG_CACHE_HOME",
+            "free some space there, or set XDG_CACHE_HOME to another folder",
         ) from error
 
 
@@ -115,38 +115,40 @@ def _received(host: Host, command: Command, into: Path, sent: Callable[[int], No
             trailed.take(data)
             if trailed.size > most:
                 raise Failed(
-                    f"{host.name}: {command.about}: it did not end after {size(most)}",
-                    f"if its database is that big (`status`), make room in {into.parent}, or name another place by "
-                    f"XDG_CACHE_HOME; else see `logs --node {host.name}`, and ask another member",
+                    f"{host.name}: {command.about}: the download was stopped at its limit of {size(most)}",
+                    f"if `status` shows that the database is that large, free some space in {into.parent}, or set "
+                    f"XDG_CACHE_HOME to another folder; otherwise see `logs --node {host.name}`, and use another member",
                 )
             file.write(data)
             sent(len(data))
 
         host.stream(command, None, take, errors.take)
     if not trailed.sound:
-        why = said(str(errors)) if trailed.size < _LEAST else "it broke off"
+        why = said(str(errors)) if trailed.size < _LEAST else "the download was interrupted"
         raise Incomplete(host.name, command.about, why, trailed.size)
     return Sums(trailed.size, trailed.whole)
 
 
 _LEAST = 512
-"""Bytes below which what came is no beginning of a snapshot either."""
+"""With fewer bytes than this, the snapshot has not even started."""
 
 
 class Incomplete(Failed):
-    """No whole snapshot came."""
+    """The snapshot did not arrive completely."""
 
     def __init__(self, host: str, about: str, why: str, size: int) -> None:
-        super().__init__(f"{host}: {about}: {why} ({size} bytes came)", "`health`; then run it again")
+        super().__init__(
+            f"{host}: {about}: {why} ({size} bytes received)", "check `health`, then run the task again"
+        )
         self.why = why
 
 
 class Damaged(Refused):
-    """What lies there is not what was saved."""
+    """The stored file is not what was saved."""
 
 
 def read(path: Path, sent: Callable[[int], None] = lambda size: None) -> Sums:
-    """Sum up a snapshot that lies here; Damaged unless it is whole."""
+    """Return the size and checksum of a local snapshot; Damaged unless it is complete."""
     trailed = TrailerCheck()
     try:
         with path.open("rb") as file:
@@ -154,25 +156,27 @@ def read(path: Path, sent: Callable[[int], None] = lambda size: None) -> Sums:
                 trailed.take(piece)
                 sent(len(piece))
     except OSError as error:
-        raise Refused(f"{path}: cannot be read: {error.strerror}", "name a snapshot that is yours") from error
+        raise Refused(
+            f"{path}: cannot be read: {error.strerror}", "name a snapshot that your user can read"
+        ) from error
     if not trailed.sound:
         raise unchanged(
             Damaged(
-                f"{path.name} is no whole snapshot: what stands at its end is not the sum of its {trailed.size} bytes",
-                "it is damaged, or cut short; take another backup (`backup.list`)",
+                f"{path.name} is not a complete snapshot: the checksum at its end does not match its {trailed.size} bytes",
+                "the file is damaged or truncated; choose another backup from `backup.list`",
             )
         )
     return Sums(trailed.size, trailed.whole)
 
 
 _PREFIX = re.compile(r"^(?:Error: |[-\d]+ [:.\d]+ C \| )")
-"""What stands before an error of etcdctl, and of etcd 3.4."""
+"""The prefix of an error from etcdctl, or from etcd 3.4."""
 
 
 def said(text: str) -> str:
-    """Return the telling line of what etcd or etcdutl wrote: an error in its log, or its first plain line.
+    """Return the most useful line of etcd's or etcdutl's output: a logged error, or else the first plain line.
 
-    What goes wrong and does not matter, as that a host has no default route, etcd logs for information.
+    Errors at level info are skipped: etcd uses it for harmless ones, such as a host without a default route.
     """
     lines = [line.strip() for line in text.splitlines() if line.strip()]
     logged = [error for line in lines if (error := _error(line))]

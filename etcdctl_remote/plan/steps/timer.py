@@ -1,4 +1,4 @@
-"""Steps about the timer by which a node takes backups on its own. None touches the member."""
+"""Steps for the timer that takes scheduled backups on a node. None of them touches the member."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ LONGEST = 7300.0
 
 @dataclass(frozen=True)
 class InstallTimer:
-    """Lint a service and its timer on their host, write both, and have the timer run."""
+    """Lint a service and its timer on their host, write both, and start the timer."""
 
     host: str
     units: tuple[FileSpec, ...]
@@ -39,16 +39,16 @@ class InstallTimer:
 
 @dataclass(frozen=True)
 class TakeBackup:
-    """Have a node do now what its timer does later: take a backup, if it is its turn.
+    """Run a node's backup service now. It takes a backup if it is this node's turn.
 
-    We only watch it: whoever comes after a run that was killed does not have to wait for it.
+    systemd runs the backup and we only watch, so the run after a killed one does not have to wait for it.
     """
 
     host: str
     diff: str = ""
 
     def __str__(self) -> str:
-        return "take a backup, if it is its turn"
+        return "take a backup, if it is this node's turn"
 
     def run(self, host: Host, progress: Progress) -> str | None:
         host.run(Command(scripts.load("backups/start"), (SERVICE,), about=f"start {SERVICE}"))
@@ -66,7 +66,7 @@ class TakeBackup:
 
 @dataclass(frozen=True)
 class ForgetTimer:
-    """End the timer, and remove all there is of the schedule but the backups."""
+    """Stop the timer, and remove everything of the schedule except the backups."""
 
     host: str
     files: tuple[str, ...]
@@ -74,7 +74,7 @@ class ForgetTimer:
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"end and remove {TIMER}; backups in {self.folder} stay"
+        return f"stop and remove {TIMER}; the backups in {self.folder} are kept"
 
     def run(self, host: Host, progress: Progress) -> None:
         host.run(

@@ -1,7 +1,7 @@
-"""Have etcd start once as its unit will start it, beside what runs: its user, limits, sandbox and certificates.
+"""Start a temporary etcd beside the running one, with the unit's user, limits, sandbox and certificates.
 
-It makes a cluster of its own for an instant, on free ports and in memory, and shakes hands with clients and members. Nothing
-of it stays, whatever it is cut off by: its directory goes with its processes, and both with its unit.
+It forms a cluster of its own, on free ports and in memory, and tests TLS handshakes with clients and members. Nothing
+remains of it, even after an interruption: its directory and its processes go away with its unit.
 """
 
 from __future__ import annotations
@@ -22,21 +22,21 @@ from ..step import Progress
 from .snapshot import said
 
 PLACE = "/run/etcdctl-remote.trial"
-"""In memory, and root's. We have the lock, so there is one at a time."""
+"""In memory, and owned by root. We hold the lock, so there is only one trial at a time."""
 PKI = f"{PLACE}/pki"
-"""Where certificates lie that are not on the host yet."""
+"""The directory for certificates that are not installed on the host yet."""
 UNIT = "etcdctl-remote-trial.service"
 
 CLIENTS, MEMBERS, OTHERS = 81, 82, 83
-"""Exit codes of the far script: etcd lives, and does not shake hands with these."""
+"""Exit codes of the script: etcd runs, but the handshake with these fails."""
 REASONS = {
-    CLIENTS: "would start, and no client could use it",
-    MEMBERS: "would start, and no member could connect",
-    OTHERS: "would start, and not come to terms with the members that run",
+    CLIENTS: "would start, but no client could use it",
+    MEMBERS: "would start, but no member could connect",
+    OTHERS: "would start, but could not talk to the running members",
 }
 
 
-# Of memory, processes and time a trial takes more than etcd: there are two of it at once, and its log is in memory.
+# A trial needs more memory, processes and time than the unit allows: it runs two etcds, and keeps the log in memory.
 _LAST = f"""\
 Type=oneshot
 Restart=no
@@ -69,14 +69,14 @@ SocketBindDeny=
 ExecStart=
 """
 _AROUND = "ExecCondition=\nExecStartPre=\nExecStopPost=\n"
-"""What the operator has run before and after etcd: not beside one that runs."""
+"""Clears the operator's commands before and after etcd: they must not run beside a running member."""
 _OURS = {"listen-metrics-urls", "listen-client-http-urls", "log-output", "log-outputs"}
-"""Flags that stand for a place of the running member's: the trial has others, or none."""
+"""Flags that name an address or file of the running member. The trial uses other values, or none."""
 
 
 @dataclass(frozen=True)
 class TrialStart:
-    """Have etcd start on its host as its unit will have it, for an instant and beside what runs there."""
+    """Start etcd briefly on its host, as its unit would, beside any member that runs there."""
 
     host: str
     version: str
@@ -86,25 +86,25 @@ class TrialStart:
     release: str
     name: str
     address: str
-    """As it stands in a URL."""
+    """In the form used in a URL."""
     words: tuple[str, ...]
-    """Flags that say nothing of addresses and members."""
+    """The flags that are not about addresses or members."""
     alone: tuple[str, ...] = ()
-    """Flags for the one that serves for an instant."""
+    """Flags for the temporary member only."""
     pki: str = PKI
-    """Where its certificates lie."""
+    """The directory of its certificates."""
     certificates: tuple[FileSpec, ...] = field(default=(), repr=False)
     """Those that are not on the host yet."""
     writes: tuple[str, ...] = ()
-    """Files that etcd has to be able to write, or to make; a directory ends in `/.`, and may be yet to come."""
+    """Files that etcd must be able to write or create. A directory ends in `/.`, and need not exist yet."""
     peers: tuple[str, ...] = ()
-    """Peer URLs of members that serve."""
+    """Peer URLs of healthy members."""
     first: bool = False
     """Whether no etcd runs there."""
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"ask etcd {self.version} whether it takes its settings"
+        return f"check that etcd {self.version} accepts its settings"
 
     def run(self, host: Host, progress: Progress) -> None:
         trial = Command(scripts.load("install/rehearse"), (PLACE, UNIT), timeout=90.0)
@@ -146,13 +146,17 @@ class TrialStart:
         done = "nothing was started" if self.first else "nothing was stopped"
         hint = "" if error.exit_status in REASONS else _fix(self.host, error.stderr.splitlines())
         if error.exit_status == OTHERS:
-            hint = "members restart one by one: deploy twice, first with a value that goes with both the present and the new"
+            hint = (
+                "members restart one by one, so deploy twice: first with a value that is compatible with both the old "
+                "and the new one, then with the new one"
+            )
         return Refused(
             f"{self.host}: etcd {self.version} {why}: {said(error.stderr)}; {done}",
-            hint or "mend that under `settings` or `service` (or on the host), then run the task again",
+            hint
+            or "fix that under `settings` or `service` in the inventory, or on the host, then run the task again",
         )
 
 
 def _fix(node: str, lines: Iterable[str]) -> str:
-    """Say what helps, if it is something that we know."""
+    """Return the fix if the cause is a known one."""
     return explain_node(node, [json.dumps({"MESSAGE": line}) for line in lines])[1]

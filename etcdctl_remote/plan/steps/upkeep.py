@@ -1,4 +1,4 @@
-"""Steps that give a database its room back, and a cluster its writes. Each may run twice."""
+"""Steps that free space in a database, and make a cluster writable again. Each may run twice."""
 
 from __future__ import annotations
 
@@ -18,21 +18,21 @@ if TYPE_CHECKING:
     from ...observed.gateway import Gateway
 
 LOG = 64 << 20
-"""Bytes that etcd takes at once for its next piece of log: so many stay free beside a copy."""
+"""Bytes that etcd allocates for its next log file. So many must stay free beside a copy of the database."""
 
 PATIENT = 3600
-"""Seconds for what etcd ends by itself however long it takes: to give up asking stops nothing."""
+"""Seconds to wait for work that etcd finishes in any case: a shorter timeout would not stop it."""
 
 
 ALARM = "/v3/maintenance/alarm"
 
 RAISED = 65
-"""Exit code of the far script for an alarm that is not to be disarmed (EX_DATAERR)."""
+"""Exit code of the script if an alarm is active that must not be disarmed (EX_DATAERR)."""
 
 
 @dataclass(frozen=True)
 class RemoveCopies:
-    """Remove copies of the database that a defragmentation left which was cut off."""
+    """Remove the copies of the database that an interrupted defragmentation left."""
 
     host: str
     data: str
@@ -40,7 +40,7 @@ class RemoveCopies:
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"remove what a defragmentation left that was cut off ({size(self.left)})"
+        return f"remove the files left by an interrupted defragmentation ({size(self.left)})"
 
     def run(self, host: Host, progress: Progress) -> None:
         host.run(Command(scripts.load("data/remove_copies"), (self.data,), about=str(self)))
@@ -50,7 +50,7 @@ class RemoveCopies:
 class Defragment:
     """Have a member copy what its database holds into a new file. Only a gated stage may carry it.
 
-    It answers nobody meanwhile, and goes on to the end whoever gives up waiting.
+    The member is unavailable meanwhile, and finishes even if the client stops waiting.
     """
 
     host: str
@@ -65,21 +65,21 @@ class Defragment:
 
     def __str__(self) -> str:
         free = 100 * (self.size - self.used) // max(self.size, 1)
-        return f"defragment {size(self.size)}, {free} % of it free: it answers nobody for up to {seconds(self.stall)}"
+        return f"defragment {size(self.size)} ({free} % free): unavailable for up to {seconds(self.stall)}"
 
     def run(self, host: Host, progress: Progress) -> None:
         self.refuse_full(database_copies.look(host, self.data))
         words = (*self.etcdctl, f"--command-timeout={PATIENT}s", "defrag")
         command = Command(scripts.load("etcdctl/change"), words, about="defragment", timeout=PATIENT + 30.0)
-        asked(host, command, "`health` and `logs` say more; then run it again")
+        asked(host, command, "check `health` and `logs`, then run the task again")
 
     def refuse_full(self, found: database_copies.DatabaseCopies) -> None:
-        """Refuse where the copy has no room: etcd 3.4 ends in that, and all leave half a copy on the full disk."""
+        """Refuse if the copy would not fit. etcd 3.4 would exit, and all versions leave half a copy on the full disk."""
         if found.free + found.left < self.used + LOG:
             raise Refused(
-                f"{self.host}: {self.data} has {size(found.free)} free, and the copy and the log take up to "
-                f"{size(self.used + LOG)}; it was not defragmented",
-                f"make room there: `df -h {self.data}`",
+                f"{self.host}: {self.data} has {size(found.free)} free, but the database copy and the log need up to "
+                f"{size(self.used + LOG)}; the member was not defragmented",
+                f"free some space on that host: see `df -h {self.data}`",
             )
 
 
@@ -108,12 +108,12 @@ class Compact:
 
 @dataclass(frozen=True)
 class DisarmAlarms:
-    """Disarm all alarms; etcd knows no other way."""
+    """Disarm all alarms; etcdctl cannot disarm just one."""
 
     host: str
     etcdctl: tuple[str, ...]
     agreed: bool = False
-    """Whether the members were seen to hold the same: else one that says otherwise is never disarmed."""
+    """Whether the members were seen to hold the same data. If not, a CORRUPT alarm is never disarmed."""
     diff: str = ""
 
     def __str__(self) -> str:
@@ -127,16 +127,16 @@ class DisarmAlarms:
             if error.exit_status != RAISED:
                 raise
             raise Refused(
-                f"{host.name}: the alarm {CORRUPT} was raised meanwhile; nothing was disarmed",
-                "`alarms.resolve` compares what the members hold",
+                f"{host.name}: the alarm {CORRUPT} was raised in the meantime; no alarm was disarmed",
+                "run `alarms.resolve` to compare the members' data",
             ) from error
 
 
 @dataclass(frozen=True)
 class RaiseCorruptAlarm:
-    """Have an alarm about data that differs name whose it is: while they name nobody, no gate opens for anybody.
+    """Raise a CORRUPT alarm that names the faulty member. While the alarms name none, every gate stays closed.
 
-    etcdctl has no word for that, so the member on this host is asked itself.
+    etcdctl has no command for that, so the request goes directly to the member on this host.
     """
 
     host: str
@@ -160,28 +160,28 @@ class RaiseCorruptAlarm:
         except TROUBLE as error:
             raise Failed(
                 f"{self.host}: {self}: {error}",
-                f"by hand: on {self.target} `sudo systemctl disable --now etcd`, then `alarms.resolve`, then at once "
-                f"`replace-node --name {self.target}`",
+                f"do it by hand: run `sudo systemctl disable --now etcd` on {self.target}, then `alarms.resolve`, then "
+                f"immediately `replace-node --name {self.target}`",
             ) from error
 
 
 @dataclass(frozen=True)
 class ProveWrites:
-    """See that a member takes writes, by one that etcd judges and never does: nothing of it stays."""
+    """Check that a member accepts writes, with a transaction that etcd checks but never applies."""
 
     host: str
     etcdctl: tuple[str, ...]
     diff: str = ""
 
     def __str__(self) -> str:
-        return "see that it takes writes"
+        return "check that it accepts writes"
 
     def run(self, host: Host, progress: Progress) -> None:
         asked(host, Command(scripts.load("etcdctl/try_write"), self.etcdctl, about=str(self)))
 
 
 def asked(host: Host, command: Command, hint: str = "see `alarms`") -> Result:
-    """Run etcdctl; where it fails say what etcd said, without its log, and who needs which role if it is that."""
+    """Run etcdctl. On failure, report etcd's error without its log; if access was denied, say which role is needed."""
     try:
         return host.run(command)
     except CommandFailed as error:
