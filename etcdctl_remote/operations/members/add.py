@@ -1,11 +1,11 @@
-"""Add nodes of the inventory that are no members: one after the other, each as a learner first.
+"""Add nodes of the inventory that are not members yet: one at a time, each as a learner first.
 
 Dangers, and what is done about them:
 
 - A new voter that never starts can cost the quorum. A learner does not count for it, and is promoted only
   once it has caught up.
 - The data directory may hold something. It must be proven empty, or hold only this node's interrupted start.
-- The run may be killed. The next one finds the learner in the member list, and goes on with it.
+- The run may be killed. The next one finds the learner in the member list, and continues with it.
 - A restart of the members would disturb clients. Their units get the new list on disk only.
 """
 
@@ -33,7 +33,7 @@ from .join import Joiner, join, unaddable
 
 
 def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
-    """Add the nodes that are named; if none is, all of the inventory that are no voters yet."""
+    """Add the named nodes; without names, all nodes of the inventory that are not voters yet."""
     new_hosts.refuse_unreachable(session, named)
     want = new_hosts.desired(session, named)
     now = apply.observe(session, want, links=True)
@@ -67,12 +67,12 @@ def add_node(session: Session, consent: Consent, named: Sequence[str]) -> Plan:
 
 
 def missing(want: DesiredState, now: ClusterState) -> list[str]:
-    """Name the reachable nodes that are no members, or learners, or were added and never started."""
+    """Name the reachable nodes that are not members, are learners, or were added and never started."""
     return [node.name for node in want.cluster.nodes if node.name in now.hosts and _missing(want, now, node)]
 
 
 def _missing(want: DesiredState, now: ClusterState, node: NodeSpec) -> bool:
-    """A founding member that never started is not: `deploy` starts it."""
+    """A founding member that never started does not count as missing: `deploy` starts it."""
     member = member_of(want.cluster, now, node)
     if member is None or member.learner:
         return True
@@ -86,7 +86,7 @@ def _refuse_instead_of_lost(want: DesiredState, now: ClusterState, names: Sequen
     if commands and (reason := unaddable(want.cluster, want.cluster.node(new[0]), now)):
         raise Refused(
             f"{new[0]} cannot be added: {reason}; nothing was changed",
-            f"if that is lost for good, {', then '.join(commands)}; else bring it back first",
+            f"if that host is lost for good, run {', then '.join(commands)}; otherwise bring it back first",
         )
 
 
@@ -109,9 +109,9 @@ def plan(want: DesiredState, now: ClusterState, names: Sequence[str]) -> Plan:
 
 
 def _notes(voters: int) -> Iterator[str]:
-    yield "a learner votes for nothing until it is promoted: if it never starts, nothing is lost"
+    yield "a learner does not vote until it is promoted: if it never starts, the quorum is not affected"
     if voters % 2 == 0:
-        yield f"{voters} voters bear the loss of {(voters - 1) // 2}, as {voters - 1} do: an odd number is better"
+        yield f"with {voters} voters, {(voters - 1) // 2} may fail, the same as with {voters - 1}: an odd number is better"
 
 
 def with_unreachable(todo: Plan, cluster: ClusterSpec, now: ClusterState) -> Plan:

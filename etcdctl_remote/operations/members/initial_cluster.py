@@ -22,8 +22,8 @@ _FLAG = re.compile(r"^(  --initial-cluster=|  \"--initial-cluster=).*?( \\)?$", 
 def value(cluster: ClusterSpec, members: Sequence[Member]) -> str:
     """Return the flag's value for these members, sorted as a deploy sorts it.
 
-    etcd would merge two members of one name, so those go by their ids. That is harmless: it matches existing
-    members by their URLs (`ValidateClusterAndAssignIDs`).
+    etcd would merge two members of the same name, so those are named by their ids. That is harmless: etcd matches
+    existing members by their URLs (`ValidateClusterAndAssignIDs`).
     """
     nodes = {peer_url(cluster, node): node.name for node in cluster.nodes}
     named = Counter(member.name for member in members)
@@ -50,7 +50,7 @@ def updating(
         unit = host.paths.get(UNIT_PATH)
         if unit and unit.text and (text := in_unit(unit.text, wanted)) != unit.text:
             steps.append(unit_step(name, FileSpec(UNIT_PATH, text.encode()), host))
-    return Stage("Write the new list of members into all units; no restart", tuple(steps))
+    return Stage("Write the new member list into all units; no restart", tuple(steps))
 
 
 def in_unit(unit: str, wanted: str) -> str:

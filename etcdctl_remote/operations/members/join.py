@@ -1,7 +1,7 @@
 """The stages by which a node joins: as a learner, which is promoted once it has caught up. Pure.
 
-etcd starts a member of an `existing` cluster only if the member list has it, so it is added first. That is
-safe for a learner: it counts for no quorum, whether it ever starts or not. No other member is restarted.
+etcd starts a member of an `existing` cluster only if it is in the member list, so it is added first. That is
+safe for a learner, which never counts for the quorum, whether it starts or not. No other member is restarted.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from . import initial_cluster
 from .promote import promoting
 
 CATCH_UP = 3600.0
-"""Seconds for a learner to take in a whole database: 8 GB over a slow link."""
+"""Seconds for a learner to receive a whole database: 8 GB over a slow link."""
 
 NEAR = 0.9
 """Share of the leader's log that etcd wants a learner to have (`readyPercentThreshold`)."""
@@ -42,7 +42,7 @@ class Joiner:
     want: DesiredState
     node: NodeSpec
     host: HostState
-    """As it is, or as it will be once what was there is taken away."""
+    """Its present state, or its state once the old member's files are removed."""
     members: tuple[Member, ...]
     """The member list when its turn comes."""
 
@@ -53,7 +53,7 @@ class Joiner:
 
     @property
     def member(self) -> Member | None:
-        """Its entry, if it is listed already."""
+        """Its entry, if it is already in the member list."""
         return at(self.members, self.url)
 
     @property
@@ -83,7 +83,7 @@ class Joiner:
 
 
 def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
-    """Install, add as a learner, start, wait until it has caught up, promote: what is left of that."""
+    """Yield the remaining stages of: install, add as a learner, start, wait until it has caught up, promote."""
     name, member = joiner.node.name, joiner.member
     if member and member.started and not member.learner:
         return
@@ -102,9 +102,9 @@ def join(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
 
 
 def _set_aside(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
-    """Set aside what an interrupted first start of this node has left.
+    """Move aside what an interrupted first start of this node has left.
 
-    A host that was rebooted after the install starts etcd before it is listed. That fails again and again.
+    A host that was rebooted after the install starts etcd before it is in the member list, and etcd keeps failing.
     """
     cluster, name = joiner.want.cluster, joiner.node.name
     alone = replace(now, hosts={name: joiner.host})
@@ -115,18 +115,18 @@ def _set_aside(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
 
 
 def _install_and_add(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
-    """Install etcd and add the learner; of a voter that was added by hand, only record the id."""
+    """Install etcd and add the learner. For a voter that was added by hand, only record its id."""
     name, spec = joiner.node.name, joiner.spec()
     install = (*installing(joiner.want, spec, joiner.host), installed(joiner.want, now, spec))
     by_hand = joiner.member is not None and not joiner.member.learner
     gate = _blank(name) if by_hand else gates.every(_blank(name), _addable(joiner))
     yield Stage(f"Install on {name}", install, gate=gate)
-    title = f"Make {name} the voter that was added" if by_hand else f"Add {name} as a learner"
+    title = f"Set up {name} as the voter that was already added" if by_hand else f"Add {name} as a learner"
     yield Stage(title, (replace(_add(joiner, now), listed=by_hand),), gate=gate)
 
 
 def _add(joiner: Joiner, now: ClusterState) -> JoinAsLearner:
-    """Build the step that adds it, by its own etcdctl against the voters that serve."""
+    """Build the step that adds the node, using its own etcdctl against the healthy voters."""
     cluster = joiner.want.cluster
     nodes = membership.nodes_by_id(cluster, now)
     serve = [
@@ -147,7 +147,7 @@ def _add(joiner: Joiner, now: ClusterState) -> JoinAsLearner:
 
 
 def _without_log(name: str) -> Gate:
-    """The host's etcd has not got as far as a log."""
+    """The host's etcd has not written a log yet."""
 
     def gate(now: ClusterState) -> str | None:
         host = now.hosts.get(name)
@@ -166,9 +166,9 @@ def _blank(name: str) -> Gate:
         if host is None:
             return f"{name}: {now.unreachable.get(name, 'not observed')}"
         if host.unit.running:
-            return f"{name}: an etcd runs there"
+            return f"{name}: an etcd is already running there"
         if not (host.data.blank or host.data is Data.NO_LOG):
-            return f"{name}: its data directory holds {host.data}: it must be proven empty"
+            return f"{name}: its data directory must be empty, but its state is '{host.data}'"
         return None
 
     return gate
@@ -176,42 +176,42 @@ def _blank(name: str) -> Gate:
 
 def _addable(joiner: Joiner) -> Gate:
     """etcd would add the node."""
-    advice = ": mend it, or `replace-node` it, which removes first"
+    advice = ": fix that, or replace a lost voter with `replace-node`, which removes it first"
     return lambda now: unaddable(joiner.want.cluster, joiner.node, now, advice)
 
 
 def unaddable(cluster: ClusterSpec, node: NodeSpec, now: ClusterState, advice: str = "") -> str | None:
-    """Say why etcd would not add a node; `advice` is appended if too few voters serve."""
+    """Say why etcd would not add a node; `advice` is appended if too few voters are healthy."""
     if not now.has_quorum:
-        return "no member answers a linearizable read: the quorum is lost"
+        return "the cluster has no quorum (no member answers a linearizable read)"
     if len(now.cluster_ids) > 1:
-        return f"{len(now.cluster_ids)} different clusters answer"
+        return f"{len(now.cluster_ids)} different clusters respond"
     peer = cluster.peer_url(node)
     blocking = [m for m in now.members if (m.learner or m.odd) and peer not in m.peer_urls]
     if blocking:
         other = blocking[0].name or f"{blocking[0].id:x}"
         if blocking[0].learner:
-            return f"{other} is a learner: `promote` it, or `remove-node --name {other}`, before {node.name} is added"
+            return f"{other} is a learner: `promote` it, or run `remove-node --name {other}`, before you add {node.name}"
         return (
-            f"{other} is listed at an address that no member has, and who joins needs all addresses: "
-            f"`remove-node --name {other}` before {node.name} is added"
+            f"{other} has an unusable peer URL in the member list, and a new member needs all peer URLs: "
+            f"run `remove-node --name {other}` before you add {node.name}"
         )
     few = None if at(now.members, peer) else _too_few(now)
     return few and few + advice
 
 
 def _too_few(now: ClusterState) -> str | None:
-    """Say why too few voters serve: etcd wants a majority of one more, and before 3.5.30 and 3.6.11 all."""
+    """Say why too few voters are healthy. etcd needs the quorum of one more member; before 3.5.30 and 3.6.11, all."""
     voters, away = now.voters, membership.silent_voters(now)
     careful = any(_wants_all(host.endpoint.version) for host in now.hosts.values() if host.endpoint)
     need = len(voters) if careful or len(voters) == 1 else quorum(len(voters) + 1)
     if len(voters) - len(away) >= need:
         return None
-    return f"{', '.join(away)} does not serve, and etcd adds nobody unless {need} of {len(voters)} voters do"
+    return f"{', '.join(away)} is unhealthy, and etcd adds a member only if {need} of {len(voters)} voters are healthy"
 
 
 def _wants_all(version: str) -> bool:
-    """Whether this release adds no member while any voter is away (etcd-io/etcd#21667)."""
+    """Whether this version adds no member while any voter is unavailable (etcd-io/etcd#21667)."""
     try:
         running = Version.leading(version)
     except ValueError:
@@ -221,27 +221,27 @@ def _wants_all(version: str) -> bool:
 
 
 def _listed(joiner: Joiner) -> Gate:
-    """It is in the list: a member that is not would find no cluster to join."""
+    """The node is in the member list: otherwise its etcd would find no cluster to join."""
 
     def gate(now: ClusterState) -> str | None:
         if joiner.host.data is Data.MEMBER and joiner.member:
             return None
         found = at(now.members, joiner.url)
-        return None if found else f"{joiner.node.name} is not listed at {joiner.url}"
+        return None if found else f"{joiner.node.name} is not in the member list at {joiner.url}"
 
     return gate
 
 
 @dataclass
 class CatchUp:
-    """A learner has applied nearly all that the others have; says how far it is, how fast, and how long yet.
+    """A learner has applied nearly all that the others have. Until then, report its progress, speed and time left.
 
-    etcd is silent until it has caught up. What it is sent first, the whole database, is seen on its disk.
+    etcd does not respond until it has caught up. It first receives the whole database, which is seen on its disk.
     """
 
     node: str
     first: dict[str, tuple[float, int]] = field(default_factory=dict)
-    """When it was first seen with how many bytes, and with how many entries."""
+    """The time and the count of the first observation, for bytes and for entries."""
 
     def __call__(self, now: ClusterState) -> str | None:
         host = now.hosts.get(self.node)
@@ -261,13 +261,14 @@ class CatchUp:
         if not there:
             return ""
         if there >= whole:
-            return f"{self.node} has the database, {size(there)}, and reads it"
-        return f"{self.node} has {size(there)} of the database's {size(whole)}{self._pace('bytes', now, there, whole, size)}"
+            return f"{self.node} has received the database ({size(there)}) and is loading it"
+        pace = self._pace("bytes", now, there, whole, size)
+        return f"{self.node} has received {size(there)} of the database's {size(whole)}{pace}"
 
     def _pace(
         self, what: str, now: ClusterState, there: int, whole: int, spelt: Callable[[float], str]
     ) -> str:
-        """Say how fast it gains since it was first seen, and how long yet; empty while it does not."""
+        """Report the speed since the first observation, and the time left; empty while there is no progress."""
         since, before = self.first.setdefault(what, (now.taken_at, there))
         rate = (there - before) / max(now.taken_at - since, 0.001)
-        return f", {spelt(rate)} a second, about {(whole - there) / rate:.0f} s more" if rate > 0 else ""
+        return f", {spelt(rate)} per second, about {(whole - there) / rate:.0f} s left" if rate > 0 else ""

@@ -1,6 +1,6 @@
-"""The stages by which a member leaves: the member list first, then its host, then store and inventory.
+"""The stages by which a member leaves: the member list first, then its host, then certificate store and inventory.
 
-A host that is cleared while its member is listed would still count for the quorum. So every stage on the
+A member that is still in the member list counts for the quorum, even if its host is cleared. So every stage on the
 host waits until a majority of the others has confirmed the removal.
 """
 
@@ -58,7 +58,7 @@ class Leaver:
 
 
 def from_list(leaver: Leaver, now: ClusterState, gate: Permit) -> Iterator[Stage]:
-    """Hand leadership over and remove the member; a majority of the others confirms it."""
+    """Transfer leadership and remove the member; a majority of the others confirms it."""
     target = leaver.target
     member, node = target.member, target.node.name if target.node else ""
     if member is None:
@@ -81,11 +81,11 @@ def from_host(leaver: Leaver, now: ClusterState) -> Iterator[Stage]:
     host = now.hosts.get(node.name) if node else None
     if host and ours(cluster, host, leaver.held.token):
         steps = uninstall_steps(cluster, host, leaver.stamp, delete_data=False)
-        yield from once_stopped(leaver, host, f"Take away what {host.node} had of {cluster.name}", steps)
+        yield from once_stopped(leaver, host, f"Uninstall {cluster.name} from {host.node}", steps)
 
 
 def once_stopped(leaver: Leaver, host: HostState, title: str, steps: Sequence[Step]) -> Iterator[Stage]:
-    """Stop the host's etcd, then take these steps there: both only while its member is not listed."""
+    """Stop the host's etcd, then run these steps there. Both happen only while it is not in the member list."""
     unlisted = _unlisted(leaver.target.member, host.node)
     if host.unit.active not in ("inactive", "failed"):
         stop = permit(Intent(Act.STOP, host.node), also=unlisted)
@@ -95,13 +95,13 @@ def once_stopped(leaver: Leaver, host: HostState, title: str, steps: Sequence[St
 
 
 def _unlisted(member: Member | None, node: str) -> Gate:
-    """Neither this member is listed, nor any that the node's host claims to be."""
+    """The member list has neither this member nor any that the node's host claims to be."""
 
     def gate(now: ClusterState) -> str | None:
         if member and (reason := membership.absent(member, node)(now)):
             return reason
         if not now.members:
-            return "no member says who is listed"
+            return "no member reports the member list"
         claimed = membership.claimed_ids(now.hosts.get(node))
         listed = any(each.id in claimed for each in now.members)
         return f"{node} is a member of the cluster" if listed else None
@@ -110,21 +110,21 @@ def _unlisted(member: Member | None, node: str) -> Gate:
 
 
 def from_inventory(session: Session, now: ClusterState, node: NodeSpec) -> None:
-    """Take a node out of the store, so that its certificates can be revoked, and out of the inventory.
+    """Remove a node from the certificate store, so that its certificates can be revoked, and from the inventory.
 
-    Failed unless a majority lists no member that could be this node.
+    Failed unless a majority confirms that no member could be this node.
     """
     name, source = node.name, session.cluster.source
     if reason := membership.confirmed(now, partial(listed_as, session.cluster, now, node), but=name):
-        raise Failed(f"{name} stays in {source.name}: {reason}", "see `members`, then run it again")
+        raise Failed(f"{name} stays in {source.name}: {reason}", "see `members`, then run the task again")
     held = session.held()
     if held and any(owner == name for owner, _ in held.credentials):
         credentials = {slot: each for slot, each in held.credentials.items() if slot[0] != name}
         leaves = {slot: leaf for slot, leaf in held.leaves.items() if slot[0] != name}
-        reason = f"{name} is no node any more"
+        reason = f"{name} is no longer a node"
         session.save(replace(held, credentials=credentials, leaves=leaves, issued=(reason,)))
     editing.drop_node(source, name)
-    session.ui.tell(f"{name} was taken out of {source.name}")
+    session.ui.tell(f"{name} was removed from {source.name}")
 
 
 def listed_as(
@@ -133,7 +133,11 @@ def listed_as(
     """Name the member of a list that may be this node: by its name, its address, or what its host claims."""
     url, claimed = peer_url(cluster, node), membership.claimed_ids(now.hosts.get(node.name))
     found = [m for m in members if m.name == node.name or url in m.peer_urls or m.id in claimed]
-    return f"member {found[0].id:x} at {' '.join(found[0].peer_urls)} is listed" if found else None
+    return (
+        f"member {found[0].id:x} at {' '.join(found[0].peer_urls)} is still in the member list"
+        if found
+        else None
+    )
 
 
 def member_notes(target: Target, now: ClusterState) -> Iterator[str]:
@@ -141,22 +145,23 @@ def member_notes(target: Target, now: ClusterState) -> Iterator[str]:
     member_id = target.member.id if target.member else None
     if member_id is not None and (alarms := rows.raised(now).get(member_id)):
         yield (
-            f"etcd keeps the alarm {' and '.join(alarms)} of {target.name}, and the cluster takes no writes until "
-            "`alarms.resolve` afterwards"
+            f"etcd keeps the alarm {' and '.join(alarms)} of {target.name}: the cluster accepts no writes until "
+            "you run `alarms.resolve` afterwards"
         )
     if target.node is None or target.node.name not in now.unreachable:
         return
     name = target.node.name
     yield (
-        f"{name} cannot be reached: its etcd and its data stay as they are. Should it come back, "
-        "the others will not take it in; there `sudo systemctl disable --now etcd`"
+        f"{name} is unreachable, so its etcd and its data stay on the host. If it comes back, "
+        "the other members will reject it: run `sudo systemctl disable --now etcd` there"
     )
     if any(host.endpoint and host.endpoint.leader == member_id for host in now.hosts.values()):
-        yield f"{name} leads, and cannot be asked to hand over: writes wait for an election"
+        yield f"{name} is the leader and cannot be asked to transfer leadership: writes will pause for an election"
     if linked := [n for n, host in now.hosts.items() if host.wire and member_id in (host.wire.links or ())]:
         yield (
-            f"{name} may run and vote: {', '.join(linked)} told of a link to it. A member that joined "
-            "while this one led goes on telling so until it restarts, even if this one is dead"
+            f"{name} may still be running and voting: {', '.join(linked)} reported a link to it. The report can be out of "
+            f"date: a member that joined while {name} was the leader reports that link until it restarts, "
+            f"even if {name} is dead"
         )
 
 
@@ -165,11 +170,11 @@ def node_notes(leaver: Leaver) -> Iterator[str]:
     node = leaver.target.node
     if node is None:
         return
-    yield f"then {node.name} is taken out of {leaver.cluster.source.name}"
+    yield f"afterwards, {node.name} is removed from {leaver.cluster.source.name}"
     if leaves := [leaf for (owner, _), leaf in leaver.held.leaves.items() if owner == node.name]:
         last = max(leaf.not_after for leaf in leaves)
         serials = ", ".join(leaf.serial for leaf in leaves)
         yield (
-            f"its certificates ({serials}) are valid until {last:%Y-%m-%d}: where its keys may be in other hands, "
-            "`certs.revoke --serial` each of them afterwards"
+            f"its certificates ({serials}) stay valid until {last:%Y-%m-%d}: if its keys may have leaked, "
+            "revoke each one afterwards with `certs.revoke --serial`"
         )

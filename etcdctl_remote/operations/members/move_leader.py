@@ -1,4 +1,4 @@
-"""Hand leadership to another member, chosen or named. One election, well below a second; no write is lost."""
+"""Transfer leadership to another member. That takes one election, well below a second, and loses no write."""
 
 from __future__ import annotations
 
@@ -30,24 +30,25 @@ def move_leader(session: Session, consent: Consent, to: str = "") -> Plan:
 
 
 def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
-    """Ask the leader itself: nobody else can hand it over."""
+    """Ask the leader itself: no other member can transfer leadership."""
     membership.refuse_no_quorum(cluster, now)
     leader, title = now.leader, f"move the leader of {cluster.name}"
     if leader is None:
         raise Refused(
-            f"{cluster.name}: no node of the inventory leads that can be asked; nothing was changed",
-            "only the leader itself can hand over: see `members` and `status`",
+            f"{cluster.name}: the leader is unreachable or not in the inventory; nothing was changed",
+            "only the leader itself can transfer leadership: see `members` and `status`",
         )
     if to == leader:
-        return Plan(title, notes=(Fact(f"{to} leads already"),))
+        return Plan(title, notes=(Fact(f"{to} is already the leader"),))
     successor, told = _successor(cluster, now, to, leader), now.hosts[leader].told
     if told is None:
         raise Refused(
-            f"{leader} leads, and no etcd of ours is installed there; nothing was changed", "see `status`"
+            f"{leader} is the leader, but its etcd was not installed by etcdctl-remote; nothing was changed",
+            "see `status`",
         )
     name = cluster.node(to).name if to else membership.gate_name(now, successor)
     stage = Stage(
-        f"Hand leadership over to {name}",
+        f"Transfer leadership to {name}",
         (MoveLeader(leader, name, successor.id, told.argv, stops=False),),
         gate=planned(Intent(Act.MOVE_LEADER, leader), now=now, also=_well(successor)),
         until=_leads(name),
@@ -57,22 +58,26 @@ def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
 
 
 def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) -> Member:
-    """Choose who is to lead: a voter that serves, and that can be counted on, or can be once the gate has waited."""
+    """Choose the new leader: a healthy voter that is steady, or will be once the gate has waited."""
     soon = without_recent_boots(now)
     if to:
         found = member_of(cluster, now, cluster.node(to))
         if found is None or found.learner:
             raise UsageError(
-                f"{to} is {'a learner' if found else 'no member'}: it cannot lead; nothing was changed",
-                f"`promote --name {to}` first" if found else f"`add-node --name {to}` first",
+                f"{to} is {'a learner' if found else 'not a member'}, so it cannot become the leader; nothing was changed",
+                f"run `promote --name {to}` first" if found else f"run `add-node --name {to}` first",
             )
         host = now.hosts.get(to)
         if host is None or not host.serving:
             raise Refused(
-                f"{to} does not serve: it cannot lead; nothing was changed", f"see `logs --node {to}`"
+                f"{to} is unhealthy, so it cannot become the leader; nothing was changed",
+                f"see `logs --node {to}`",
             )
         if reason := _unsteady(found, soon):
-            raise Refused(f"{reason}: it should not lead; nothing was changed", "mend that, or name another")
+            raise Refused(
+                f"{reason}, so it should not become the leader; nothing was changed",
+                "fix that, or name another member",
+            )
         return found
     able = {
         name: -now.apart(name)
@@ -85,7 +90,8 @@ def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) ->
             reason for m in now.voters if now.node_of(m) != leader and (reason := _unsteady(m, soon))
         )
         raise Refused(
-            f"{leader} leads, and no other voter can be counted on{f': {why}' if why else ''}; nothing was changed",
+            f"{leader} is the leader, and no other voter is ready to take over{f': {why}' if why else ''}; "
+            "nothing was changed",
             "see `status`",
         )
     steady = [member for member in followers if _unsteady(member, now) is None]
@@ -93,7 +99,7 @@ def _successor(cluster: ClusterSpec, now: ClusterState, to: str, leader: str) ->
 
 
 def _well(member: Member) -> Gate:
-    """A member can be counted on to stay: it answers, is not behind, and its host does not go down."""
+    """The member is steady: it responds, is not behind, and its host is not shutting down."""
 
     def gate(now: ClusterState) -> str | None:
         reason = _unsteady(member, now)
@@ -107,12 +113,12 @@ def _well(member: Member) -> Gate:
 def _unsteady(member: Member, now: ClusterState) -> str | None:
     found = dict(zip((m.id for m in now.members), quorum_view(now).members, strict=True)).get(member.id)
     if found is None:
-        return f"member {member.id:x} is not listed"
-    return None if found.steady else found.why or f"{found.name} cannot be counted on"
+        return f"member {member.id:x} is not in the member list"
+    return None if found.steady else found.why or f"{found.name} is unhealthy"
 
 
 def _leads(name: str) -> Gate:
     def gate(now: ClusterState) -> str | None:
-        return None if now.leader == name else f"{now.leader or 'nobody that is seen'} leads, not {name}"
+        return None if now.leader == name else f"the leader is {now.leader or 'unknown'}, expected {name}"
 
     return gate

@@ -1,4 +1,4 @@
-"""What `add-node` and `replace-node` do for a host before it joins: certificates, checks, the release."""
+"""What `add-node` and `replace-node` do for a host before it joins: certificates, checks, the release archive."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ class Turnover:
 
 
 def refuse_unreachable(session: Session, names: Collection[str]) -> None:
-    """Refuse hosts that are out of reach: nothing can be installed there."""
+    """Refuse unreachable hosts: nothing can be installed there."""
     if problems := {name: session.unreachable[name] for name in names if name in session.unreachable}:
         keys = [problem.hint for problem in problems.values() if isinstance(problem, HostKeyRefused)]
         raise Unreachable(
             f"{', '.join(problems)} cannot be reached; nothing was changed",
             "; ".join(dict.fromkeys(keys))
-            or "mend the way there; a host that is lost for good is replaced by another: put that into the inventory, "
-            "then `replace-node --name OLD --with NEW`",
+            or "fix the connection; if the host is lost for good, add a new one to the inventory, "
+            "then run `replace-node --name OLD --with NEW`",
             {name: bare(name, problem) for name, problem in problems.items()},
         )
 
@@ -42,7 +42,7 @@ def refuse_unreachable(session: Session, names: Collection[str]) -> None:
 def desired(session: Session, names: Sequence[str]) -> DesiredState:
     """Return the desired state, with certificates prepared for these nodes, or for all if none is named.
 
-    It leaves out nodes whose address is unknown: a dead host cannot tell the address of its interface.
+    It leaves out nodes whose address is unknown: a dead host cannot report the address of its interface.
     """
     nodes = tuple(node for node in session.cluster.nodes if node.address or node.advertise)
     generation = session.prepare(Due(timedelta(0), only=names or None))
@@ -63,21 +63,21 @@ def _refuse_address(want: DesiredState, now: ClusterState, node: NodeSpec) -> No
     own = member_of(want.cluster, now, node)
     if own and found is None:
         raise Refused(
-            f"{node.name} is member {own.id:x} at {' '.join(own.peer_urls)}, the inventory gives it {peer}; "
+            f"{node.name} is member {own.id:x} at {' '.join(own.peer_urls)}, but the inventory gives it {peer}; "
             "nothing was changed",
-            f"its host has no data of that one: `replace-node --name {node.name}`"
+            f"its host does not have that member's data: run `replace-node --name {node.name}`"
             if host and host.data is not Data.MEMBER
             else advise_peer_url(want.cluster, node, own),
         )
     if found and found.started and found.name != node.name and found.id not in membership.claimed_ids(host):
         raise Refused(
             f"{peer} is the address of member {found.id:x} ({found.name}), not of {node.name}; nothing was changed",
-            "see `members`: `remove-node` that one first, or give the node another address or its old name",
+            "see `members`; remove that member first with `remove-node`, or give the node another address or its old name",
         )
 
 
 def only(now: ClusterState, names: Collection[str]) -> ClusterState:
-    """Return the observation of these hosts alone: the others need no release."""
+    """Return the observation of these hosts alone: the others need no release archive."""
     return replace(now, hosts={name: now.hosts[name] for name in names})
 
 

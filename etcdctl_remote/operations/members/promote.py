@@ -21,11 +21,11 @@ from ..session import Session
 from . import initial_cluster
 
 DEADLINE = 120.0
-"""Seconds for a promoted member to serve; etcd promotes nobody that is far behind."""
+"""Seconds for a promoted member to become healthy; etcd does not promote one that is far behind."""
 
 
 def promote(session: Session, consent: Consent, name: str = "") -> Plan:
-    """Promote a learner, or every one there is."""
+    """Promote the named learner, or all learners."""
     now = observe_members(session, require_certificates(session))
     todo = membership.with_risks(plan(session.cluster, now, name))
     if todo and consent.given(todo):
@@ -34,7 +34,7 @@ def promote(session: Session, consent: Consent, name: str = "") -> Plan:
 
 
 def plan(cluster: ClusterSpec, now: ClusterState, name: str) -> Plan:
-    """Only learners; of one that is a voter already only the lists of the others may be left to write."""
+    """Promote only learners. For a node that is already a voter, only the units' member lists may need an update."""
     membership.refuse_no_quorum(cluster, now)
     nodes = [cluster.node(name)] if name else list(cluster.nodes)
     title, notes = f"promote in {cluster.name}", list[str]()
@@ -45,43 +45,44 @@ def plan(cluster: ClusterSpec, now: ClusterState, name: str) -> Plan:
             _refuse_unstarted(now, node.name, member)
             stages += promoting(now, node.name, member.peer_urls[0])
         elif name and member is None:
-            raise UsageError(f"{name} is no member; nothing was changed", f"`add-node --name {name}` adds it")
+            raise UsageError(
+                f"{name} is not a member; nothing was changed", f"add it with `add-node --name {name}`"
+            )
         elif name:
-            notes.append(Fact(f"{name} is a voter already"))
+            notes.append(Fact(f"{name} is already a voter"))
     if not stages and not name:
         notes.append(Fact("there is no learner"))
     stages.append(initial_cluster.updating(cluster, now, now.members, {}))
     todo = tuple(stage for stage in stages if stage.steps)
     lost = [node.name for node in cluster.nodes if node.name in now.unreachable]
     notes += [
-        f"{each} is left out, its unit keeps the old list of members: {now.unreachable[each]}"
-        for each in lost
+        f"{each} is left out, so its unit keeps the old member list: {now.unreachable[each]}" for each in lost
     ]
     return Plan(title, todo, tuple(notes), left_out=tuple(lost), incomplete=bool(lost))
 
 
 def _votes(name: str) -> Gate:
-    """It knows itself that it is no learner any more."""
+    """The member itself reports that it is no longer a learner."""
 
     def gate(now: ClusterState) -> str | None:
         host = now.hosts.get(name)
-        return f"{name} does not know yet that it votes" if host and host.learns else None
+        return f"{name} still reports that it is a learner" if host and host.learns else None
 
     return gate
 
 
 def _refuse_unstarted(now: ClusterState, name: str, member: Member) -> None:
-    """Who never started has nothing yet; etcd would only say that it is not in sync."""
+    """Refuse a learner that never started. etcd would only say that it is not in sync."""
     host = now.hosts.get(name)
     if not member.started and not (host and host.unit.running):
         raise Refused(
             f"{name} was added and never started; nothing was changed",
-            f"`add-node --name {name}` goes on with it, and promotes it",
+            f"run `add-node --name {name}` to start and promote it",
         )
 
 
 def promoting(now: ClusterState, name: str, url: str) -> Iterator[Stage]:
-    """Ask a voter; done once a majority lists it as one, and it serves itself."""
+    """Ask a voter to promote it. Done once a majority lists it as a voter, and it is healthy."""
     via, etcdctl = membership.voter_to_ask(now, but=[name])
     yield Stage(
         f"Promote {name} to a voter",

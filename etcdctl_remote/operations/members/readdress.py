@@ -2,7 +2,7 @@
 
 Dangers, and what is done about them:
 
-- SSH may dial that address from then on, and fail or reach another machine. It is tried first.
+- SSH may use that address after the move, and fail or reach another machine. It is tried first.
 - etcd cannot listen on an address that its host lacks. The host is asked for it.
 
 The move itself, and its dangers, are those of `relocate`.
@@ -43,7 +43,7 @@ def readdress(session: Session, consent: Consent, name: str, address: str) -> Pl
 
     move = relocate.survey(replace(session, cluster=there), now, frozenset({name}))
     notes = (
-        f"{cluster.source.name} gets the new address first; the host needs both addresses until the move is done",
+        f"the new address is written to {cluster.source.name} first; the host needs both addresses until the move is done",
         *move.notes,
         *ssh_address.notes(cluster, node, node.bind, address),
     )
@@ -51,7 +51,7 @@ def readdress(session: Session, consent: Consent, name: str, address: str) -> Pl
 
 
 def moved(cluster: ClusterSpec, name: str, address: str) -> ClusterSpec:
-    """Return the cluster with a node at another address; that is none of its further names any more."""
+    """Return the cluster with a node at another address, which is dropped from its `names`."""
     nodes = tuple(
         replace(node, address=address, names=tuple(each for each in node.names if each != address))
         if node.name == name
@@ -62,11 +62,11 @@ def moved(cluster: ClusterSpec, name: str, address: str) -> ClusterSpec:
 
 
 def refuse_non_voter(cluster: ClusterSpec, now: ClusterState, name: str) -> None:
-    """Refuse a node that is no member, and a learner: some releases make it a voter when its URL changes."""
+    """Refuse a node that is not a member, and a learner: some versions make it a voter when its URL changes."""
     member = member_of(cluster, now, cluster.node(name))
     if member is None or member.learner:
-        what = "a learner" if member else "no member"
-        hint = f"`promote --name {name}` first" if member else f"`add-node --name {name}` adds it"
+        what = "a learner" if member else "not a member"
+        hint = f"run `promote --name {name}` first" if member else f"add it with `add-node --name {name}`"
         raise UsageError(f"{name} is {what}; nothing was changed", hint)
 
 
@@ -82,6 +82,6 @@ def _refuse_absent(session: Session, name: str, address: str, old: str) -> None:
     if session.fleet.hosts[name].run(command).text.split() == ["absent"]:
         raise Refused(
             f"{name} does not have the address {address}; nothing was changed",
-            f"add it there, beside {old}, which has to stay until this is done: "
-            f"`sudo ip addr add {address}/PREFIX dev INTERFACE`, and in the network's configuration",
+            f"add it on that host with `sudo ip addr add {address}/PREFIX dev INTERFACE` and in its network configuration; "
+            f"keep {old} until the move is done",
         )

@@ -28,7 +28,7 @@ from ..session import Session, resolved
 MOVE = "readdress"
 """The task in the note on the hosts."""
 NOTHING_LOST = (
-    "a majority of the members' data is there, so all that was ever acknowledged is in it, and revisions go on; the members "
+    "a majority of the members still have their data, so no acknowledged write is lost and revisions continue; the members "
     "get new ids"
 )
 
@@ -56,7 +56,7 @@ def readdress_all(session: Session, consent: Consent, folder: Path) -> Plan:
     todo = plan(job, logs, best, NOTHING_LOST)
 
     if consent.given_by_name(
-        todo, consent.confirm, cluster.name, "its members are made anew at other addresses"
+        todo, consent.confirm, cluster.name, "the members are recreated at their new addresses"
     ):
         with hint_next_best(cluster, logs, best):
             execute_and_verify(session, todo, job, best)
@@ -66,12 +66,12 @@ def readdress_all(session: Session, consent: Consent, folder: Path) -> Plan:
 def _refuse_minority(cluster: ClusterSpec, now: ClusterState, best: Survivor) -> None:
     """Refuse a move with less than a majority of the data: writes may be lost, which `recover` asks about.
 
-    A unit that was out of reach while members joined names too few: the longest list counts.
+    The unit of a host that was unreachable while members joined lists too few, so the longest list counts.
     """
     having = [host for host in now.hosts.values() if host.data is Data.MEMBER]
     size = max((len(host.told.listed) for host in having if host.told), default=0) or len(cluster.nodes)
     if len(having) < quorum(size):
         raise Refused(
             f"only {len(having)} of {size} members of {cluster.name} have their data; nothing was changed",
-            f"`recover --node {best.node} --confirm {cluster.name}`: it takes what {best.node} has, which goes furthest",
+            f"run `recover --node {best.node} --confirm {cluster.name}`: {best.node} has the most recent data",
         )

@@ -2,13 +2,13 @@
 
 Dangers, and what is done about them:
 
-- Peers reject a member whose certificate does not name the address that it dials from. Each host is asked
+- Peers reject a member whose certificate does not name the address that it connects from. Each host is asked
   for its source address, which certificates and inventory then name as well.
-- Between the change of the list and its restart, a member is sought where it is not yet. Members move one at a
-  time, behind the gate of every restart, and certificates name both addresses until then.
+- Between the change of the member list and its restart, the others cannot reach a member. Members move one at a
+  time, behind the same gate as any restart, and certificates name both addresses until then.
 - If the old addresses are gone there is no quorum to change the list. A majority of the logs has all that was
   acknowledged, so the cluster is rebuilt from the longest, as in a recovery.
-- The inventory may name another cluster's hosts. What lies on a host says whose it is, never its address.
+- The inventory may name another cluster's hosts. A host is identified by its files, never by its address.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ from .target import refuse_ambiguous
 
 
 def relocate(session: Session, consent: Consent, folder: Path, name: str) -> Plan:
-    """Move the named member, or all, to where the inventory has them."""
+    """Move the named member, or all members, to their addresses in the inventory."""
     cluster = resolved(session.cluster)
     want = DesiredState(cluster, session.prepare())
     now = apply.observe(session, want)
@@ -60,12 +60,14 @@ def relocate(session: Session, consent: Consent, folder: Path, name: str) -> Pla
     going = frozenset(each for each in _misplaced(session.cluster, now) if name in ("", each))
     if not going:
         who = name or "every member"
-        return Plan(f"move {who}", notes=(Fact(f"{who} is where {cluster.source.name} has it"),))
+        return Plan(
+            f"move {who}", notes=(Fact(f"{who} already has the address given in {cluster.source.name}"),)
+        )
     return one_by_one(session, consent, survey(session, now, going))
 
 
 def _members(cluster: ClusterSpec, now: ClusterState) -> tuple[NodeSpec, ...]:
-    """Choose the nodes that are members; whoever is to join does so afterwards."""
+    """Choose the nodes that are members. Other nodes can join afterwards."""
     if now.has_quorum:
         return tuple(node for node in cluster.nodes if member_of(cluster, now, node))
     listed = {pair.partition("=")[0] for host in now.hosts.values() if host.told for pair in host.told.listed}
@@ -89,14 +91,14 @@ class Move:
     after: ClusterSpec
     """The cluster once they have moved; other members stay where they run."""
     during: ClusterSpec
-    """The same with their former addresses as further names: peers dial those until a member restarts."""
+    """The same with their former addresses as extra names: peers connect to those until a member restarts."""
     edited: frozenset[str]
     """The nodes whose address and names the inventory takes from `after`."""
     notes: tuple[str, ...]
 
 
 def survey(session: Session, now: ClusterState, going: frozenset[str]) -> Move:
-    """Work out the move of these members to where the session's cluster has them."""
+    """Work out the move of these members to their addresses in the session's cluster."""
     cluster, held = session.cluster, session.held()
     for other in sorted(_misplaced(cluster, now) - going):
         cluster = staying(cluster, now, other, held)
@@ -148,7 +150,7 @@ def _plan(session: Session, want: DesiredState, now: ClusterState, move: Move) -
 def _signed_plan(
     session: Session, want: DesiredState, now: ClusterState, agreed: Collection[Risk]
 ) -> tuple[DesiredState, Plan]:
-    """Have the certificates signed and tried, and plan with them. It may refuse; it changes no host."""
+    """Have the certificates signed and tested, and plan with them. It may refuse; it changes no host."""
     signed = apply.signed(session, want)
     todo = within(planner.plan(signed, now), agreed)
     if want.generation.pending:
@@ -184,12 +186,12 @@ def refuse_taken(cluster: ClusterSpec, now: ClusterState, going: Collection[str]
         if holder and owner not in going:
             raise Refused(
                 f"{url} is the address of member {holder.id:x}; nothing was changed",
-                f"`readdress` moves {owner}, too" if owner else "see `members`",
+                f"run `readdress` without --name to move {owner} too" if owner else "see `members`",
             )
 
 
 def _misplaced(cluster: ClusterSpec, now: ClusterState) -> set[str]:
-    """Name the members that are listed, or run, at another peer URL than the inventory gives them."""
+    """Name the members whose listed or running peer URL differs from the inventory's."""
     found = set()
     for node in cluster.nodes:
         running = as_running(cluster, now.hosts[node.name])
@@ -200,9 +202,9 @@ def _misplaced(cluster: ClusterSpec, now: ClusterState) -> set[str]:
 
 
 def source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str, tuple[str, ...]]:
-    """Name the addresses from which connections to the others leave, and that new certificates would not name any more.
+    """Return each host's source addresses towards its peers, if new certificates would no longer name them.
 
-    A host may say what it likes: what its present certificate does not name never comes into another one.
+    A host's answer is not trusted: an address that its present certificate does not name never enters a new one.
     """
     nodes = [node for node in cluster.nodes if not node.interface]
     held = session.held()
@@ -212,7 +214,7 @@ def source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str, tup
         command = Command(
             scripts.load("observe/source_addresses"),
             others,
-            about="see from where connections leave",
+            about="find the source address of connections to peers",
             writes=False,
             root=False,
         )
@@ -221,7 +223,9 @@ def source_addresses(session: Session, cluster: ClusterSpec) -> Mapping[str, tup
         return tuple(sorted(found - known))
 
     hosts = [node.name for node in nodes]
-    answers = session.fleet.each(ask, hosts=hosts, doing="see from where connections leave")
+    answers = session.fleet.each(
+        ask, hosts=hosts, doing="finding the source addresses of connections to peers"
+    )
     return {name: found for name, found in answers.items() if found}
 
 
@@ -234,21 +238,21 @@ def _certified(held: Generation | None, name: str) -> frozenset[str]:
 def _former_addresses(
     cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None
 ) -> tuple[str, ...]:
-    """Return where a member is dialled until it restarts, and would not be found by its new certificates."""
+    """Return the addresses at which peers reach a member until it restarts, and that its new certificates would lack."""
     there, node = as_running(cluster, now.hosts[name]).node(name), cluster.node(name)
     found = {there.bind, there.advertised} & _certified(held, name)
     return tuple(sorted(found - {node.bind, node.advertised, *node.names}))
 
 
 def staying(cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None) -> ClusterSpec:
-    """Return the cluster with a member where it runs; Refused where its certificate does not name that."""
+    """Return the cluster with a member at its running address; Refused if its certificate does not name that."""
     there = as_running(cluster, now.hosts[name])
     node = there.node(name)
     if strange := {node.bind, node.advertised} - _certified(held, name):
         said = untrusted.line(", ".join(sorted(strange)), 200)
         raise Refused(
-            f"{name} says that it is at {said}, which its certificate does not name; nothing was changed",
-            f"see `members`, and `logs --node {name}`",
+            f"{name} reports the address {said}, which its certificate does not name; nothing was changed",
+            f"see `members` and `logs --node {name}`",
         )
     return replace(there, ports=cluster.ports)
 
@@ -263,7 +267,7 @@ def _source_notes(cluster: ClusterSpec, sources: Mapping[str, tuple[str, ...]]) 
     """Say how to get rid of an old source address."""
     for name, old in sources.items():
         yield (
-            f"connections of {name} leave from {', '.join(old)} still: its certificates name that as well, and so does "
-            f"{cluster.source.name}, as its `names`. Remove it from the host, at once `restart --node {name}`, then take it "
-            "out of `names`, and `deploy`; in that order"
+            f"{name} still connects to its peers from {', '.join(old)}, so that address stays in its certificates and in "
+            f"its `names` in {cluster.source.name}. To drop it, keep this order: remove it from the host, immediately run "
+            f"`restart --node {name}`, remove it from `names`, then run `deploy`"
         )

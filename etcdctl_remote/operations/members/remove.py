@@ -2,14 +2,14 @@
 
 Dangers, and what is done about them:
 
-- Fewer members tolerate fewer failures. The gate counts the voters that are left, and a risk takes the
-  cluster's name.
+- Fewer members tolerate fewer failures. The gate counts the remaining voters, and a risk must be confirmed
+  with the cluster's name.
 - Removing the leader causes an election, in which the removal can get lost. Leadership is moved first.
-- A host that is cleared while its member is listed still counts for the quorum. The host is not touched
+- A member in the member list counts for the quorum, even if its host is cleared. The host is not touched
   until a majority of the others has confirmed the removal.
 - A removed member that starts again finds no cluster. Its unit is removed; its data is moved aside, never
   deleted.
-- After a killed run the node looks like one that is to be added. A note on a voter says otherwise.
+- After a killed run the node looks like one that is to be added. A note on a voter records the removal.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ from .target import Target, find, is_unknown
 
 
 def remove_node(session: Session, consent: Consent, name: str) -> Plan:
-    """Remove a node, or a member of no node by its name or id."""
+    """Remove a node, or a member that has no node, by its name or id."""
     cluster, held = session.cluster, require_certificates(session)
     now = observe_members(session, held)
     if is_unknown(cluster, now, name) and was_node(session.store().root, name):
@@ -62,22 +62,22 @@ def remove_node(session: Session, consent: Consent, name: str) -> Plan:
     if node := leaver.target.node:
         now = observe_members(session, held)
         remains = replace(leaver, target=Target(name, node, member_of(cluster, now, node)))
-        membership.verify_done(plan(remains, now), "the member is not all gone")
+        membership.verify_done(plan(remains, now), "the member is not completely removed")
         leave.from_inventory(session, now, node)
         pending_change.clear(session, now, [name])
     return todo
 
 
 def _removed_already(cluster: ClusterSpec, held: Generation, name: str) -> Plan:
-    """Say that a former node is gone; UsageError if no removal has finished, which drops its certificates last."""
+    """Report that a former node is gone. UsageError if its certificates remain: a removal drops them last."""
     source = cluster.source.name
     if any(node == name for node, _ in held.leaves):
         raise UsageError(
-            f"{name} is no member and not in {source}, but its removal has not finished: its etcd may still run; "
+            f"{name} is not a member and not in {source}, but its removal has not finished: its etcd may still be running; "
             "nothing was changed",
-            f"put {name} back into {source} and run it again, or `sudo systemctl disable --now etcd` there",
+            f"put {name} back into {source} and run the task again, or run `sudo systemctl disable --now etcd` on its host",
         )
-    done = Fact(f"{name} was removed already: it is no member, and not in {source}")
+    done = Fact(f"{name} was already removed: it is not a member, and not in {source}")
     return Plan(f"remove {name} from {cluster.name}", notes=(done,))
 
 
@@ -105,12 +105,12 @@ def _refuse_only_voter(leaver: Leaver, now: ClusterState) -> None:
     if not leaver.others(now.voters):
         raise UsageError(
             f"{leaver.target.name} is the only voter of {leaver.cluster.name}; nothing was changed",
-            "`destroy` ends a cluster; to move it, `add-node` another first",
+            "to remove the whole cluster, use `destroy`; to move it, first add another node with `add-node`",
         )
 
 
 def _recording(target: Target, now: ClusterState) -> Iterator[Stage]:
-    """Note the removal on a voter that stays: the node's own host may be dead, or its disk full."""
+    """Record the removal on a voter that stays: the node's own host may be dead, or its disk full."""
     if target.node and target.member:
         voter, _ = membership.voter_to_ask(now, but=[target.node.name])
         note = PendingChange(voter, Task.REMOVE, target.node.name, target.member.id)
@@ -120,4 +120,4 @@ def _recording(target: Target, now: ClusterState) -> Iterator[Stage]:
 def _notes(left: Sequence[Member]) -> Iterator[str]:
     voters = sum(not member.learner for member in left)
     if voters % 2 == 0:
-        yield f"{voters} voters will be left: they bear the loss of {(voters - 1) // 2}, as {voters - 1} would"
+        yield f"{voters} voters will be left: {(voters - 1) // 2} of them may fail, the same as with {voters - 1}"

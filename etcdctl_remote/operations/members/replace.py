@@ -4,11 +4,11 @@ Dangers, and what is done about them:
 
 - A member that starts without its data has forgotten its votes. So the old member is always removed, and
   the host joins under a new id, as a learner first.
-- While a voter is missing, fewer may fail. With another host, and all voters serving, the new member joins
-  first. Otherwise the old one goes first: etcd adds no member while too few voters are connected.
-- The old member may go, and etcd then refuse the new one. What etcd will ask is checked beforehand.
+- While a voter is missing, fewer may fail. With another host, and all voters healthy, the new member joins
+  first. Otherwise the old one is removed first: etcd adds no member while too few voters are connected.
+- etcd may refuse the new member after the old one is removed. etcd's conditions are checked beforehand.
 - A second run could replace the member that the first has added. A note on the new host names the old member
-  until the result is verified; after that, replacing a voter that serves takes the cluster's name.
+  until the result is verified. After that, replacing a healthy voter must be confirmed with the cluster's name.
 """
 
 from __future__ import annotations
@@ -90,7 +90,7 @@ def replace_node(session: Session, consent: Consent, old: str, new: str) -> Plan
 
 
 def _joins_first(change: Replacement, now: ClusterState) -> bool:
-    """Whether the new member can join before the old one goes: on another host, while all voters serve."""
+    """Whether the new member can join before the old one is removed: on another host, while all voters are healthy."""
     return not change.same_host and change.going is not None and not membership.silent_voters(now)
 
 
@@ -98,7 +98,7 @@ def _joins_first(change: Replacement, now: ClusterState) -> bool:
 
 
 def refuse(want: DesiredState, now: ClusterState, change: Replacement) -> None:
-    """Refuse a replacement that is not needed, or would end with a voter less."""
+    """Refuse a replacement that is not needed, or would end with one voter fewer."""
     _refuse_intact(change, now)
     new_hosts.refuse_unfit_nodes(want, once_cleared(change, now), [change.new.name])
     if change.going is None:
@@ -107,17 +107,17 @@ def refuse(want: DesiredState, now: ClusterState, change: Replacement) -> None:
     if not change.old.others(now.voters):
         raise Refused(
             f"{old} is the only voter of {cluster.name}; nothing was changed",
-            f"`add-node` another first, then `remove-node --name {old}`",
+            f"first add another node with `add-node`, then run `remove-node --name {old}`",
         )
     if not (change.same_host or change.resumed) and votes(cluster, now, change.new):
         raise Refused(
-            f"{new} is a voter already: {old} would go, and nobody come in its place; nothing was changed",
-            f"name a node that is no member yet; `remove-node --name {old}` if it is to go all the same",
+            f"{new} is already a voter, so {old} would be removed without a replacement; nothing was changed",
+            f"name a node that is not a member yet; to remove {old} anyway, run `remove-node --name {old}`",
         )
     after = once_removed(change, now)
     if not _joins_first(change, now) and (reason := unaddable(cluster, change.new, after)):
         raise Refused(
-            f"{old} could be removed, and {new} not added then: {reason}; nothing was changed",
+            f"{new} could not be added after removing {old}: {reason}; nothing was changed",
             _bring_back(cluster, after),
         )
 
@@ -128,8 +128,8 @@ def _refuse_intact(change: Replacement, now: ClusterState) -> None:
     marker = host.marker if change.same_host and host and has_data_only(host) else None
     if marker and any(member.id == marker.member_id for member in now.members):
         raise Refused(
-            f"{change.name} has its member's data, and only etcd is gone from it; nothing was changed",
-            "`deploy` installs it and starts the member as it was",
+            f"{change.name} still has its member's data, and only etcd is missing; nothing was changed",
+            "run `deploy` to install etcd and start the member with its data",
         )
 
 
@@ -137,11 +137,11 @@ def _bring_back(cluster: ClusterSpec, now: ClusterState) -> str:
     """Say what brings back the voters without which etcd adds no member."""
     down = membership.silent_voters(now)
     if not down:
-        return "mend that first"
+        return "fix that first"
     away = [name for name in down if name in now.unreachable]
     back = f"make {' and '.join(away)} reachable" if away else advise_start(cluster, now)
     gone = " and ".join(f"`remove-node --name {name}`" for name in down)
-    return f"bring {' and '.join(down)} back first: {back}; lost for good? {gone}, then run this again"
+    return f"bring {' and '.join(down)} back first: {back}. If the loss is permanent, run {gone}, then run the task again"
 
 
 # -- the plan ----------------------------------------------------------------------------------
@@ -178,7 +178,7 @@ def _permit_after_join(change: Replacement, now: ClusterState) -> Permit:
 
 
 def _clear_host(change: Replacement, now: ClusterState) -> Iterator[Stage]:
-    """Stop the old member on the host that stays, and move its data aside; the programs stay."""
+    """Stop the old member on the host that stays, and move its data aside; the binaries stay."""
     if not has_remains(change, now):
         return
     host, cluster = now.hosts[change.new.name], change.old.cluster
@@ -192,19 +192,19 @@ def _clear_host(change: Replacement, now: ClusterState) -> Iterator[Stage]:
         ForgetUnit(host.node),
         Remove(host.node, f"remove {', '.join(marks)}", marks),
     ]
-    title = f"Move what {host.node} had of the former member aside"
+    title = f"Move the old member's data on {host.node} aside"
     yield from leave.once_stopped(change.old, host, title, steps)
 
 
 def _notes(change: Replacement, now: ClusterState) -> Iterator[str]:
     if _joins_first(change, now):
-        yield "the new member joins first, then the old one goes: there is never a voter less"
+        yield "the new member joins before the old one is removed, so the number of voters never drops"
     elif change.going:
-        yield "the old member goes first: until the new one is promoted there is one voter less"
+        yield "the old member is removed first: the cluster has one voter fewer until the new one is promoted"
     elif change.same_host and change.resumed and votes(change.old.cluster, now, change.new):
         yield (
-            "an interrupted run has added the new member already, and it is kept; "
-            "to replace that one too, run this again afterwards"
+            "an interrupted run already added the new member, and it is kept; "
+            "to replace that one too, run the task again afterwards"
         )
     yield from leave.member_notes(change.old.target, now)
     if not change.same_host:
@@ -212,7 +212,7 @@ def _notes(change: Replacement, now: ClusterState) -> Iterator[str]:
 
 
 def _costs(change: Replacement, now: ClusterState) -> Iterator[str]:
-    """Say what takes the cluster's name beyond the gate's risks: a voter that serves from its own data."""
+    """Warn about replacing a healthy voter that has its data. That also requires the cluster's name."""
     host = now.hosts[change.new.name]
     if (
         change.same_host
@@ -222,12 +222,12 @@ def _costs(change: Replacement, now: ClusterState) -> Iterator[str]:
         and not other_data_dir(host)
     ):
         yield (
-            f"{change.new.name} is a voter that serves: its data would be moved aside, and fetched anew from the others. "
-            "Was it replaced by a run before this one? Then nothing is left to do"
+            f"{change.new.name} is a healthy voter: its data would be moved aside and copied again from the other members. "
+            "If an earlier run already replaced it, do not continue"
         )
 
 
 def _verify(change: Replacement, now: ClusterState) -> None:
-    """Fail unless the old member is off the list and the new node votes."""
+    """Fail unless the old member is removed from the cluster and the new node is a voter."""
     if change.old.others(now.members) != now.members or not votes(change.old.cluster, now, change.new):
-        raise Failed(f"{change.name} is not replaced yet", "run it again; it goes on from here")
+        raise Failed(f"{change.name} is not replaced yet", "run the task again: it continues from here")

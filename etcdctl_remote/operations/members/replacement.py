@@ -1,4 +1,4 @@
-"""Which member a replacement is about, also after an interrupted run, and what its host is like without it."""
+"""Which member a replacement removes, also after an interrupted run, and the state of its host afterwards."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ from .target import Target, find, is_unknown
 
 @dataclass(frozen=True)
 class Replacement:
-    """The member that goes, and the node that gets the new one."""
+    """The member that is removed, and the node that gets the new one."""
 
     old: Leaver
     """Its target has no member once that is removed."""
     new: NodeSpec
     resumed: bool
-    """Whether an interrupted run has begun it: then the new node's member is this replacement's own."""
+    """Whether an interrupted run started it. Then the new node's member was added by this replacement."""
 
     @property
     def going(self) -> Member | None:
@@ -60,13 +60,16 @@ def find_old(session: Session, now: ClusterState, old: str, new: str) -> Target:
 
 
 def _refuse_unless_done(cluster: ClusterSpec, now: ClusterState, old: str, new: str) -> None:
-    """Refuse a former node's name unless nothing is left to do: the member that was meant would stay."""
-    seen = f"{old} is no node and no member any more; nothing was changed"
+    """Refuse a former node's name unless nothing is left to do. Otherwise the member that the user meant would stay."""
+    seen = f"{old} is no longer a node or a member; nothing was changed"
     if any(new in note.names for note in pending_change.read(now)):
-        raise UsageError(seen, f"another change of {new} has not finished: run that again; `audit` lists it")
+        raise UsageError(
+            seen, f"another change of {new} has not finished: find that task with `audit` and run it again"
+        )
     if not votes(cluster, now, cluster.node(new)):
         raise UsageError(
-            seen, f"`members` lists those that can be replaced; `add-node --name {new}` only adds {new}"
+            seen,
+            f"`members` lists the members that can be replaced; to only add {new}, run `add-node --name {new}`",
         )
 
 
@@ -88,7 +91,7 @@ def identify(want: DesiredState, now: ClusterState, old: Leaver, new: NodeSpec) 
 
 
 def _joining(want: DesiredState, now: ClusterState, node: NodeSpec, member: Member) -> bool:
-    """Whether the member is still on its way in, and can go on: a learner, or added and never started."""
+    """Whether the member is still joining and can continue: a learner, or added and never started."""
     host = now.hosts.get(node.name)
     if host and membership.lost_data(member, host):
         return False
@@ -96,7 +99,7 @@ def _joining(want: DesiredState, now: ClusterState, node: NodeSpec, member: Memb
 
 
 def _healthy(now: ClusterState, node: NodeSpec) -> bool:
-    """Whether the node serves, has its data, and no alarm calls that corrupt."""
+    """Whether the node is healthy, has its data, and has no CORRUPT alarm."""
     host, standing = now.hosts.get(node.name), quorum_view(now).find(node.name)
     return bool(host and host.serving and host.data is Data.MEMBER and standing and not standing.corrupt)
 
@@ -113,7 +116,7 @@ def data_to_move(cluster: ClusterSpec, host: HostState) -> tuple[str, ...]:
 
 
 def has_remains(change: Replacement, now: ClusterState) -> bool:
-    """Whether the host stays, is ours, and has something of a member that goes or is gone."""
+    """Whether the host stays, is ours, and has remains of the old member."""
     host, cluster = now.hosts.get(change.new.name), change.old.cluster
     if not change.same_host or host is None or not ours(cluster, host, change.old.held.token):
         return False
@@ -126,7 +129,7 @@ def has_remains(change: Replacement, now: ClusterState) -> bool:
 
 
 def once_removed(change: Replacement, now: ClusterState) -> ClusterState:
-    """Predict the observation once the old member is off the list."""
+    """Predict the observation once the old member is removed from the cluster."""
     left = change.old.others(now.members)
     hosts = {name: replace(host, members=left) if host.members else host for name, host in now.hosts.items()}
     return replace(now, hosts=hosts)

@@ -14,16 +14,16 @@ from ..rollout.membership import claimed_ids, gate_name, nodes_by_id
 
 @dataclass(frozen=True)
 class Target:
-    """What a task is about: a node, a member, or a node that is one."""
+    """What a task acts on: a node, a member, or a node and its member."""
 
     name: str
-    """As the gate calls it: the node, or what the member calls itself, or its id in hex."""
+    """The gate's name for it: the node's name, the member's own name, or its id in hex."""
     node: NodeSpec | None
     member: Member | None
 
 
 def find(cluster: ClusterSpec, now: ClusterState, name: str) -> Target:
-    """Find a node, or a member of no node by its name or its id; UsageError if there is none."""
+    """Find a node, or a member without a node by its name or id; UsageError if there is none."""
     node = next((node for node in cluster.nodes if node.name == name), None)
     if node:
         member = member_of(cluster, now, node)
@@ -34,14 +34,16 @@ def find(cluster: ClusterSpec, now: ClusterState, name: str) -> Target:
     same = [member for member in ghosts if name in (member.name, f"{member.id:x}")]
     if len(same) > 1:
         ids = ", ".join(f"{member.id:x}" for member in same)
-        raise UsageError(f"{len(same)} members call themselves {name}", f"name one by its id: {ids}")
+        raise UsageError(f"{len(same)} members are named {name}", f"name one by its id: {ids}")
     if same:
         return Target(gate_name(now, same[0]), None, same[0])
     owner = next((nodes[m.id].name for m in now.members if m.id in nodes and name == f"{m.id:x}"), "")
     if owner:
-        raise UsageError(f"member {name} is the node {owner}", f"name it so: --name {owner}")
+        raise UsageError(f"member {name} is the node {owner}", f"use its name: --name {owner}")
     known = [node.name for node in cluster.nodes] + [member.name or f"{member.id:x}" for member in ghosts]
-    raise UsageError(f"there is no node and no member {name}; nothing was changed", f"of: {', '.join(known)}")
+    raise UsageError(
+        f"no node or member is named {name}; nothing was changed", f"choose one of: {', '.join(known)}"
+    )
 
 
 def is_unknown(cluster: ClusterSpec, now: ClusterState, name: str) -> bool:
@@ -55,7 +57,7 @@ def refuse_ambiguous(cluster: ClusterSpec, now: ClusterState, node: NodeSpec, me
     if seen := list(_ambiguities(cluster, now, node, member)):
         raise Refused(
             f"it is not certain which member {node.name} is; nothing was changed",
-            "`members` shows them all; a member goes by its id, too",
+            "`members` lists all members; you can also name a member by its id",
             {node.name: "; ".join(seen)},
         )
 
@@ -73,18 +75,21 @@ def _ambiguities(
     for same in now.members:
         if same.name == node.name and (member is None or same.id != member.id):
             own = nodes.get(same.id)
-            way = f"it is {own.name}'s" if own else f"`remove-node --name {same.id:x}` first"
-            yield f"member {same.id:x} at {' '.join(same.peer_urls)} calls itself {node.name}, too: {way}"
+            way = f"it belongs to node {own.name}" if own else f"run `remove-node --name {same.id:x}` first"
+            yield f"member {same.id:x} at {' '.join(same.peer_urls)} is also named {node.name}: {way}"
     ghosts = [each for each in now.members if each.id not in nodes]
     if member is None and host is None and ghosts:
         found = ", ".join(f"{each.id:x} ({each.name or 'never started'})" for each in ghosts)
-        yield f"its host does not tell, and these are of no node: {found}. Is it one of them? `remove-node` that first"
+        yield (
+            f"its host cannot be asked, and these members belong to no node: {found}. "
+            f"If {node.name} is one of them, remove that member first with `remove-node`"
+        )
 
 
 def _conflicts(cluster: ClusterSpec, now: ClusterState, node: NodeSpec, member: Member) -> Iterator[str]:
     """Say what contradicts a member that was found by its id."""
     twice = [name for name, host in now.hosts.items() if name != node.name and member.id in claimed_ids(host)]
     if twice:
-        yield f"{', '.join(twice)} says that it is member {member.id:x}, too: one is a copy of the other's disk"
+        yield f"{', '.join(twice)} also claims to be member {member.id:x}: one host has a copy of the other's disk"
     if member.name not in ("", node.name) and peer_url(cluster, node) not in member.peer_urls:
-        yield f"member {member.id:x} calls itself {member.name}, at {' '.join(member.peer_urls)}"
+        yield f"member {member.id:x} is named {member.name} and is at {' '.join(member.peer_urls)}"
