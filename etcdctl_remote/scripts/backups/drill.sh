@@ -36,7 +36,7 @@ here="permission denied\|not permitted\|read-only file system\|input/output erro
 here="$here\|allocate memory\|out of memory\|temporarily unavailable\|failed to create new OS thread"
 bad() {
   code=$?
-  [ "$code" -lt 129 ] || { echo "it was killed by signal $((code - 128)): for want of memory?" >&2; exit 1; }
+  [ "$code" -lt 129 ] || { echo "the restore was killed by signal $((code - 128)), possibly for lack of memory" >&2; exit 1; }
   cat said >&2 || exit 1
   ! grep -qi "no space left\|quota exceeded" said || exit 28
   [ "$code" -lt 126 ] && ! grep -qi "$here" said || exit 1

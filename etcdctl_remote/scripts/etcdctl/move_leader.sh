@@ -1,11 +1,11 @@
 #!/bin/sh
-# Move the leadership away from this member, if it leads.
+# Transfer leadership away from this member, if it is the leader.
 # Arguments: $1 the id of the new leader; then etcdctl with its endpoint and certificates.
 # Writes: moves the leadership.
 #
-# Exit 68: the member knows no leader. Exit 69: it still leads. Leadership that has moved by itself since the plan
-# is as good. It is tried twice, since etcd gives up after 5 s on a member that hangs for a moment. A member that
-# no longer runs (status 3, systemctl(1)) does not lead.
+# Exit 68: the member has no leader. Exit 69: it is still the leader. It is a success if leadership has moved by
+# itself since the plan. The transfer is tried twice, since etcd gives up after 5 s on a member that hangs for a
+# moment. A member that no longer runs (status 3, systemctl(1)) is not the leader.
 
 to=$1; shift
 leads() {
@@ -15,7 +15,7 @@ leads() {
     member=$(printf '%s' "$status" | sed -n 's/.*"member_id":\([0-9]*\).*/\1/p')
     case $leader in ''|0) sleep 0.3 ;; *) [ "$leader" = "$member" ]; return ;; esac
   done
-  echo "it knows no leader: the others are out of its reach, or elect one" >&2
+  echo "the member has no leader: it cannot reach the others, or an election is in progress" >&2
   exit 68
 }
 for _ in 1 2; do

@@ -6,14 +6,14 @@
 # the flags of all.
 # Writes: the working directory.
 #
-# The joining etcd gets an address that no member is listed at. So it reads all its settings, asks a member for
-# the list, and ends.
+# The joining etcd gets an address that is not in the member list. So it reads all its settings, asks a member for
+# the list, and exits.
 
 release=$1 at=$2 name=$3 pki=$4; shift 4
 end() { printf '\n@@%s\n' "$1"; exit 0; }
 while [ "$1" != -- ]; do
   there=$1; [ -e "$there" ] || there=${1%/*}
-  { [ ! -e "$there" ] || [ -w "$there" ]; } || { echo "${1%/.} is not for $(id -un) to write to"; end 1; }
+  { [ ! -e "$there" ] || [ -w "$there" ]; } || { echo "the user $(id -un) cannot write to ${1%/.}"; end 1; }
   shift
 done
 shift; others=; while [ "$1" != -- ]; do others="$others $1"; shift; done

@@ -22,7 +22,7 @@ tar -xzf "$archive" -C "$new" --strip-components=1 --no-same-owner --no-same-per
 }
 chmod -R u=rwX,go=rX "$new"
 for program in etcd etcdctl; do
-  [ -f "$new/$program" ] || { echo "it holds no $program one folder down" >&2; exit 65; }
+  [ -f "$new/$program" ] || { echo "the archive has no $program in its top folder" >&2; exit 65; }
 done
 ETCD_UNSUPPORTED_ARCH=arm64 "$new/etcd" --version >/dev/null || { echo "$new/etcd does not run on this host" >&2; exit 65; }
 rm -f "$archive"

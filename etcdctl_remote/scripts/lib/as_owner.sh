@@ -4,12 +4,12 @@
 # The owner of a directory can put a link, a pipe or a file at any name in it, at any moment. So root acts there
 # as that user, or first makes the directory its own. This holds for reading contents, too.
 
-# $1 a path: `at` is the nearest directory from there up that is not root's; empty if all are.
+# $1 a path. Sets `at` to the nearest directory from there up that root does not own; empty if root owns all.
 others() { at=$1; while [ -n "$at" ] && [ -O "$at" ]; do at=${at%/*}; done; }
 [ -O / ] || others() { at=; }  # who is not root can become nobody else
 
-# $1 a directory; what comes behind it, a program, runs as whoever could put another in its place: with his rights and those
-# of his own group. 9 says to others that we are at work (`lock/under.sh`): it is root's, so we wait for the program.
+# $1 a directory; then a program. Runs the program as the user who could replace that directory, with that user's own
+# group. Descriptor 9 shows other runs that we are at work (`lock/under.sh`). Only root holds it, so we wait for the program.
 child=
 trap 'trap "" HUP INT TERM PIPE; { kill "$child" && wait "$child"; } 2>/dev/null; exit 143' HUP INT TERM PIPE
 as_owner() {
@@ -24,8 +24,8 @@ as_owner() {
   wait "$child"
 }
 
-# $1 a member's directory, $2 which names in it, if not those of etcd's and ours. What is root's there becomes its owner's:
-# an etcd that was started as root has left it, or a former release of ours. `chown -hR` takes no link on its way.
+# $1 a member's directory, $2 the names in it (default: etcd's and ours). Gives root's files there to the directory's
+# owner. An etcd that ran as root, or an older etcdctl-remote, may have left them. `chown -hR` follows no link.
 hand_over() {
   [ -d "$1" ] || return 0
   (

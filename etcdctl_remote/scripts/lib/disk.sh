@@ -2,7 +2,7 @@
 # Functions that print the free space and the missing mounts of `$data` and `$wal`.
 
 disks() { df -Pk -- "$data" ${wal:+"$wal"} 2>/dev/null; }
-# mounts that systemd knows of and has not made, at and above the directories of a member whose log is not there
+# Mounts that systemd knows but has not mounted, at and above the directories of a member whose log is missing.
 unmounted() {
   set -- "${wal:-$data/member}"/wal/*.wal
   [ ! -e "$1" ] && [ -L "$config/member" ] || return 0

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Functions that read the log of a temporary etcd.
 
-# Of the etcd that writes `log`: why it has ended (a panic has its stack behind it), and whether it takes our certificate.
-# ` C | ` is how etcd 3.4 begins what ends it; a page beyond the end of a database is a `fault`.
+# From the file `log`: why etcd exited (a panic is followed by its stack), and whether it accepts our certificate.
+# etcd 3.4 begins a fatal error with ` C | `. Reading a page beyond the end of a database is a `fault`.
 fell() {
   grep -s -e '"level":"\(fatal\|panic\)' -e '^panic: ' -e '^fatal error: ' -e '^[-0-9]* [:.0-9]* C | ' log || tail -n 5 log
 }

@@ -5,7 +5,7 @@
 # `--version` only. k3s and rke2 contain an etcd. Our own drills keep their data in /var/lib/etcdctl-remote. A
 # container with its own network has a port of the host only if something listens there for it.
 
-# $1 a program of the host's, for its version; a script might do anything else
+# $1 a binary on the host; prints its version. A script is not run: it might do anything.
 version_of() {
   case $1 in /*/etcd) ;; *) return ;; esac
   [ "$(head -c 4 -- "$1" 2>/dev/null)" = "$(printf '\177ELF')" ] || return
@@ -38,7 +38,7 @@ running_others() {
     done | sort -u
   done
 }
-# $1 what says where the data is, `data-dir` or a variable for it; the last one counts
+# $1 the setting that names the data directory: `data-dir` or its variable. The last one counts.
 told_place() {
   printf '%s\n' "$1" |
     sed -n 's/.*\(ETCD_DATA_DIR=\|--data-dir[= ]\|^ *data-dir: *\)["'\'']\{0,1\}\([^"'\'' ]*\).*/\2/p' | tail -n 1

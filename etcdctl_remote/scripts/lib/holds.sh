@@ -5,7 +5,7 @@
 # does not say which member it is. Root reads, since an etcd that ran as root may have left the files; `some`
 # follows no link and waits for no pipe. Every gate runs this, so it starts few programs.
 
-# $1 a file, $2 from where on, $3 how many bytes
+# $1 a file, $2 the offset, $3 the number of bytes
 some() { dd if="$1" skip="$2" count="$3" bs=32768 iflag=nofollow,nonblock,skip_bytes,count_bytes status=none; }
 holds() {
   seen=$(ls -A -- "$1" 2>&1) || {

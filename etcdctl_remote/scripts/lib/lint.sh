@@ -10,11 +10,11 @@ plain() {
       sed -e ':next' -e '/^\(.*[^\\]\)\{0,1\}\(\\\\\)*\\$/{N;s/\\\n/ /;b next' -e '}' >"${1%/*}/lint/${file##*/}"
   done
 }
-# Of one file, what is said of its lines: each complaint begins with file and number. Each counts, whatever its
-# words, which change with systemd's releases; but for polite ones ("please use MemoryMax="): such a line is in force.
+# Prints the complaints about the lines of one file; each begins with file and line number. All count, because their
+# words change with systemd's versions. Only polite ones ("please use MemoryMax=") do not: such a line still works.
 numbered='^[^:]+:[0-9]+: '
 complaints() { printf '%s\n' "$said" | grep -F -e "$1" | grep -E "$numbered" | sed '/: .*[Ii]gnor/b;/: .*[Pp]lease/d'; }
-# $1 a program that may be missing as yet, or nothing; $2 lines that may be ignored; $3 the unit. Exit 78: it is refused.
+# $1 a program that may still be missing, or nothing; $2 lines that may be ignored; $3 the unit. Exit 78: it is refused.
 lint() {
   plain "$3" || exit
   unit=${3%/*}/lint/${3##*/}

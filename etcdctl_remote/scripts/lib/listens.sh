@@ -1,8 +1,8 @@
 #!/bin/sh
 # A function that reads where the running member listens: a new address or port counts only from its restart on.
 
-# $1 the id of its process, or 0; $2 the URL to take if that tells none. Sets `flags` to its command line, one word a
-# line, and `endpoint` to the URL to ask. That is its first; if the host has lost that address, its last, the loopback.
+# $1 its process id, or 0; $2 the fallback URL. Sets `flags` to its command line, one word a line, and `endpoint` to the
+# URL to ask: its first client URL or, if the host has lost that address, its last, the loopback.
 # Only HTTPS counts: an intruder in etcd could forge the line, and must not get what etcdctl sends.
 where_it_listens() {
   flags=''

@@ -3,7 +3,7 @@
 
 . lib/lock.sh
 
-# $1 the file in which stands what goes on: a process that holds it, the one to kill, and what it does
+# $1 the file that lists running commands. Each line has the process that holds it, the one to kill, and what it does.
 tell() {
   # shellcheck disable=SC2094 # it is only read
   while read -r holder process what; do
@@ -14,7 +14,7 @@ tell() {
 
 # Opens $1 as 9 and $2 as 8. Only root may read them: reading a file is enough to lock it.
 open_both() {
-  command -v flock >/dev/null || { echo "there is no flock command: see util-linux" >&2; exit 1; }
+  command -v flock >/dev/null || { echo "there is no flock command: install util-linux" >&2; exit 1; }
   umask 077
   exec 9<>"$1" 8<>"$2"
   chmod 600 "$1" "$2" || exit 1

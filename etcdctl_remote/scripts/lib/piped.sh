@@ -1,5 +1,5 @@
 #!/bin/sh
-# A function that streams a snapshot to standard output, so that it never lies on the disk.
+# A function that streams a snapshot to standard output, so that it is never stored on the disk.
 
 # $1 where to work; then etcdctl against a member.
 piped() {

@@ -2,7 +2,7 @@
 # Functions that print what each of `$places` holds; etcd starts with the first. Need `lib/holds.sh` and
 # `lib/section.sh`.
 
-# $1 data directory, $2 that of the log: one more place to look in, if it is another
+# $1 a data directory, $2 that of the log. Adds them to the places, unless they are there already.
 place() { case "$nl$places$nl" in *"$nl$1|$2$nl"*) ;; *) places=$places${places:+$nl}$1\|$2 ;; esac; }
 # $1 a drop-in: the directories that its own command line gives etcd
 sends() {

@@ -86,7 +86,7 @@ unpack() {
 
 verify() {
   got=$(cat -- "$@" | sha256sum)
-  [ "${got%% *}" = "$sum" ] || { echo "what arrived is not what was sent" >&2; exit 65; }
+  [ "${got%% *}" = "$sum" ] || { echo "the upload arrived with a wrong checksum" >&2; exit 65; }
 }
 
 give() { chown -h -- "$owner" "$@"; }

@@ -1,12 +1,12 @@
 #!/bin/sh
-# Go on only if no run is at work here, and make the next one wait. It stands before the listeners of `check`,
+# Continue only if no run is at work here, and make the next one wait. It runs before the listeners of `check`,
 # which takes no lock.
 # Arguments: $1 the file that commands under way hold, $2 the lock, $3 what is done; then the arguments of the
 # script that follows.
 # Writes: a line in $1.
 #
 # Exit 75: a run has the lock. Exit 76: another command is under way. A run tries the lock for a second, so this
-# look at it keeps no run out.
+# short test does not block a run.
 
 . lib/lock_files.sh
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Go on only if it is not too late; exit 79 otherwise. It stands before the first writing script after a gate.
+# Continue only if it is not too late; exit 79 otherwise. It runs before the first writing script after a gate.
 # Arguments: $1 the host's uptime, in seconds, by which it has to begin; then the arguments of the script that
 # follows.
 # Writes: nothing.

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Go on only if this run holds the lock. It stands before every script that writes as root under the lock.
+# Continue only if this run holds the lock. It runs before every script that writes as root under the lock.
 # Arguments: $1 the file that commands under way hold, $2 the lock, $3 its holder, $4 what is done, $5 `ends` if
 # our parent is the `timeout` that ends us; then the arguments of the script that follows.
 # Writes: a line in $1.

@@ -134,7 +134,7 @@ section emptied; each empties
 section commanded; each commands
 [ $# = 0 ] || paths "$@"
 }
-# $1 a directory: one name in it that no task of ours gives; what etcd has in its own is another matter
+# $1 a directory. Prints one name in it that none of our tasks creates; etcd's own directories are not searched.
 crowded() {
   case $1 in
     /opt/etcd|*/pki) ;;
@@ -166,7 +166,7 @@ for p do
   shift
 done
 [ $# -gt 0 ] && sha256sum -- "$@"
-# $1 a program for the shell, run for each file in a directory of another user's as he
+# $1 a shell program. Runs it for each file in another user's directory, as that user.
 his() {
   [ -z "$his" ] || printf %s "$his" | while IFS= read -r p; do
     as_owner "${p%/*}" sh -c "[ -r \"\$1\" ] && $1" sh "$p"

@@ -20,5 +20,5 @@ trap 'rm -rf -- "$place"' EXIT
 trap 'trap "" HUP INT TERM PIPE; exit 1' HUP INT TERM PIPE
 "$@" --dial-timeout=5s --command-timeout=1h snapshot save "$place/db" >/dev/null || exit
 tool=${1%ctl}utl; [ -x "$tool" ] || tool=$1
-said=$("$tool" snapshot status "$place/db" 2>&1) || { echo "what was saved cannot be read: $said" >&2; exit 1; }
+said=$("$tool" snapshot status "$place/db" 2>&1) || { echo "the saved snapshot cannot be read: $said" >&2; exit 1; }
 cat -- "$place/db"

@@ -15,7 +15,7 @@ trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
 mkdir -- "$new" ${wal:+"$log"} && cat >"$new/snapshot" || exit 28
 bad() {
   code=$?
-  [ "$code" -lt 129 ] || { echo "it was killed by signal $((code - 128)): for want of memory?" >&2; exit 1; }
+  [ "$code" -lt 129 ] || { echo "the restore was killed by signal $((code - 128)), possibly for lack of memory" >&2; exit 1; }
   printf '%s\n' "$said" >&2
   case $said in *"no space left"*) exit 28 ;; *) exit 65 ;; esac
 }
@@ -26,7 +26,7 @@ for word do
     above=${word#*:} by=${word#*=} by=${by%:*}
     said=$("$tool" snapshot status "$new/snapshot" -w json 2>&1) || bad
     revision=$(printf '%s\n' "$said" | tr ',{}' '\n' | sed -n 's/^"revision"://p')
-    [ "$revision" -ge 0 ] 2>/dev/null || { echo "$tool does not tell the revision of the snapshot: $said" >&2; exit 1; }
+    [ "$revision" -ge 0 ] 2>/dev/null || { echo "$tool does not report the revision of the snapshot: $said" >&2; exit 1; }
     [ $((above - revision)) -le "$by" ] || by=$((above - revision))
     word=--bump-revision=$by ;;
   esac

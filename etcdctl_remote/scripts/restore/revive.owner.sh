@@ -15,7 +15,7 @@ trap '[ -z "$etcd" ] || { kill -9 "$etcd"; wait; } 2>/dev/null; cd / && rm -rf -
 trap 'trap "" HUP INT TERM PIPE; exit 143' HUP INT TERM PIPE
 free=$(df -Pk -- "$place" | { read -r _; read -r _ _ _ free _; echo "$free"; })
 need=$(du -skL -- "$data/member" "$log" | { n=65536; while read -r size _; do n=$((n + size)); done; echo "$n"; })
-[ "$free" -ge "$need" ] || { echo "$data has $free KiB free, a copy takes $need KiB" >&2; exit 1; }
+[ "$free" -ge "$need" ] || { echo "$data has $free KiB free, but the copy needs $need KiB" >&2; exit 1; }
 cp -a --reflink=auto -- "$data/member" "$place/member" || exit 1
 [ -z "$wal" ] || cp -a --reflink=auto -- "$log" "$place/member/wal" || exit 1
 printf %s "$record" | base64 -d | dd of="$place/member/wal/$last" bs=1 seek="$at" conv=notrunc 2>/dev/null || exit 1

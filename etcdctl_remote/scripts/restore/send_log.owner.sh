@@ -11,7 +11,7 @@ set -- "$log"/[0-9a-f]*.wal
 [ -f "$1" ] || { echo "there is no log in $log" >&2; exit 1; }
 [ $# -gt "$back" ] || exit 0
 shift $(($# - 1 - back))
-[ -f "$1" ] || { echo "$1 is no file" >&2; exit 1; }
+[ -f "$1" ] || { echo "$1 is not a regular file" >&2; exit 1; }
 [ -f "$database" ] || database=/dev/null
 size=$(stat -L -c %s -- "$database") || size=0
 number() { od -An -t "u$2" -j "$1" -N "$2" -- "$database" | tr -d ' '; }

@@ -9,7 +9,7 @@
 require_unlocked "$1"
 log=$data/restored/member; [ -z "$wal" ] || log=$wal/restored
 { [ -d "$data/restored/member" ] && [ -d "$log/wal" ]; } ||
-  { echo "$data/restored is not there: nothing was prepared" >&2; exit 1; }
+  { echo "$data/restored is missing: no restored data was prepared" >&2; exit 1; }
 if [ -e "$data/$kept/whole" ]; then
   clear_to "$made"
 else

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Have systemd read a unit anew, and start it at boot.
+# Have systemd reload a unit, and enable it at boot.
 # Arguments: $1 the unit.
 # Writes: reloads systemd, or enables the unit.
 #
