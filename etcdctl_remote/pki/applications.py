@@ -1,4 +1,4 @@
-"""What stands in the certificates of applications: programs that use the cluster and are no part of it."""
+"""The content of certificates for applications: programs that use the cluster but are not part of it."""
 
 from __future__ import annotations
 
@@ -13,53 +13,53 @@ from ..errors import UsageError
 from .profiles import Profile, Usage, split_names
 
 NAME = re.compile(r"(?!(?i:ca)$)[A-Za-z0-9][A-Za-z0-9._@-]{0,63}", re.ASCII)
-"""A file name and a common name at once, whose longest is 64 (RFC 5280, ub-common-name).
+"""Used as both file name and common name, so at most 64 characters (RFC 5280, ub-common-name).
 
-`ca.crt` lies beside it.
+`ca` is excluded because `ca.crt` is written to the same folder.
 """
 
 LONGEST = 100_000
-"""Days; every CA ends before, and with it what it signed."""
+"""Days. Every CA expires sooner, and so does everything that it signed."""
 
 
 @dataclass(frozen=True)
 class Kind:
-    """A ready-made application: what it calls itself, and how its files are called."""
+    """A known kind of application: its common name and the names of its files."""
 
     common_name: str = ""
     """Empty: the name that was given."""
     stem: str = ""
-    """Of the files; empty: the name that was given."""
+    """The file name without its suffix; empty: the name that was given."""
     named: bool = True
     """Whether it may carry names and addresses of its own."""
     nameless: bool = False
-    """Whether it has no common name: with `auth enable` etcd's JSON gateway refuses every certificate that has one."""
+    """Whether it has no common name. After `auth enable`, etcd's JSON gateway refuses certificates with one."""
     user: str = ""
-    """Whom the application usually runs as; empty if that is not known."""
+    """The Unix user that the application usually runs as; empty if unknown."""
 
 
 KINDS: dict[str, Kind] = {
     "": Kind(),
     "apiserver": Kind("kube-apiserver-etcd-client", "apiserver-etcd-client", user="root"),
-    # etcd holds the addresses in a client's certificate against the client on an https metrics
-    # port, so a scraper has none (`checkCertSAN` in client/pkg/transport).
+    # On an https metrics port etcd checks the client's address against the addresses in its certificate
+    # (`checkCertSAN` in client/pkg/transport), so a scraper's certificate has none.
     "prometheus": Kind(named=False, user="prometheus"),
     "patroni": Kind(nameless=True, user="postgres"),
-    # Whatever else speaks to the JSON gateway, and etcd's own `grpc-proxy`, which takes no other.
+    # For other clients of the JSON gateway, and for etcd's `grpc-proxy`, which refuses a common name too.
     "gateway": Kind(nameless=True),
 }
 
 
 @dataclass(frozen=True)
 class Application:
-    """What was asked for, checked."""
+    """A validated request for an application's certificate."""
 
     name: str
     """What the register and the operator call it."""
     kind: str
     profile: Profile
     days: int = 0
-    """What was asked for; 0: what the inventory says."""
+    """The lifetime that was requested; 0: the inventory's default."""
 
     @property
     def stem(self) -> str:
@@ -69,7 +69,7 @@ class Application:
 
 @dataclass(frozen=True)
 class IssueOptions:
-    """What was asked for, as it was typed."""
+    """The flags of `certs.issue`, as typed."""
 
     name: str = ""
     kind: str = ""
@@ -80,16 +80,16 @@ class IssueOptions:
     out: str = ""
     """The folder for its files; empty: they stay in the store only."""
     csr: str = ""
-    """The file of a request; empty: the key is made here."""
+    """The file of a signing request; empty: the key is created here."""
 
 
 def stem(name: str, kind: str) -> str:
-    """How an application's files are called, without the suffix."""
+    """Return the name of an application's files, without the suffix."""
     return KINDS[kind].stem or name
 
 
 def application(cluster: ClusterSpec, asked: IssueOptions) -> Application:
-    """Check what was asked for; UsageError names everything that is wrong."""
+    """Validate the flags; UsageError lists every mistake."""
     kind, wrong = asked.kind, []
     if kind not in KINDS:
         known = [word for word in KINDS if word]
@@ -98,22 +98,24 @@ def application(cluster: ClusterSpec, asked: IssueOptions) -> Application:
     name = asked.name or kind
     if not NAME.fullmatch(name):
         wrong.append(
-            f"--name {name}: 1 to 64 letters, digits and . _ @ - that begin with a letter or digit, and not ca"
+            f"--name {name}: use 1 to 64 letters, digits and . _ @ -, "
+            "starting with a letter or digit (the name ca is reserved)"
             if name
-            else "--name is missing: what the application is called"
+            else "--name is missing: give the name of the application"
         )
     elif owner := _node_of(cluster, name):
-        wrong.append(f"--name {name}: that is the node {owner}, or what its certificates are called")
+        wrong.append(f"--name {name}: this name is used by the node {owner} or its certificates")
     usages = _usages(asked.usage, wrong)
     names = _names(asked.names, wrong)
     if names and not KINDS[kind].named:
         wrong.append(
-            f"--names: a certificate of {kind} has none, or etcd's https metrics port would refuse it"
+            f"--names: not allowed with --kind {kind}, "
+            "because etcd's https metrics port would refuse the certificate"
         )
     if "server" in usages and not names:
-        wrong.append("--usage server: needs --names, the names and addresses that its clients dial")
+        wrong.append("--usage server: needs --names, the names and addresses that clients connect to")
     if wrong:
-        raise UsageError("no certificate was made: " + "; ".join(wrong), "correct the flags")
+        raise UsageError("no certificate was issued: " + "; ".join(wrong), "correct the flags")
     dns, addresses = split_names(names)
     uris = () if names else (f"urn:etcdctl-remote:{quote(cluster.name, safe='')}:application:{quote(name)}",)
     common = "" if KINDS[kind].nameless else KINDS[kind].common_name or name
@@ -123,7 +125,7 @@ def application(cluster: ClusterSpec, asked: IssueOptions) -> Application:
 
 
 def _node_of(cluster: ClusterSpec, name: str) -> str:
-    """Name the node that is called so, or whose certificates are; empty if there is none."""
+    """Return the node that has this name, or whose certificates have it; empty if there is none."""
     taken = ("{}", "etcd-server-{}", "etcd-peer-{}", "etcdctl-{}")
     return next(
         (node.name for node in cluster.nodes if name in [form.format(node.name) for form in taken]), ""
@@ -138,12 +140,12 @@ def _usages(text: str, wrong: list[str]) -> tuple[Usage, ...]:
     if "client" in words:
         found = (*found, "client")
     if set(words) - {"server", "client"}:
-        wrong.append(f"--usage {text}: client, server, or both: client,server")
+        wrong.append(f"--usage {text}: expected client, server or client,server")
     return found
 
 
 def _names(text: str, wrong: list[str]) -> Sequence[str]:
-    """Split at commas; what is neither a host name nor an address is told, each."""
+    """Split at commas, and report each item that is not a host name or an address."""
     words = [word.strip() for word in text.split(",")] if text else []
     good = []
     for word in words:
@@ -155,6 +157,6 @@ def _names(text: str, wrong: list[str]) -> Sequence[str]:
             good.append(word)
         else:
             wrong.append(
-                f"--names {word or '(an empty one)'}: neither a host name nor an address one can dial"
+                f"--names {word or '(empty)'}: not a host name or an address that clients can connect to"
             )
     return good

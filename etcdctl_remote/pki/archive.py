@@ -1,7 +1,7 @@
-"""A whole store as one file, and back: a tar, its one folder named as the cluster.
+"""Pack a certificate store into a tar and unpack it. The tar has one folder, named after the cluster.
 
-Never seen on a disk but encrypted. That proves nobody's hand: whoever knows a recipient can make one. So what is
-unpacked is taken only as a store writes it: folders, files, and the one link, which leads nowhere else.
+On disk the tar is always encrypted. That does not prove who created it: anyone who knows a recipient can. So
+unpacking accepts only what a store contains: folders, files, and one link that points into the store.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ from . import disk
 from .disk import PARTIAL
 
 LARGEST = 256 << 20
-"""Bytes; that of 250 nodes has about twenty million."""
+"""Bytes; a store of 250 nodes has about twenty million."""
 MOST = 100_000
-"""Files; that of 250 nodes has about six thousand."""
+"""Files; a store of 250 nodes has about six thousand."""
 _LINK = "current"
 _LOCK = ".lock"
 
@@ -39,12 +39,12 @@ class Archive:
 
     @property
     def bytes(self) -> int:
-        """How much that is."""
+        """The total size of the content."""
         return sum(len(content) for content in self.tree.values())
 
 
 def tree(root: Path) -> Tree:
-    """Read all of a store but its lock and what interrupted runs left."""
+    """Read a whole store, except its lock and the leftovers of interrupted runs."""
     return dict(sorted(_walk(root, root)))
 
 
@@ -62,7 +62,7 @@ def _walk(root: Path, folder: Path) -> Iterator[tuple[str, bytes | str]]:
 
 
 def pack(archive: Archive) -> Secret:
-    """Write a tar, modes and owner as they should be wherever it is unpacked."""
+    """Write a tar whose modes and owner are right wherever it is unpacked."""
     stream = io.BytesIO()
     with tarfile.open(fileobj=stream, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for name, content in archive.tree.items():
@@ -78,7 +78,7 @@ def pack(archive: Archive) -> Secret:
 
 
 def unpack(content: Secret, place: str) -> Archive:
-    """Read a tar; UsageError if it is none, or holds what no store does."""
+    """Read a tar; UsageError if it is not one, or contains something that a store cannot."""
     found: dict[str, bytes | str] = {}
     clusters: set[str] = set()
     try:
@@ -92,9 +92,11 @@ def unpack(content: Secret, place: str) -> Archive:
                 if len(found) > MOST:
                     raise ValueError(f"more than {MOST} files")
     except (tarfile.TarError, ValueError, OverflowError, RecursionError) as error:
-        raise UsageError(f"{place} holds no backup of certificates: {error}; nothing was changed") from error
+        raise UsageError(f"{place} is not a backup of certificates: {error}; nothing was changed") from error
     if len(clusters) != 1:
-        raise UsageError(f"{place} holds no backup of one cluster's certificates; nothing was changed")
+        raise UsageError(
+            f"{place} does not contain the certificates of exactly one cluster; nothing was changed"
+        )
     return Archive(clusters.pop(), found)
 
 
@@ -102,24 +104,27 @@ def _split(text: str) -> tuple[str, str]:
     parts = PurePosixPath(text).parts
     below_link = len(parts) > 2 and parts[1] == _LINK
     if len(parts) < 2 or text.startswith("/") or ".." in parts or "\0" in text or below_link:
-        raise ValueError(f"{text!r} in it is no file of a store")
+        raise ValueError(f"its entry {text!r} does not belong in a certificate store")
     return parts[0], "/".join(parts[1:])
 
 
 def _content(tar: tarfile.TarFile, entry: tarfile.TarInfo, name: str) -> bytes | str:
-    """Read a file, or where the link leads: into the store, whatever stood there. A sparse file is as large as it says."""
+    """Read a file, or the link's target, which is forced into the store.
+
+    Sparse files are refused: they can unpack to any size.
+    """
     if entry.issym() and name == _LINK:
         folder, generation = ("", "", *PurePosixPath(entry.linkname).parts)[-2:]
         if folder == "generations" and re.fullmatch("[0-9]{1,9}", generation):
             return f"{folder}/{generation}"
     stream = tar.extractfile(entry) if entry.isreg() and not entry.issparse() else None
     if stream is None:
-        raise ValueError(f"{entry.name!r} in it is neither a file nor the link `{_LINK}`")
+        raise ValueError(f"its entry {entry.name!r} is not a regular file or the link `{_LINK}`")
     return stream.read()
 
 
 def write(archive: Archive, root: Path) -> None:
-    """Bring a store to the disk, durably, at a place where nothing is."""
+    """Write a store to `root`, durably. `root` must not be in use: anything there is removed."""
     shutil.rmtree(root, ignore_errors=True)
     disk.directory(root)
     for name, content in archive.tree.items():

@@ -1,4 +1,4 @@
-"""A certificate authority: made once, signs leaves, never leaves this machine."""
+"""A certificate authority: created once, signs leaf certificates, and its key never leaves this machine."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ PublicKey = ec.EllipticCurvePublicKey | rsa.RSAPublicKey | ed25519.Ed25519Public
 BACKDATE = timedelta(minutes=5)
 """How far a node's clock may lag behind the laptop's before a new certificate is refused there."""
 
-RESTORE = "put the file back from a backup of this directory"
+RESTORE = "restore the file from a backup of the certificate store"
 """The hint for a damaged file of the store."""
 _CA_NAME = 55  # with a blank and eight digits: the 64 that RFC 5280 allows
 
@@ -36,41 +36,41 @@ USAGES: dict[Usage, x509.ObjectIdentifier] = {
 
 @dataclass(frozen=True)
 class Credential:
-    """A leaf and its private key, both PEM; the key is PKCS#8. Intermediates stand behind the leaf."""
+    """A leaf and its private key, both PEM; the key is PKCS#8. Intermediates follow the leaf."""
 
     certificate_pem: bytes
     key_pem: Secret
 
     @property
     def carried(self) -> tuple[x509.Certificate, ...]:
-        """The intermediates behind the leaf."""
+        """The intermediates that follow the leaf."""
         return chain.load(self.certificate_pem)[1:]
 
 
 @dataclass(frozen=True)
 class Authority:
-    """A CA certificate (PEM), its chain up to a root behind it, and its key where it is at hand."""
+    """A CA certificate (PEM) followed by its chain up to a root, and its key if that is available."""
 
     certificate: bytes
-    """The one that signs first; of an outside CA all roots that are trusted."""
+    """The signing certificate comes first. For an external CA: all trusted roots."""
     key: Secret | Sealed | None
     key_file: str = field(default="", compare=False)
-    """Where the key lies or should lie: for messages."""
+    """The path of the key, even if it is missing; for messages."""
     outside: bool = False
-    """Somebody else signs (`pki.external`): only whom to trust is known here."""
+    """Whether this is an external CA (`pki.external`): only its roots are known here."""
 
     @classmethod
     def create(cls, name: str, key_type: KeyType, days: int, now: datetime) -> Authority:
-        """Make a self-signed CA that may sign leaves, but no further CA.
+        """Create a self-signed CA that may sign leaves, but no further CA.
 
-        A piece of the serial ends the common name, so that an old and a new CA of one cluster
-        can be told apart in every log.
+        The common name ends with part of the serial, so that logs distinguish the old and the new CA
+        of a cluster.
         """
         return cls.until(name, key_type, now, _seconds(now) + timedelta(days=days))
 
     @classmethod
     def until(cls, name: str, key_type: KeyType, now: datetime, end: datetime) -> Authority:
-        """Make a self-signed CA that ends at `end`."""
+        """Create a self-signed CA that expires at `end`."""
         key, serial = new_key(key_type), x509.random_serial_number()
         subject = named(f"{name[:_CA_NAME]} {serial % 16**8:08x}")
         start = _seconds(now) - BACKDATE
@@ -94,7 +94,7 @@ class Authority:
         return Credential(self.certify(profile, key.public_key(), now), key_pem(key))
 
     def certify(self, profile: Profile, key: PublicKey, now: datetime, serial: int = 0) -> bytes:
-        """Sign a leaf (PEM) for a key that may be somebody else's; it never outlives this CA."""
+        """Sign a leaf (PEM) for a given public key; it never outlives this CA."""
         self.refuse_outside_lifetime(now)
         start = max(_seconds(now) - BACKDATE, *(one.not_valid_before_utc for one in self.chain))
         end = min(_seconds(now) + timedelta(days=profile.days), self.not_after)
@@ -107,7 +107,7 @@ class Authority:
         return chain.pem([builder.sign(self._signer, _digest(self._signer))]) + self.intermediates
 
     def placeholder(self, now: datetime) -> Authority:
-        """Make a throw-away CA with the same end, to sign for a plan: that costs no request and no passphrase.
+        """Create a throw-away CA with the same expiry, so that a plan needs no signing request or passphrase.
 
         What it signs is never saved.
         """
@@ -126,19 +126,22 @@ class Authority:
         ]
 
     def refuse_outside_lifetime(self, now: datetime) -> None:
-        """Refuse to sign before this CA, or one above it, begins, or after it ends."""
+        """Refuse to sign while this CA, or one above it, is not valid yet or has expired."""
         for ca in self.chain:
             if now >= ca.not_valid_after_utc and (not self.outside or self.not_after <= now):
                 raise Refused(
                     f"the CA {plain_name(ca.subject)!r} expired on {ca.not_valid_after_utc:%Y-%m-%d %H:%M} UTC",
-                    "it can sign nothing any more: replace it with `rotate-certs --ca`",
+                    "an expired CA cannot sign certificates: replace it with `rotate-certs --ca`",
                 )
             if now < ca.not_valid_before_utc:
                 raise Refused(
-                    f"the CA {plain_name(ca.subject)!r} begins on {ca.not_valid_before_utc:%Y-%m-%d %H:%M} UTC, "
-                    f"but the clock of this machine says {now:%Y-%m-%d %H:%M} UTC",
-                    "see `date`, and set the clock right. If it is, that which dated the CA was ahead: before the first "
-                    "`deploy` move its folder below certs/ aside, and that makes another",
+                    f"the CA {plain_name(ca.subject)!r} is not valid before "
+                    f"{ca.not_valid_before_utc:%Y-%m-%d %H:%M} UTC, "
+                    f"but the clock of this computer shows {now:%Y-%m-%d %H:%M} UTC",
+                    "check `date` and correct the clock. If the clock is right, "
+                    "the CA was created with a clock that was ahead. "
+                    "In that case, and only before the first `deploy`, "
+                    "move the cluster's folder in certs/ aside to get a new CA",
                 )
 
     @cached_property
@@ -148,17 +151,17 @@ class Authority:
 
     @cached_property
     def chain(self) -> tuple[x509.Certificate, ...]:
-        """The certificate that signs, and those above it; of an outside CA its roots."""
+        """The certificate that signs, and those above it. For an external CA: its roots."""
         return chain.load(self.certificate)
 
     @cached_property
     def trust(self) -> bytes:
-        """PEM of what stands in trust bundles: the root alone."""
+        """PEM for trust bundles: only the root."""
         return chain.pem(chain.roots(self.chain))
 
     @cached_property
     def intermediates(self) -> bytes:
-        """PEM of what leaves carry behind them, since no bundle holds it."""
+        """PEM of the intermediates. Leaves must include them, because no bundle does."""
         return chain.pem(one for one in self.chain if not chain.is_root(one))
 
     @property
@@ -176,14 +179,14 @@ class Authority:
 
     @property
     def not_after(self) -> datetime:
-        """When this CA ends, or one above it, and with it everything that it signed."""
+        """When this CA, or one above it, expires. Everything that it signed is invalid from then on."""
         ends = [one.not_valid_after_utc for one in self.chain]
         return max(ends) if self.outside else min(ends)
 
     def signed(self, leaf: x509.Certificate, carried: Sequence[x509.Certificate] = ()) -> bool:
-        """Whether this very CA (not only one of the same name), or one that stands beside it, signed `leaf`.
+        """Whether a certificate in this CA's chain signed `leaf`. The signature counts, not the name.
 
-        An outside CA may sign through intermediates of its own: those that the leaf carries.
+        An external CA may sign through its own intermediates, which the leaf includes.
         """
         if self.outside:
             return chain.leads_to(leaf, carried, self.chain)
@@ -191,40 +194,42 @@ class Authority:
 
     @property
     def key_lost(self) -> bool:
-        """Whether it should sign here, and its key is gone: so it is after a restore from the hosts."""
+        """Whether the key should be here but is missing, as after a restore from the hosts."""
         return self.key is None and not self.outside
 
     @property
     def signs_after_consent(self) -> bool:
-        """Whether signing takes somebody else, or a key that is sealed: it is done after consent."""
+        """Whether signing needs an external CA or an encrypted key. If so, it waits for consent."""
         return self.outside or isinstance(self.key, Sealed)
 
     @cached_property
     def opened(self) -> Secret:
-        """The private key, PEM; asks for what opens it if it is sealed. Refused if it is not here."""
+        """The private key (PEM), decrypted if necessary. Refused if the key is not here."""
         if isinstance(self.key, Sealed):
             return self._fitting(self.key.open())
         if self.key is not None:
             return self.key
         if self.outside:
             raise Refused(
-                f"the key of the CA {self.common_name!r} is not on this computer (`pki.external`): "
-                "this cannot be signed here",
-                "have it signed where the key is",
+                f"cannot sign: the key of the CA {self.common_name!r} is not on this computer "
+                "(`pki.external`)",
+                "have the external CA sign it",
             )
         raise Refused(
-            f"{self.key_file or 'ca.key'} is missing: without the key of the CA "
-            f"{self.common_name!r} nothing can be signed",
-            "put the key back from a backup; if there is none, `rotate-certs --ca` makes a new CA, and brings every "
-            "member along. It needs certificates that fit the inventory: names that were added there come after it",
+            f"{self.key_file or 'ca.key'} is missing: "
+            f"the CA {self.common_name!r} cannot sign without its key",
+            "restore the key from a backup. If there is no backup, "
+            "`rotate-certs --ca` moves every member to a new CA. "
+            "That task needs certificates that match the inventory: if you added names, "
+            "remove them and add them again afterwards",
         )
 
     def _fitting(self, key: Secret) -> Secret:
-        """Hold a key that was just opened against the certificate: nobody could before."""
+        """Check a decrypted key against the certificate, which was impossible while it was encrypted."""
         try:
             fits = load_key(key).public_key() == self.parsed.public_key()
         except (ValueError, TypeError) as error:
-            raise UsageError(f"{self.key_file} holds no private key: {error}", RESTORE) from error
+            raise UsageError(f"{self.key_file} does not contain a private key: {error}", RESTORE) from error
         if not fits:
             raise UsageError(f"{self.key_file} is not the key of the CA {self.common_name!r}", RESTORE)
         return key
@@ -235,7 +240,7 @@ class Authority:
 
 
 def requested_extensions(profile: Profile, key: PublicKey) -> list[tuple[x509.ExtensionType, bool]]:
-    """What a leaf says of itself, and whether that is critical."""
+    """Return the extensions of a leaf, each with its critical flag."""
     rsa_key = isinstance(key, rsa.RSAPublicKey)
     return [
         (x509.BasicConstraints(ca=False, path_length=None), True),
@@ -270,10 +275,10 @@ def key_pem(key: PrivateKey) -> Secret:
 
 
 def load_key(pem: Secret) -> PrivateKey:
-    """Read an unencrypted PEM key (PKCS#8, PKCS#1, SEC1); ValueError or TypeError if it is none.
+    """Read an unencrypted PEM key (PKCS#8, PKCS#1, SEC1); ValueError or TypeError if it is not one.
 
-    OpenSSL's primality checks on RSA keys are left out: they cost tens of milliseconds, and
-    what a swapped or cut file looks like shows when the key is held against its certificate.
+    OpenSSL's primality checks on RSA keys are skipped because they cost tens of milliseconds. A swapped
+    or truncated file is detected when the key is checked against its certificate.
     """
     key = serialization.load_pem_private_key(pem.reveal, None, unsafe_skip_rsa_key_validation=True)
     if not isinstance(key, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
@@ -287,13 +292,13 @@ def plain_name(name: x509.Name) -> str:
 
 
 def common_name(name: x509.Name) -> str:
-    """The common name, which etcd takes for a user; empty if there is none."""
+    """The common name, which etcd uses as the user name; empty if there is none."""
     common = name.get_attributes_for_oid(NameOID.COMMON_NAME)
     return str(common[0].value) if common else ""
 
 
 def named(common: str) -> x509.Name:
-    """A name that is a common name alone, or nothing at all."""
+    """Build a name that has only a common name, or is empty."""
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common)] if common else [])
 
 

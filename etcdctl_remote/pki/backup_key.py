@@ -1,7 +1,7 @@
-"""The key that signs backups: `backups.key` in the store of certificates, for whoever shares that.
+"""The key that signs backups: `backups.key` in the certificate store, shared by all who share the store.
 
-The first key in the file signs; what any of them has signed is ours. So two computers that have each made one know the
-backups of both once each file has both keys.
+The first key in the file signs; a signature by any key in it is accepted. So if two computers have each created
+a key, both accept all backups once both files contain both keys.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _PEM = re.compile(rb"-----BEGIN .+?-----END [^\n]+", re.S)
 
 @dataclass(frozen=True)
 class Signer:
-    """The keys of one store; none, where nothing was signed yet."""
+    """The keys of one store; empty if nothing was signed yet."""
 
     keys: tuple[Ed25519PrivateKey, ...] = ()
 
@@ -37,7 +37,7 @@ class Signer:
         return self.keys[0].sign(text).hex()
 
     def signed(self, text: bytes, signature: str) -> bool:
-        """Whether one of the keys made this signature, of this text."""
+        """Whether this is a signature of the text by one of the keys."""
         return any(_made(key, text, signature) for key in self.keys)
 
 
@@ -50,9 +50,9 @@ def _made(key: Ed25519PrivateKey, text: bytes, signature: str) -> bool:
 
 
 def read(root: Path) -> Signer:
-    """Read the keys of a store; UsageError if the file is damaged, or not ours to read."""
+    """Read the keys of a store; UsageError if the file is damaged or unreadable."""
     place = root / FILE
-    way = "put the file back from a backup of this directory; without it the next backup makes another key"
+    way = "restore the file from a backup of the certificate store; if you remove it, the next backup creates a new key"
     try:
         content = place.read_bytes()
         refuse_open(place, root)
@@ -63,10 +63,10 @@ def read(root: Path) -> Signer:
         raise UsageError(f"{place} cannot be read: {error}", way) from error
     ours = tuple(key for key in keys if isinstance(key, Ed25519PrivateKey))
     if not ours or len(ours) < len(keys):
-        raise UsageError(f"{place} holds no key that signs backups", way)
+        raise UsageError(f"{place} does not contain a valid key for signing backups", way)
     return Signer(ours)
 
 
 def new() -> bytes:
-    """Make a key, as the file holds it."""
+    """Create a key, in the format of the file."""
     return Ed25519PrivateKey.generate().private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())

@@ -1,6 +1,6 @@
-"""What an application gets: its certificate, its key, and the CAs it trusts, in a folder of the operator's.
+"""An application's files in a folder that the operator names: its certificate, its key, and the CAs it trusts.
 
-Everything is looked at before anything is written; every file comes in one rename.
+All checks come before the first write, and each file is put in place by one rename.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class Bundle:
 
     folder: Path
     former: Mapping[str, frozenset[bytes]] = field(repr=False)
-    """For each of its files, by name, all that was issued under the application's name."""
+    """By file name: every content that was ever issued under the application's name."""
     authorities: frozenset[x509.Certificate]
     """All CAs that this cluster ever had."""
 
@@ -40,17 +40,19 @@ class Bundle:
         return tuple(self.folder / name for name in self.former)
 
     def refuse_others(self) -> None:
-        """Refuse to write over anything that is not the predecessor of these files, or where its owner would change."""
+        """Refuse to overwrite anything but earlier versions of these files, or to change a file's owner."""
         nearest = next(place for place in (self.folder, *self.folder.parents) if exists(place))  # noqa: PTH110
         if not nearest.is_dir() or not os.access(nearest, os.W_OK | os.X_OK):
-            what = "cannot be written to" if nearest.is_dir() else "is no folder"
-            raise UsageError(f"--out {self.folder}: {nearest} {what}", "name a folder of yours")
+            what = "is not writable" if nearest.is_dir() else "is not a folder"
+            raise UsageError(
+                f"--out {self.folder}: {nearest} {what}", "choose a folder that you can write to"
+            )
         with suppress(FileNotFoundError), self._opened() as folder:
             self._present(folder)
 
     def write(self, files: Mapping[str, bytes]) -> Mapping[str, ExistingFile]:
-        """Put all files in their places, with the readers of those that were there; return these."""
-        hint = "the certificate is in the store; `certs.export` writes it again once there is room"
+        """Write all files with the permissions of those that they replace; return the replaced files."""
+        hint = "the certificate is in the certificate store; free some disk space, then write the files with `certs.export`"
         with writing("the files", self.folder, hint), self._opened(make=True) as folder:
             before = self._present(folder)
             safe_write.put(folder, files, before)
@@ -63,11 +65,11 @@ class Bundle:
                 yield folder
         except NotADirectoryError as error:
             raise UsageError(
-                f"--out {self.folder}: {error.filename} is {error.strerror}", "name the folder itself"
+                f"--out {self.folder}: {error.filename} is {error.strerror}", "give the real path of a folder"
             ) from error
 
     def _present(self, folder: int) -> Mapping[str, ExistingFile]:
-        """Read what these files take the places of; Refused if it is something else, or would not be whose it is."""
+        """Read the files that will be replaced; Refused if one is unrelated, or its owner cannot be kept."""
         strange, others, found = [], [], {}
         for name in self.former:
             try:
@@ -87,15 +89,16 @@ class Bundle:
                 others.append(name)
         if strange:
             raise Refused(
-                f"{self._paths(strange)}: another file is there, and it is not one that was issued here under this "
-                "name; nothing was changed",
-                "move it away, or name another folder by --out",
+                f"{self._paths(strange)}: already exists and was not issued here for this application; "
+                "nothing was changed",
+                "move it aside, or choose another folder with --out",
             )
         if others:
             raise Refused(
-                f"{self._paths(others)}: another user's, who could not read what you put there; nothing was changed",
-                f"name a folder of yours by --out, then `sudo cp` the files from there to {self.folder}: cp keeps owner "
-                "and mode of what is there",
+                f"{self._paths(others)}: belongs to another user, "
+                "and that user could not read the new files; nothing was changed",
+                f"use --out with a folder of your own, then copy the files to {self.folder} with `sudo cp`, "
+                "which keeps the owner and mode of existing files",
             )
         return found
 
@@ -113,7 +116,7 @@ class Bundle:
 
 
 def bundle(folder: str, root: Path, application: Application | Issued, *, with_key: bool) -> Bundle:
-    """Name an application's files in a folder; Refused if others are in their places. `root` is the store's."""
+    """Describe an application's files in a folder; Refused if unrelated files are there. `root` is the store."""
     name = stem(application.name, application.kind)
     before = [one for one in issued(root) if one.name == application.name]
     former = (

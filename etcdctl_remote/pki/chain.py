@@ -18,7 +18,7 @@ def load(pem: bytes) -> tuple[x509.Certificate, ...]:
 
 
 def pem(certificates: Iterable[x509.Certificate]) -> bytes:
-    """Write certificates one behind the other, without any text between them."""
+    """Concatenate certificates as PEM, without any text between them."""
     return b"".join(one.public_bytes(serialization.Encoding.PEM) for one in certificates)
 
 
@@ -37,23 +37,23 @@ WEAK = ("md2", "md4", "md5", "sha1")
 
 
 def weak(certificate: x509.Certificate) -> str:
-    """Name the hash under which it is signed, if nobody accepts that any more."""
+    """Return the hash of its signature if that hash is too weak to accept; else empty."""
     digest = certificate.signature_hash_algorithm
     return digest.name if digest is not None and digest.name in WEAK else ""
 
 
 @lru_cache(maxsize=256)
 def is_root(certificate: x509.Certificate) -> bool:
-    """Whether it signed itself: where a chain ends.
+    """Whether the certificate is self-signed.
 
-    A root is trusted for what it is, so one under a weak hash, which cannot be verified, is one too.
+    A root's own signature proves nothing, so a root with a weak hash, which cannot be verified, counts too.
     """
     named = certificate.subject == certificate.issuer
     return named and (bool(weak(certificate)) or signed(certificate, certificate))
 
 
 def roots(certificates: Iterable[x509.Certificate]) -> tuple[x509.Certificate, ...]:
-    """Keep those that signed themselves."""
+    """Return the self-signed ones."""
     return tuple(one for one in certificates if is_root(one))
 
 

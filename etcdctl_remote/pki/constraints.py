@@ -12,7 +12,7 @@ from .profiles import Profile
 
 
 def forbidden(ca: x509.Certificate, profiles: Iterable[Profile]) -> Iterator[str]:
-    """Say which names of the leaves a CA forbids, if any; each once."""
+    """Report the names in `profiles` that a CA forbids, each once."""
     try:
         limits = ca.extensions.get_extension_for_class(x509.NameConstraints).value
     except x509.ExtensionNotFound:
@@ -27,7 +27,7 @@ def forbidden(ca: x509.Certificate, profiles: Iterable[Profile]) -> Iterator[str
 def _may(
     name: x509.GeneralName, allowed: Sequence[x509.GeneralName], excluded: Sequence[x509.GeneralName]
 ) -> bool:
-    """Names of a type are free unless that type is constrained."""
+    """A name is allowed unless its type is constrained."""
     same = [each for each in allowed if type(each) is type(name)]
     if isinstance(name, x509.UniformResourceIdentifier):
         return not same and not any(type(each) is type(name) for each in excluded)

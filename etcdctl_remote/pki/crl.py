@@ -1,9 +1,9 @@
-"""Lists of revoked certificates (CRL), as etcd reads them.
+"""Certificate revocation lists (CRL), as etcd reads them.
 
-etcd compares serials only: neither issuer nor signature nor dates of a list mean anything to it. It
-reads the file at each connection, and refuses everybody while it is missing or unreadable. So
-nothing is shipped that was not read back, by the rules of Go's `x509.ParseRevocationList`: DER
-(3.6 and later take no PEM), version 2.
+etcd compares only serials; it ignores a list's issuer, signature and dates. It reads the file at each
+connection, and refuses every connection while the file is missing or unreadable. So every list is parsed
+again before it is uploaded, by the rules of Go's `x509.ParseRevocationList`: version 2, and DER (3.6 and
+later do not accept PEM).
 """
 
 from __future__ import annotations
@@ -27,35 +27,35 @@ Port = Literal["client", "peer"]
 FILES: Mapping[Port, str] = {"client": "ca.crl", "peer": "peer-ca.crl"}
 """The file of each port, beside its bundle of CAs."""
 FAR = timedelta(days=36500)
-"""A list says when the next one comes; etcd does not look, and other readers shall not stumble."""
+"""The time until a list's next update. etcd ignores it; other readers must not treat the list as outdated."""
 
 
 @dataclass(frozen=True)
 class Revoked:
-    """One certificate that shall be refused."""
+    """One revoked certificate."""
 
     serial: str
     """Hex, as in `Leaf.serial`."""
     name: str
-    """Whose it was; empty if only the serial is known."""
+    """Its holder; empty if only the serial is known."""
     when: datetime
     until: datetime | None
-    """When it ends and need not be listed any more; None if that is not known."""
+    """When it expires and can be dropped from the list; None if unknown."""
     ports: tuple[Port, ...]
-    """Where it would be accepted."""
+    """The ports that would accept it otherwise."""
 
 
 @dataclass(frozen=True)
 class Target:
-    """A certificate that shall be refused."""
+    """A certificate to revoke."""
 
     revoked: Revoked
     credential: Credential | None
     """None: its key is not here."""
     accounted: bool = True
-    """Whether it is in the register: then no node uses it."""
+    """Whether it is in the register of applications, which means that no node uses it."""
     known: bool = True
-    """Whether anything here knows a certificate of this serial."""
+    """Whether this serial is known here at all."""
 
     def __str__(self) -> str:
         return f"{self.revoked.name or 'the certificate'} (serial {self.revoked.serial})"
@@ -71,7 +71,7 @@ class Revocations:
 
     @property
     def serials(self) -> frozenset[str]:
-        """Of everything that is revoked."""
+        """The serials of all revoked certificates."""
         return frozenset(entry.serial for entry in self.entries)
 
     def document(self) -> list[dict[str, object]]:
@@ -88,7 +88,7 @@ class Revocations:
         ]
 
     def listed(self, port: Port, now: datetime) -> dict[str, Revoked]:
-        """What the list of a port has to hold: what would be accepted otherwise."""
+        """The entries that a port's list must contain: those that it would accept otherwise."""
         return {
             entry.serial: entry
             for entry in self.entries
@@ -96,10 +96,10 @@ class Revocations:
         }
 
     def forgotten(self, port: Port, theirs: frozenset[str]) -> frozenset[str]:
-        """Of the serials that a port refuses, those that it would accept again by our list.
+        """Return the serials that a port refuses now, but would accept again with our list.
 
-        Compared are serials, not numbers: the lists of a CA's owner are numbered otherwise, and the higher
-        number may be of a store that lacks a revocation.
+        This compares serials, not CRL numbers. An external CA numbers its lists differently, and a list with a
+        higher number may come from a store that lacks a revocation.
         """
         ours = serials(self.files[FILES[port]]) if FILES[port] in self.files else frozenset()
         return theirs - ours - {entry.serial for entry in self.entries if port in entry.ports}
@@ -108,7 +108,7 @@ class Revocations:
 def revoke(
     held: Revocations, new: Iterable[Revoked], signers: Mapping[Port, Authority], now: datetime
 ) -> Revocations:
-    """Add to what is revoked, and sign the lists of the ports concerned."""
+    """Add revocations, and sign new lists for the affected ports."""
     added = tuple(new)
     later = replace(held, entries=(*held.entries, *added))
     ports: dict[Port, None] = {port: None for entry in added for port in entry.ports}
@@ -135,14 +135,14 @@ def _signed(signer: Authority, listed: Mapping[str, Revoked], now: datetime) -> 
         )
     der = signer.sign_list(builder).public_bytes(Encoding.DER)
     if serials(der) != frozenset(listed):
-        raise ValueError("the list does not say what was signed")
+        raise ValueError("the signed revocation list does not contain the expected serials")
     return der
 
 
 def serials(der: bytes) -> frozenset[str]:
-    """Read a list as strictly as etcd does; ValueError says why etcd would refuse everybody."""
+    """Parse a list as strictly as etcd does; ValueError says why etcd would refuse every connection."""
     if not _version_2(der):
-        raise ValueError("not a list of version 2 in DER, the only one that etcd 3.6 reads")
+        raise ValueError("not a version 2 CRL in DER format, the only format that etcd 3.6 reads")
     found = x509.load_der_x509_crl(der)
     tuple(found.extensions)
     for entry in found:
@@ -158,7 +158,7 @@ def _version_2(der: bytes) -> bool:
 
 
 def _inside(der: bytes) -> bytes | None:
-    """The content of a DER sequence; None if it is none."""
+    """The content of a DER sequence; None if this is not one."""
     if len(der) < 2 or der[0] != 0x30:
         return None
     if der[1] < 0x80:
@@ -172,10 +172,10 @@ def imported(
     signers: Mapping[Port, Authority],
     carried: Sequence[x509.Certificate] = (),
 ) -> tuple[tuple[Port, ...], bytes]:
-    """Take in a list that the owner of the CA made, PEM or DER: whose it is, and its DER.
+    """Import a list from the owner of the CA, PEM or DER; return its ports and its DER.
 
-    UsageError unless one of our CAs signed it and etcd can read it; or an intermediate below one, of
-    those that leaves carry.
+    UsageError unless etcd can read it, and it is signed by one of our CAs or by an intermediate below one
+    that leaves include.
     """
     try:
         pem = b"-----BEGIN" in content
@@ -184,13 +184,13 @@ def imported(
         serials(der)
     except ValueError as error:
         raise UsageError(
-            f"{source} is no list of revoked certificates that etcd reads: {error}",
-            "make one of version 2 (openssl ca -gencrl with crl_extensions), PEM or DER",
+            f"{source} is not a revocation list that etcd can read: {error}",
+            "create a version 2 list (openssl ca -gencrl with crl_extensions), as PEM or DER",
         ) from error
     ports = tuple(port for port, signer in signers.items() if _signer_of(found, signer, carried))
     if not ports:
         names = " or ".join(dict.fromkeys(repr(signer.common_name) for signer in signers.values()))
-        raise UsageError(f"{source} was not signed by {names}", "have the owner of that CA make it")
+        raise UsageError(f"{source} was not signed by {names}", "ask the owner of that CA for the list")
     return ports, der
 
 
@@ -204,18 +204,22 @@ def _signer_of(
 
 
 def read(directory: Path, document: object) -> Revocations:
-    """Read what is revoked from a generation; UsageError names what is damaged.
+    """Read a generation's revocations; UsageError names what is damaged.
 
-    A garbled list on the members would shut out everybody, so it is none already here.
+    A damaged list would make the members refuse every connection, so it is refused here.
     """
     files = {name: path.read_bytes() for name in FILES.values() if (path := directory / name).exists()}
     try:
         entries = tuple(_entry(about) for about in document) if isinstance(document, list) else ()
     except (ValueError, KeyError, TypeError) as error:
-        raise UsageError(f"{directory}: what is revoked is damaged: {error!r}", RESTORE) from error
+        raise UsageError(
+            f"{directory}: the record of revoked certificates is damaged: {error!r}", RESTORE
+        ) from error
     for port, name in FILES.items():
         if name not in files and any(port in entry.ports for entry in entries):
-            raise UsageError(f"{directory / name} is missing: a store copied in part?", RESTORE)
+            raise UsageError(
+                f"{directory / name} is missing: the certificate store may be an incomplete copy", RESTORE
+            )
     for name, der in files.items():
         try:
             serials(der)

@@ -1,9 +1,9 @@
-"""What applications were given: files in which folder, and which CAs came with the certificate.
+"""Records of what applications were given: the folder of the files, and the CAs that came with them.
 
     given/0001/        given.json
 
-Written once for each and never changed. Nothing here is secret. Whether an application got further
-than that folder, only its owner knows.
+Each record is written once and never changed. Nothing here is secret. Only an application's owner knows
+whether the files got from that folder to the application.
 """
 
 from __future__ import annotations
@@ -44,11 +44,11 @@ class Delivery:
 
 @dataclass(frozen=True)
 class Holder:
-    """An application as we know it: what it shows, where its files lie, whom it trusts."""
+    """What is known of an application: its certificate, the folder of its files, and the CAs it trusts."""
 
     one: Issued
     folder: str = ""
-    """Empty where that is not known: nothing was written, or by a release that did not note it."""
+    """Empty if unknown: no files were written, or an older version wrote them without a record."""
     trusts: frozenset[str] = frozenset()
 
     def trusts_all(self, bundle: bytes) -> bool:
@@ -57,12 +57,12 @@ class Holder:
 
     @property
     def folder_exists(self) -> bool:
-        """Whether its folder is still there: else the files went elsewhere, and only its name tells who it is."""
+        """Whether its folder still exists. If not, the files were moved, and only its name identifies it."""
         return isdir(self.folder)  # noqa: PTH112 (Path raises where it may not look)
 
     @property
     def unwritable(self) -> bool:
-        """Whether its folder is there, and newer files cannot be written to it: it was given to another user, say."""
+        """Whether its folder exists but cannot be updated, for example because another user owns it now."""
         name = stem(self.one.name, self.one.kind)
         return self.folder_exists and not safe_write.replaceable(
             Path(self.folder), (f"{name}.crt", f"{name}.key", "ca.crt")
@@ -70,7 +70,7 @@ class Holder:
 
 
 def record(store: Store, one: Issued, folder: Path, bundle: bytes) -> None:
-    """Note that the files of a certificate were written, unless that is what was last noted there."""
+    """Record that a certificate's files were written, unless the last record for that folder is the same."""
     new = Delivery(one.leaf.serial, str(folder), _fingerprints(bundle))
     before = [
         each for each in deliveries(store.root) if (each.serial, each.folder) == (new.serial, new.folder)
@@ -81,16 +81,16 @@ def record(store: Store, one: Issued, folder: Path, bundle: bytes) -> None:
 
 
 def deliveries(root: Path) -> tuple[Delivery, ...]:
-    """Read what was noted, oldest first; UsageError names what is damaged."""
+    """Read the records, oldest first; UsageError names what is damaged."""
     return tuple(_read(root / FOLDER / number / META) for number in reading.numbered(root / FOLDER))
 
 
 def holders(root: Path, here: Generation, now: datetime) -> tuple[Holder, ...]:
     """List the applications whose certificates members accept at the moment.
 
-    The newest certificate of a name took the place of the others, but in folders that still are there: those
-    may be of several applications under one name. One that was given away counts until newer files lie elsewhere: its
-    owner copies them from there.
+    The newest certificate of a name replaces the older ones, except in folders that still exist: several
+    applications may share a name. A folder that another user took over counts until newer files are written
+    elsewhere, because that user copies them from there.
     """
     register = [one for one in issued(root) if one.accepted(here, now)]
     order = {one.leaf.serial: number for number, one in enumerate(register)}
@@ -111,7 +111,7 @@ def holders(root: Path, here: Generation, now: datetime) -> tuple[Holder, ...]:
 
 
 def _superseded(one: Holder, later: Iterable[Holder]) -> bool:
-    """Whether a folder was given away, and newer files of that name were written to another."""
+    """Whether a folder is no longer writable, and newer files of that name were written to another one."""
     return one.unwritable and any(
         each.one.name == one.one.name and each.folder_exists and not each.unwritable for each in later
     )
@@ -130,5 +130,6 @@ def _read(path: Path) -> Delivery:
     except (OSError, ValueError, KeyError, TypeError) as error:
         raise UsageError(
             f"{path} cannot be read: {error!r}",
-            f"put it back from a backup; or move {path.parent} aside: that application is given its files anew then",
+            f"restore it from a backup, or move {path.parent} aside and give that application its files "
+            "again",
         ) from error

@@ -1,6 +1,6 @@
-"""Put whole directories on this machine's disk so that a crash leaves all of one or nothing.
+"""Write whole directories on this machine atomically: after a crash, a directory is complete or absent.
 
-All that is written is private to the owner, whatever the umask.
+Only the owner can read what is written, whatever the umask.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ from pathlib import Path
 from ..errors import Failed, Refused
 
 PARTIAL = ".partial-"
-"""Names that begin so are leftovers of an interrupted change: nobody reads them."""
+"""The prefix of unfinished files and directories. Readers ignore them."""
 _WRITERS = 4
-"""Files brought to the disk side by side: nearly all of the time is spent waiting for it."""
+"""Files written in parallel: nearly all of the time is spent waiting for the disk."""
 
 
 def directory(path: Path) -> None:
-    """Make a directory of mode 0700, and its parents likewise, unless it is there."""
+    """Create a directory and its parents with mode 0700, unless it exists."""
     if path.is_dir():
         return
     directory(path.parent)
@@ -48,7 +48,7 @@ def tree(path: Path, files: Mapping[str, bytes]) -> None:
 
 
 def file(path: Path, content: bytes) -> None:
-    """Write a new file of mode 0600 and bring it to the disk."""
+    """Write a new file of mode 0600 and sync it."""
     number = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600)
     with os.fdopen(number, "wb") as file:
         os.fchmod(number, 0o600)
@@ -88,14 +88,14 @@ def link(path: Path, target: str) -> None:
 
 
 def remove(path: Path) -> None:
-    """Delete a directory; from the first moment on nobody takes it for a whole one."""
+    """Delete a directory. It is renamed first, so that a half-deleted one is never taken for complete."""
     if not path.name.startswith(PARTIAL):
         path = path.rename(path.with_name(f"{PARTIAL}old-{path.name}"))
     shutil.rmtree(path)
 
 
 def sync(folder: Path) -> None:
-    """Bring the entries of a directory to the disk."""
+    """Sync the entries of a directory."""
     number = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(number)
@@ -122,8 +122,8 @@ def exclusive(path: Path) -> Iterator[None]:
             fcntl.flock(number, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError as error:
             raise Refused(
-                f"{path.parent}: another process is changing these certificates just now",
-                "let it finish, then run again",
+                f"{path.parent}: another process is changing these certificates",
+                "wait until it has finished, then run the task again",
             ) from error
         yield
     finally:

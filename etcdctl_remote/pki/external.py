@@ -1,7 +1,7 @@
-"""Have certificates signed where the CA's key is: by a command, or through a folder.
+"""Have an external CA sign certificates: through a command, or through a folder.
 
-In a folder it takes two runs: the first leaves the requests there and stops, the next one takes
-what lies beside them by then. The private keys wait in the store, never in that folder.
+A folder takes two runs. The first writes the requests there and stops; the second reads the signed
+certificates next to them. The private keys wait in the store, never in that folder.
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ PENDING = "pending"
 """Where in the store the private keys of requests wait."""
 TIMEOUT = 60.0
 """Seconds for one run of a command."""
-_MEND = "mend the disk and run again; nothing else was changed"
+_MEND = "fix the disk problem, then run the task again; nothing else was changed"
 
 
 def by_command(
     spec: ExternalSpec, requests: Sequence[Request], home: Path, now: datetime
 ) -> Mapping[str, Credential]:
-    """Run the command for one request after the other; Failed names each that is not signed as asked."""
+    """Run the command for each request in turn; Failed names each one that is not signed as requested."""
     signed: dict[str, Credential] = {}
     wrong: dict[str, str] = {}
     for request in requests:
@@ -42,13 +42,14 @@ def by_command(
         except ValueError as error:
             wrong[request.label] = str(error)
         except subprocess.TimeoutExpired as error:
-            wrong[request.label] = f"{error.cmd[0]} did not end within {TIMEOUT:.0f} s"
+            wrong[request.label] = f"{error.cmd[0]} did not finish within {TIMEOUT:.0f} s"
             break  # each further request would wait as long
     if wrong:
         unsigned = len(requests) - len(signed)
         raise Failed(
-            f"{unsigned} of {len(requests)} certificates were not signed as asked; none is in use",
-            "mend what `pki.external.command` runs, then run the task again",
+            f"{unsigned} of {len(requests)} certificates were not signed as requested; "
+            "none of the new certificates is in use",
+            "fix the command in `pki.external.command`, then run the task again",
             wrong,
         )
     return signed
@@ -57,7 +58,7 @@ def by_command(
 def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> bytes:
     """Run the command with the request on its standard input; return what it wrote.
 
-    ValueError if it fails, TimeoutExpired if it does not end.
+    ValueError if it fails, TimeoutExpired if it does not finish.
     """
     argv = spec.peer_command if request.kind == "peer" and spec.peer_command else spec.command
     told = {
@@ -67,7 +68,7 @@ def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> b
         "USAGES": ",".join(f"{usage}Auth" for usage in request.profile.usages),
         "DAYS": str(request.profile.days),
     }
-    # Twice: etcdctl warns of variables that begin as its own do, and commands that exist read the older names.
+    # Two prefixes: etcdctl warns about variables that start with its own, and existing commands read the older one.
     told = {
         f"{begin}_{name}": value
         for begin in ("ETCDCTLREMOTE", "ETCDCTL_REMOTE")
@@ -80,20 +81,20 @@ def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> b
     except OSError as error:
         raise ValueError(f"{argv[0]} cannot be run: {error.strerror}") from error
     if done.returncode:
-        said = done.stderr.decode("utf-8", "replace").strip() or "it said nothing"
-        raise ValueError(f"{argv[0]} ended with exit code {done.returncode}: {said}")
+        said = done.stderr.decode("utf-8", "replace").strip() or "no error message"
+        raise ValueError(f"{argv[0]} exited with code {done.returncode}: {said}")
     return done.stdout
 
 
 @dataclass(frozen=True)
 class Folder:
-    """Where requests wait, and the store where their keys do."""
+    """The folder that holds the requests, and the store that holds their keys."""
 
     path: Path
     store: Path
 
     def sign(self, requests: Sequence[Request], now: datetime) -> Mapping[str, Credential]:
-        """Take what was signed; as long as anything is missing, leave the requests and refuse."""
+        """Return the signed certificates. While any is missing, write the requests and refuse."""
         signed: dict[str, Credential] = {}
         wrong: dict[str, str] = {}
         missing: dict[str, str] = {}
@@ -110,13 +111,15 @@ class Folder:
             if credential:
                 signed[request.label] = credential
             else:
-                earlier = f" ({name} there is of an earlier request: not yet signed)"
+                earlier = f" (not signed yet: the existing {name} answers an earlier request)"
                 missing[f"{request.label}.csr"] = f"{request}{earlier if (self.path / name).exists() else ''}"
                 unanswered[request.label] = asked
         if wrong:
             raise UsageError(
-                f"{self.path}: what lies there signed cannot be taken; none is in use",
-                "append the certificate that is named, or else sign the request beside it again; then run the task again",
+                f"{self.path}: some signed certificates cannot be used; "
+                "none of the new certificates is in use",
+                "if a CA certificate is missing, append it to the file; "
+                "otherwise sign the file's request again. Then run the task again",
                 wrong,
             )
         if missing:
@@ -127,21 +130,21 @@ class Folder:
     def _refusal(self, requests: Sequence[Request], missing: Mapping[str, str]) -> Refused:
         one = next(iter(requests)).label if len(requests) == 1 else "NODE-KIND"
         return Refused(
-            f"{len(missing)} of {len(requests)} certificates are to be signed elsewhere: their requests lie in "
-            f"{self.path}; what needs them is not begun",
-            "sign each with the CA of its kind, names and usages kept; put the chain beside it as "
-            f"{one}.crt; then run the task again",
+            f"{len(missing)} of {len(requests)} certificates must be signed by the external CA before the "
+            f"task can continue; the requests are in {self.path}",
+            "sign each request with the CA for its kind, and keep its names and usages. "
+            f"Save the certificate and its chain in the same folder as {one}.crt, then run the task again",
             missing,
         )
 
     def _answer(self, request: Request, asked: KeyedCsr, now: datetime) -> Credential | None:
-        """Take the chain beside a request; None if there is none for this key. ValueError says what is wrong."""
+        """Read the answer to a request; None if there is none for this key. ValueError says what is wrong."""
         path = self.path / f"{request.label}.crt"
         answer = formats.read(path) if path.exists() else ()
         return accepted(asked, request, answer, now) if any(map(asked.is_for, answer)) else None
 
     def _write(self, unanswered: Mapping[str, KeyedCsr]) -> None:
-        """Keep the keys first: a request whose key is lost is worth nothing."""
+        """Save each key before its request: a request is useless without its key."""
         with writing("the requests", self.path, _MEND):
             for folder in (self.store / PENDING, self.path):
                 disk.directory(folder)
@@ -152,7 +155,7 @@ class Folder:
                     disk.put(self.path / f"{label}.csr", asked.csr)
 
     def tidy(self, saved: Collection[Credential]) -> None:
-        """Remove the requests that were answered, and their keys, which lie with the certificates now."""
+        """Remove answered requests and their pending keys, which are now stored with the certificates."""
         keys, folder = {each.key_pem for each in saved}, self.store / PENDING
         with writing("the requests", folder, _MEND):
             for path in sorted(folder.glob("*.key")):

@@ -1,4 +1,4 @@
-"""The roots of a CA whose key is elsewhere, as the inventory names their files."""
+"""The roots of an external CA, read from the files that the inventory names."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ def read(spec: ExternalSpec) -> tuple[Authority, Authority | None]:
             wrong[str(path)] = str(error)
     if wrong:
         raise UsageError(
-            "whom to trust cannot be read (`pki.external`); nothing was changed",
-            "each file holds the root certificate, or several",
+            "the root certificates in `pki.external` cannot be read; nothing was changed",
+            "each file must contain one or more root certificates",
             wrong,
         )
     return found[spec.trust], found[spec.peer_trust] if spec.peer_trust else None
@@ -38,7 +38,7 @@ def _roots(path: Path) -> Authority:
     ]
     if others:
         raise ValueError(
-            f"{', '.join(map(repr, others))} is no root: it must be a CA that signed itself; intermediates "
-            "come with what is signed"
+            f"{', '.join(map(repr, others))} is not a root (a self-signed CA); "
+            "intermediate CAs belong with the signed certificates"
         )
     return Authority(chain.pem(roots), None, outside=True)

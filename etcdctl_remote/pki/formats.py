@@ -1,6 +1,6 @@
-"""What the owner of a CA hands out: certificates as PEM, DER or PKCS#7 (`.p7b`), in any order, with or without the root.
+"""Read certificates as CAs deliver them: PEM, DER or PKCS#7 (`.p7b`), in any order, with or without the root.
 
-Windows' CA writes PKCS#7 between the lines of a PEM certificate; and people put one file behind another, whatever it is.
+Windows' CA puts PKCS#7 between PEM certificate markers, and people concatenate files of different formats.
 """
 
 from __future__ import annotations
@@ -20,7 +20,10 @@ from ..desired.inventory.encoding import as_ascii, whole
 _BLOCK = re.compile(
     rb"-----BEGIN (CERTIFICATE|X509 CERTIFICATE|PKCS7|CMS)-----(.+?)-----END \1-----", re.DOTALL
 )
-_NONE = "holds no certificate as PEM, DER or PKCS#7 (out of a .p12 or .pfx, `openssl pkcs12 -in FILE -nokeys` prints them)"
+_NONE = (
+    "contains no certificate in PEM, DER or PKCS#7 format (for a .p12 or .pfx file, extract the certificates "
+    "with `openssl pkcs12 -in FILE -nokeys`)"
+)
 
 warnings.filterwarnings(
     "ignore", "PKCS#7 certificates could not be parsed as DER"
@@ -48,7 +51,7 @@ def certificates(content: bytes) -> tuple[x509.Certificate, ...]:
 
 
 def _der_blocks(content: bytes) -> Iterator[bytes]:
-    """Part what stands one behind the other, each as DER; text between is passed over."""
+    """Split concatenated blocks and yield each as DER; text between them is skipped."""
     while content := content.lstrip():
         size = _size(content)
         if size:
@@ -62,7 +65,7 @@ def _der_blocks(content: bytes) -> Iterator[bytes]:
 
 
 def _size(content: bytes) -> int:
-    """The length of the DER sequence that begins here, 0 if none does: shorter than 128 bytes is no certificate."""
+    """The length of the DER sequence that starts here; 0 if none, or if too short (128 bytes) for a certificate."""
     if len(content) < 2 or content[0] != 0x30 or not 0x80 <= content[1] <= 0x84:
         return 0
     head = 2 + content[1] - 0x80

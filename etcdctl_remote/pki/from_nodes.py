@@ -1,7 +1,7 @@
-"""Certificates as nodes hold them, made into a store again: all but the keys of the CAs, which never were there.
+"""Rebuild a certificate store from the nodes' files: everything except the CA keys, which nodes never have.
 
-Every file stays as it is, byte for byte: so a deploy finds nothing to do. Only whom to trust is decided by most of the
-nodes: a CA that one of them alone trusts would else be trusted by all.
+Every file is kept byte for byte, so a deploy finds nothing to do. The exception is the trusted CAs, which a
+majority of nodes decides: otherwise a CA that only one node trusts would become trusted by all.
 """
 
 from __future__ import annotations
@@ -23,32 +23,32 @@ from .profiles import Kind
 from .store import Store
 
 Files = Mapping[str, bytes]
-"""What lies in a node's `pki/current`, by file name."""
+"""The content of a node's `pki/current`, by file name."""
 BUNDLES = ("ca.crt", "peer-ca.crt")
-"""Whom its clients and its peers have to be signed by."""
+"""The CAs that a node trusts for clients and for peers."""
 NAMES = (
     *BUNDLES,
     *crl.FILES.values(),
     *(f"{kind.stem}.{end}" for kind in Kind for end in ("crt", "key")),
 )
-"""All that is asked for."""
+"""All files that are read from a node."""
 
 
 def save(store: Store, cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) -> Generation:
-    """Write a store of what nodes hold into an empty place; Failed where it does not fit together."""
+    """Fill an empty store from the nodes' files; Failed if they are inconsistent."""
     try:
         generation = _generation(cluster, token, nodes)
     except (ValueError, LookupError) as error:
         raise Failed(
             f"the certificates on {', '.join(nodes)} cannot be read: {error}; nothing was changed",
-            "see `pki/current` below `paths.config` on each host",
+            "check `pki/current` under `paths.config` on each host",
         ) from error
     store.save(generation)
     return generation
 
 
 def refuse_unreadable(node: str, files: Files) -> None:
-    """Refuse what one node holds if nothing can be made of it."""
+    """Refuse one node's files if they are incomplete or unreadable."""
     try:
         for name in BUNDLES:
             chain.load(files[name])
@@ -61,7 +61,7 @@ def refuse_unreadable(node: str, files: Files) -> None:
 
 
 def minority_cas(nodes: Mapping[str, Files]) -> Mapping[str, tuple[str, ...]]:
-    """Name the CAs that too few nodes trust to be taken, each with these nodes."""
+    """Return the CAs that are left out because too few nodes trust them, each with those nodes."""
     found: dict[str, tuple[str, ...]] = {}
     for name in BUNDLES:
         for one, holders in _holders(nodes, name).items():
@@ -98,16 +98,19 @@ def _generation(cluster: ClusterSpec, token: str, nodes: Mapping[str, Files]) ->
 
 
 def _bundle(nodes: Mapping[str, Files], name: str) -> bytes:
-    """Take the CAs that most nodes trust: while one is replaced they differ, and none signs before all trust it."""
+    """Keep the CAs that most nodes trust.
+
+    During a replacement the bundles differ, but a CA does not sign before all nodes trust it.
+    """
     kept = [one for one, holders in _holders(nodes, name).items() if _majority(holders, nodes)]
     if not kept:
-        raise ValueError(f"there is no CA in {name} that most of them trust")
+        raise ValueError(f"no CA in {name} is trusted by a majority of these nodes")
     same = (files[name] for files in nodes.values() if set(chain.load(files[name])) == set(kept))
     return next(same, chain.pem(kept))
 
 
 def _holders(nodes: Mapping[str, Files], name: str) -> dict[x509.Certificate, tuple[str, ...]]:
-    """Say of each CA in a bundle which nodes have it there."""
+    """Map each CA in a bundle to the nodes that trust it."""
     found: dict[x509.Certificate, tuple[str, ...]] = {}
     for node, files in nodes.items():
         for one in dict.fromkeys(chain.load(files[name])):
@@ -133,17 +136,17 @@ def _authorities(
 
 
 def _authority(leaves: Iterable[Leaf], bundle: bytes) -> Authority:
-    """Find who signed these leaves, and put whoever else is trusted behind that."""
+    """Build a CA from the signers of these leaves, followed by the other trusted roots."""
     roots = chain.load(bundle)
     ways = [chain.upwards(leaf.certificate, (*leaf.carried, *roots)) for leaf in leaves]
     above = [one for way in ways if way[-1] in roots for one in way[1:]]
     if not above:
-        raise ValueError("no CA that is trusted there signed them")
+        raise ValueError("they were not signed by a CA that these nodes trust")
     return Authority(chain.pem(dict.fromkeys((*above, *roots))), None)
 
 
 def _revocations(nodes: Iterable[Files]) -> Revocations:
-    """Take the longest list of each port; whose the certificates were it does not say."""
+    """Keep the longest list of each port. Lists do not name the holders of the certificates."""
     files: dict[str, bytes] = {}
     for held in nodes:
         for name in crl.FILES.values():

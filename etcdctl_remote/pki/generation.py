@@ -23,19 +23,19 @@ from .profiles import Kind, Profile, node_profiles, split_names
 from .reasons import Cause, Change, Reason, Renewal
 
 Slot = tuple[str, Kind]
-"""A node's name, and which of its leaves."""
+"""A node's name and the kind of leaf."""
 
-_NEW, _ASKED = Reason(Cause.NEW, "new"), Reason(Cause.ASKED, "asked for")
+_NEW, _ASKED = Reason(Cause.NEW, "new"), Reason(Cause.ASKED, "requested")
 
 
 @dataclass(frozen=True)
 class Authorities:
-    """Who signs: one CA for clients and servers, and one for peers unless they share."""
+    """The signing CAs: one for clients and servers, and one for peers unless they share."""
 
     client: Authority
     own_peer: Authority | None
     place: str = field(default="", compare=False)
-    """The directory under `ca/` that holds them; empty while they are on no disk."""
+    """The directory under `ca/` that holds them; empty until they are saved."""
 
     @property
     def peer(self) -> Authority:
@@ -44,12 +44,12 @@ class Authorities:
 
     @property
     def by_port(self) -> dict[Port, Authority]:
-        """The CA that each port trusts; a shared one stands twice."""
+        """The CA that each port trusts; a shared one appears twice."""
         return {"client": self.client, "peer": self.peer}
 
     @property
     def distinct(self) -> dict[Port, Authority]:
-        """The same, a shared one as `client` only."""
+        """Like `by_port`, but a shared CA appears only as `client`."""
         return self.by_port if self.own_peer else {"client": self.client}
 
     def signer(self, kind: Kind) -> Authority:
@@ -62,8 +62,8 @@ class Due:
     """Which leaves to look at, and when one is due."""
 
     within: timedelta | None = timedelta(0)
-    """Renew what ends within this time: nothing but the expired by default; None: of each the last
-    third of its life."""
+    """Renew what expires within this time. By default: only what has expired. None: each leaf that is in
+    the last third of its lifetime."""
     kinds: tuple[Kind, ...] = tuple(Kind)
     only: Collection[str] | None = None
     """Names of nodes; None means all."""
@@ -72,11 +72,11 @@ class Due:
 
 
 EXPIRED = Due()
-"""What every task renews that comes across it."""
+"""The default of every task: renew only expired leaves."""
 
 
 class State(enum.StrEnum):
-    """How far a replacement of CAs has come. The last one ends when it is proven, not when it is begun."""
+    """The progress of a CA replacement. The last state lasts until it has been verified."""
 
     TRUST_BOTH = "trust-both"
     NEW_LEAVES = "new-leaves"
@@ -89,24 +89,24 @@ class Rotation:
 
     state: State
     other: Authorities
-    """In `TRUST_BOTH` those that will sign, from then on those that did."""
+    """In `TRUST_BOTH` the new CAs; in later states the old ones."""
 
 
 @dataclass(frozen=True)
 class Formed:
-    """What is remembered of a cluster that was seen serving: never again is it a new one."""
+    """The record that a cluster was seen running. From then on it is never treated as new."""
 
     cluster_id: int
     seen: datetime
-    """When it was first seen so from here."""
+    """When this computer first saw it running."""
 
     def __str__(self) -> str:
-        return f"cluster {self.cluster_id:x}, seen serving on {self.seen:%Y-%m-%d}"
+        return f"cluster {self.cluster_id:x}, seen running on {self.seen:%Y-%m-%d}"
 
 
 @dataclass(frozen=True)
 class Generation:
-    """Every leaf with its key, whom the cluster trusts, who signs, and the cluster token."""
+    """Every leaf with its key, the trusted CAs, the signing CAs, and the cluster token."""
 
     token: str
     """etcd's `initial-cluster-token`: made once for a cluster."""
@@ -118,7 +118,7 @@ class Generation:
     credentials: Mapping[Slot, Credential]
     leaves: Mapping[Slot, Leaf]
     issued: tuple[Change, ...] = ()
-    """What is new against the disk, each with its reason; empty: nothing to save."""
+    """The changes that are not saved yet, each with its reason; empty: nothing to save."""
     new_authorities: bool = False
     """Whether these CAs were made for an empty store: no member trusts them."""
     rotation: Rotation | None = None
@@ -126,22 +126,22 @@ class Generation:
     """The cluster of this token, if it was ever seen serving."""
     revocations: Revocations = field(default_factory=Revocations)
     seen: tuple[str, ...] = ()
-    """What the store held when this was read; `save` refuses if it holds something else by then."""
+    """The store's state when this was read; `save` refuses if it has changed since."""
     pending: Mapping[Slot, Request] = field(default_factory=dict)
-    """Leaves that are stand-ins here: they are signed, by `Store.signed`, before anything is saved."""
+    """Leaves that are placeholders. `Store.signed` replaces them before anything is saved."""
     present: Mapping[Slot, Credential] = field(default_factory=dict)
-    """What the stand-ins will replace: running members take no other until then."""
+    """The leaves that the placeholders will replace. Running members accept only these until then."""
     placeholder_trust: bytes = b""
-    """PEM of what those are signed by: for handshakes of a preflight."""
+    """PEM of the CAs that signed the placeholders, for the handshakes of a preflight."""
 
     @property
     def renewals(self) -> tuple[Renewal, ...]:
-        """The leaves that are new against the disk."""
+        """The leaves that are not saved yet."""
         return tuple(change for change in self.issued if isinstance(change, Renewal))
 
     @property
     def news(self) -> tuple[str, ...]:
-        """What is new against the disk, a line each for the operator."""
+        """The unsaved changes, one line each for the operator."""
         return tuple(map(str, self.issued))
 
     def credential(self, node: str, kind: Kind) -> Credential:
@@ -151,7 +151,7 @@ class Generation:
         except KeyError:
             raise Refused(
                 f"there is no {kind.value} certificate for {node} yet",
-                "`deploy` issues it; for a node that is no member yet `add-node` does",
+                "run `deploy` to issue it, or `add-node` if the node is not a member yet",
             ) from None
 
     def leaf(self, node: str, kind: Kind) -> Leaf:
@@ -160,7 +160,7 @@ class Generation:
         return self.leaves[node, kind]
 
     def client(self, node: str) -> Credential:
-        """What to dial the cluster with, on this node's behalf."""
+        """The certificate for connecting to the cluster on this node's behalf."""
         return self.credential(node, Kind.CLIENT)
 
     def node_files(self, node: str) -> dict[str, bytes | Secret]:
@@ -179,9 +179,9 @@ class Generation:
     def with_new_token(self) -> Generation:
         """The same CAs with another token and no leaf: for a cluster that starts over after `destroy`.
 
-        etcd makes the cluster's id from peer URLs and token; with the old one, a
-        member left over from before would be taken for one of the new cluster. The
-        leaves say which nodes the store belongs to: the next cluster may have others.
+        etcd derives the cluster ID from the peer URLs and the token. With the old token, a leftover member
+        would pass for a member of the new cluster. The leaves are dropped because they tie the store to its
+        nodes, and the next cluster may have other nodes.
         """
         issued = (*self.issued, "cluster token (new)")
         return replace(self, token=_token(), formed=None, credentials={}, leaves={}, issued=issued)
@@ -198,7 +198,7 @@ def begin(cluster: ClusterSpec, now: datetime) -> Generation:
 
 
 def new_authorities(cluster: ClusterSpec, now: datetime) -> Authorities:
-    """Make the CAs that the inventory asks for, with new keys; or read whom else it says to trust."""
+    """Create the CAs that the inventory asks for, with new keys, or read the roots of its external CA."""
     pki = cluster.pki
     if pki.external:
         return Authorities(*external_roots.read(pki.external))
@@ -218,8 +218,8 @@ def renewed(
 ) -> Generation:
     """Issue what `cluster` needs and `held` lacks; leaves that are fine stay as they are.
 
-    Nodes that left the inventory fall out with the next change; alone they are none. Whoever is `moving` all of it to
-    other hosts may share no address with it.
+    Nodes that left the inventory are dropped with the next change; their removal alone is not a change. With
+    `moving`, the cluster goes to other hosts, so the inventory need not share an address with `held`.
     """
     _refuse_other_peer_ca(held, cluster)
     if not moving:
@@ -258,7 +258,7 @@ def renewed(
 
 
 def completed(held: Generation, signed: Mapping[Slot, Credential]) -> Generation:
-    """Put what was really signed into the places of the stand-ins."""
+    """Replace the placeholders with the real certificates."""
     leaves = {slot: read_leaf(credential.certificate_pem) for slot, credential in signed.items()}
     return replace(
         held,
@@ -279,10 +279,10 @@ def _slots(cluster: ClusterSpec, due: Due) -> Iterator[tuple[Slot, Profile]]:
 
 def _cut_short(leaf: Leaf, signer: Authority, profile: Profile, now: datetime) -> str:
     if signer.outside:
-        return "to be signed elsewhere"
+        return "to be signed by the external CA"
     if leaf.not_after < signer.not_after or now + timedelta(days=profile.days) <= signer.not_after:
         return ""
-    return f"cut to {leaf.not_after:%Y-%m-%d}, the end of its CA"
+    return f"valid only until {leaf.not_after:%Y-%m-%d}, when its CA expires"
 
 
 def _refuse_other_peer_ca(held: Generation, cluster: ClusterSpec) -> None:
@@ -290,57 +290,60 @@ def _refuse_other_peer_ca(held: Generation, cluster: ClusterSpec) -> None:
     if has != cluster.pki.peer_ca:
         raise Refused(
             f"the inventory says `peer_ca: {cluster.pki.peer_ca}`, but the certificates of "
-            f"{cluster.name} were made with `peer_ca: {has}`",
-            f"set `peer_ca: {has}` again: members that run now would not trust another CA",
+            f"{cluster.name} were created with `peer_ca: {has}`",
+            f"set `peer_ca: {has}` again: the running members would not trust another CA",
         )
 
 
 def refuse_other_signer(held: Generation, cluster: ClusterSpec) -> None:
-    """Refuse to go on with CAs that are not those of the inventory: to replace them is a task of its own."""
+    """Refuse CAs that differ from the inventory's: replacing them is a separate task."""
     spec, known = cluster.pki.external, [held.authorities]
     if held.rotation:
         known.append(held.rotation.other)
     if all(each.client.outside != bool(spec) for each in known):
-        says, has = ("are", "are not") if spec else ("are not", "are")
+        says, has = ("asks", "does not use") if spec else ("does not ask", "uses")
         raise Refused(
-            f"the inventory says that the CAs {says} elsewhere (`pki.external`), but those of {cluster.name} {has}",
-            "put `pki.external` back as it was, or replace the CAs with `rotate-certs --ca`",
+            f"the inventory {says} for an external CA (`pki.external`), but {cluster.name} {has} one",
+            "undo your change to `pki.external`, or replace the CAs with `rotate-certs --ca`",
         )
     if spec and Authorities(*external_roots.read(spec)) not in known:
         raise Refused(
-            f"{spec.trust} does not hold the CA that {cluster.name} trusts, "
+            f"{spec.trust} does not contain the CA that {cluster.name} trusts, "
             f"{held.authorities.client.common_name!r}",
-            "put the file back, or replace the CAs with `rotate-certs --ca`",
+            "restore the previous file, or replace the CAs with `rotate-certs --ca`",
         )
 
 
-ANEW = "if it is the same one, and goes on other hosts, which have nothing of it: `restore --from latest`"
+ANEW = "if you are moving the same cluster to new, empty hosts, run `restore --from latest`"
 
 
 def refuse_other_nodes(held: Generation, cluster: ClusterSpec, same: str = ANEW) -> None:
-    """Refuse certificates of a cluster on other nodes: its token and its CAs are not this one's.
+    """Refuse the certificates of a cluster on other nodes: its token and CAs do not belong to this one.
 
-    Nodes come, go and get other addresses, so one peer address in common is enough. Which
-    ones the store knows, its peer certificates say; addresses not known yet do not count. `same` is what to do if it is.
+    Nodes are added, removed and readdressed, so one peer address in common is enough. The store's addresses
+    come from its peer certificates; addresses that are not known yet do not count. `same` is the advice for
+    the case that it is the same cluster after all.
     """
     here = {node.name: node.advertised for node in cluster.nodes if node.advertise or node.address}
     peers = {node: leaf.names for (node, kind), leaf in held.leaves.items() if kind is Kind.PEER}
-    # A node's name stands in each certificate; it is an address where others dial it.
+    # Every certificate contains its node's name, but the name counts as an address only if it is advertised.
     known = {node: names if here.get(node) == node else names - {node} for node, names in peers.items()}
     names, addresses = split_names(here.values())
     if not known or not here or {*names, *map(str, addresses)} & frozenset().union(*known.values()):
         return
     there = ", ".join(f"{node} ({', '.join(sorted(names))})" for node, names in sorted(known.items()))
     raise Refused(
-        f"certs/{cluster.name} belongs to a cluster on {there}; {cluster.source} names none of these addresses, "
-        f"but {', '.join(f'{node} ({address})' for node, address in here.items())}; nothing was changed",
-        f"{same}; another cluster needs another `cluster:` name, or a folder of its own for its inventory; if that one was "
-        f"given up, move certs/{cluster.name} aside",
+        f"certs/{cluster.name} belongs to a cluster on {there}, "
+        f"but {cluster.source} has none of these addresses. "
+        f"It lists {', '.join(f'{node} ({address})' for node, address in here.items())}; nothing was changed",
+        f"{same}. For a different cluster, "
+        "use another `cluster:` name or put its inventory in its own folder. "
+        f"If the old cluster is gone for good, move certs/{cluster.name} aside",
     )
 
 
 def _new_ca(ca: Authority) -> str:
-    return f"CA {ca.common_name!r} (new, until {ca.not_after:%Y-%m-%d})"
+    return f"CA {ca.common_name!r} (new, valid until {ca.not_after:%Y-%m-%d})"
 
 
 def _token() -> str:

@@ -1,7 +1,7 @@
-"""Take in a CA that somebody else made: cfssl's, kubeadm's, openssl's, easy-rsa's.
+"""Import an existing CA, such as one from cfssl, kubeadm, openssl or easy-rsa.
 
-It is checked for all that would show only when members refuse each other, and everything that is
-wrong with it is said at once.
+The checks cover every problem that would otherwise show only when members refuse each other. All problems
+are reported at once.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ from .inspect import is_ca, key_type
 from .keyring import Ask
 from .profiles import Profile
 
-ACCEPTED = "taken are RSA from 2048 bits, ECDSA P-256 and P-384"
+ACCEPTED = "use RSA with at least 2048 bits, ECDSA P-256 or P-384"
 
 
 @dataclass
 class Candidate:
-    """A CA that is to be taken in: what was read of it, and what is wrong with that."""
+    """A CA to import: what was read, and its problems."""
 
     authority: Authority | None = None
     wrong: list[str] = field(default_factory=list)
@@ -49,15 +49,17 @@ class Use:
 
 
 def pair(text: str, flag: str) -> tuple[Path, Path]:
-    """Part `CERT,KEY`."""
+    """Split `CERT,KEY`."""
     parts = [part.strip() for part in text.split(",")]
     if len(parts) != 2 or not all(parts):
-        raise UsageError(f"{flag} {text!r}: expected two files, CERT,KEY", f"{flag} ca.crt,ca.key")
+        raise UsageError(
+            f"{flag} {text!r}: expected two files, CERT,KEY", f"for example: {flag} ca.crt,ca.key"
+        )
     return Path(parts[0]).expanduser(), Path(parts[1]).expanduser()
 
 
 def candidate(certificate: Path, key_file: Path, use: Use) -> Candidate:
-    """Read a CA and its key, and check them for fitness."""
+    """Read a CA and its key, and check that they are usable."""
     found = Candidate()
     certificates = _certificates(certificate, found)
     key = _key(key_file, use.passphrase, found)
@@ -69,7 +71,7 @@ def candidate(certificate: Path, key_file: Path, use: Use) -> Candidate:
         signer = matching[0] if matching else signer
         if not matching:
             names = ", ".join(repr(plain_name(one.subject)) for one in certificates)
-            found.wrong.append(f"{key_file} is not the key of {certificate}: that is of {names}")
+            found.wrong.append(f"{key_file} is not the key of {certificate}, which contains {names}")
     path = chain.upwards(signer, certificates)
     found.wrong += [f"{certificate}: {what}" for what in _chain_errors(path, certificates, use)]
     found.warnings += [f"{certificate}: {what}" for what in _expiry_warnings(path, use)]
@@ -98,9 +100,7 @@ def _key(path: Path, passphrase: Ask, found: Candidate) -> PrivateKey | None:
         return None
     if isinstance(key, ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey):
         return key
-    found.wrong.append(
-        f"{path} is a key of the type {type(key).__name__.removesuffix('PrivateKey')}; {ACCEPTED}"
-    )
+    found.wrong.append(f"{path} is a key of type {type(key).__name__.removesuffix('PrivateKey')}; {ACCEPTED}")
     return None
 
 
@@ -114,36 +114,36 @@ def _opened(content: Secret, path: Path, passphrase: Ask) -> object:
         given = passphrase(f"of {path}")
     except ValueError:
         raise ValueError(
-            "holds no private key (PKCS#1, PKCS#8 or SEC1, as PEM or DER; out of a .p12 or .pfx, "
-            "`openssl pkcs12 -in FILE -nocerts -out ca.key` takes it)"
+            "contains no private key (PKCS#1, PKCS#8 or SEC1, as PEM or DER); for a .p12 or .pfx file, "
+            "extract the key with `openssl pkcs12 -in FILE -nocerts -out ca.key`"
         ) from None
     try:
         return load(content.reveal, given.reveal)
     except (ValueError, TypeError):
-        raise ValueError("does not open: the passphrase is wrong, or the file is damaged") from None
+        raise ValueError("cannot be decrypted: the passphrase is wrong, or the file is damaged") from None
 
 
 def _chain_errors(
     path: Sequence[x509.Certificate], given: Sequence[x509.Certificate], use: Use
 ) -> Iterator[str]:
-    """Say everything for which members would refuse what this CA signs."""
+    """Yield every reason why members would refuse certificates from this CA."""
     for depth, one in enumerate(path):
         yield from (f"{plain_name(one.subject)!r} {what}" for what in _ca_errors(one, depth, use.now))
     if not chain.is_root(path[-1]):
         yield (
-            f"the chain ends at {plain_name(path[-1].subject)!r}: the certificate of its issuer "
-            f"{plain_name(path[-1].issuer)!r} belongs behind it, up to the root"
+            f"the chain ends at {plain_name(path[-1].subject)!r}: append the certificate of its issuer "
+            f"{plain_name(path[-1].issuer)!r}, and any others up to the root"
         )
     strange = [plain_name(one.subject) for one in given if one not in path]
     if strange:
-        yield f"{', '.join(map(repr, strange))} is not of this chain: leave it out"
+        yield f"{', '.join(map(repr, strange))} is not part of this chain: remove it from the file"
     for one in path:
         yield from (f"{plain_name(one.subject)!r} {what}" for what in forbidden(one, use.profiles))
 
 
 def _ca_errors(one: x509.Certificate, depth: int, now: datetime) -> Iterator[str]:
     if not is_ca(one):
-        yield "is no CA (basicConstraints)"
+        yield "is not a CA (basicConstraints)"
     yield from _extension_errors(one, depth)
     if one.not_valid_after_utc <= now:
         yield f"expired on {one.not_valid_after_utc:%Y-%m-%d %H:%M} UTC"
@@ -151,9 +151,9 @@ def _ca_errors(one: x509.Certificate, depth: int, now: datetime) -> Iterator[str
         yield f"is not valid before {one.not_valid_before_utc:%Y-%m-%d %H:%M} UTC"
     kind = key_type(one)
     if kind not in ("ecdsa-p256", "ecdsa-p384") and not _long_rsa(one):
-        yield f"has a key of the type {kind}; {ACCEPTED}"
+        yield f"has a key of type {kind}; {ACCEPTED}"
     if not chain.is_root(one) and chain.weak(one):
-        yield f"is signed with {chain.weak(one)}, which nobody accepts"
+        yield f"is signed with {chain.weak(one)}, which is too weak to be accepted"
 
 
 def _long_rsa(one: x509.Certificate) -> bool:
@@ -162,25 +162,25 @@ def _long_rsa(one: x509.Certificate) -> bool:
 
 
 def _extension_errors(one: x509.Certificate, depth: int) -> Iterator[str]:
-    """Say what its extensions keep it from: signing, so many CAs below it, leaves of both usages."""
+    """Report extensions that forbid signing, this many CAs below it, or leaves with both usages."""
     both = {ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH}
     for extension in one.extensions:
         match extension.value:
             case x509.KeyUsage(key_cert_sign=False):
                 yield "may not sign certificates (keyUsage lacks keyCertSign)"
             case x509.BasicConstraints(path_length=int(length)) if length < depth:
-                yield f"allows {length} CAs below it, and here are {depth} (path length)"
+                yield f"allows {length} CAs below it, but the chain has {depth} (path length)"
             case x509.ExtendedKeyUsage() as usages:
                 if not both <= set(usages) and ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE not in usages:
-                    yield "allows its leaves not to be both server and client (extendedKeyUsage)"
+                    yield "does not allow certificates for both server and client use (extendedKeyUsage)"
 
 
 def _expiry_warnings(path: Sequence[x509.Certificate], use: Use) -> Iterator[str]:
-    """Warn of a CA that ends before the leaves would."""
+    """Warn about a CA that expires before new leaves would."""
     end = min(one.not_valid_after_utc for one in path)
     days = max((profile.days for profile in use.profiles), default=0)
     if use.now < end < use.now + timedelta(days=days):
         yield (
-            f"ends on {end:%Y-%m-%d}, before certificates of {days} days would (`pki.leaf_days`): "
-            "they are cut to that day"
+            f"expires on {end:%Y-%m-%d}, so certificates will be valid only until then, "
+            f"not for {days} days (`pki.leaf_days`)"
         )

@@ -30,7 +30,7 @@ class Leaf:
     """DNS names, addresses and URIs as text."""
     usages: tuple[Usage, ...]
     serial: str
-    """Hex, lower case, as `openssl x509 -serial` shows it but for the case."""
+    """Hex, as `openssl x509 -serial` shows it, but in lower case."""
     fingerprint: str
     """SHA-256 of the DER, hex."""
     not_before: datetime
@@ -40,7 +40,7 @@ class Leaf:
     """None when no key was given."""
     certificate: x509.Certificate = field(repr=False, compare=False)
     carried: tuple[x509.Certificate, ...] = field(default=(), repr=False, compare=False)
-    """Intermediates, which it is served with."""
+    """The intermediates that are served with it."""
 
     @property
     def last_third(self) -> timedelta:
@@ -52,14 +52,14 @@ class Leaf:
         return chain.leads_to(self.certificate, self.carried, chain.load(bundle))
 
     def days_left(self, now: datetime) -> int:
-        """Whole days until it ends; negative once it has."""
+        """Whole days until it expires; negative once it has."""
         return (self.not_after - now) // timedelta(days=1)
 
 
 def read_leaf(pem: bytes, key: Secret | None = None) -> Leaf:
-    """Read a PEM certificate, and hold `key` against it; ValueError if either is unreadable.
+    """Read a PEM certificate, and check `key` against it; ValueError if either is unreadable.
 
-    What stands behind the first certificate is what it carries: intermediates.
+    Certificates after the first one are its intermediates.
     """
     leaf = _read(pem)
     return leaf if key is None else replace(leaf, key_matches=key_matches(leaf.certificate, key))
@@ -87,11 +87,10 @@ def _read(pem: bytes) -> Leaf:
 def why_renew(
     leaf: Leaf, profile: Profile, ca: Authority, now: datetime, within: timedelta | None = timedelta(0)
 ) -> list[Reason]:
-    """Say each reason to replace `leaf`, or nothing. `within` None: the last third of its life.
+    """List the reasons to replace `leaf`. `within` None: the last third of its lifetime.
 
-    A leaf cut short by the end of its CA is not renewed before it expires: the next one would
-    end on the same day. Common name and lifetime are no reasons, or a new default of
-    ours would renew everybody's certificates.
+    A leaf that expires with its CA is not renewed early: the next one would expire on the same day. A different
+    common name or lifetime is no reason, or a change of our defaults would renew every user's certificates.
     """
     texts = {
         Cause.EXPIRED: (expired := _expired(leaf, now)),
@@ -108,12 +107,12 @@ def why_renew(
 
 
 def _compared(has: frozenset[str], wants: frozenset[str], ca: Authority) -> frozenset[str]:
-    """An outside CA may add names of its own: only what is lacking counts."""
+    """An external CA may add names of its own, so only missing names count."""
     return has & wants if ca.outside else has
 
 
 def _whole(leaf: Leaf, ca: Authority) -> bool:
-    """Whether the CA signed it, and it carries what leads from there to the root."""
+    """Whether the CA signed the leaf, and the leaf includes the intermediates up to the root."""
     return ca.signed(leaf.certificate, leaf.carried) and (
         ca.outside or chain.pem(leaf.carried) == ca.intermediates
     )
@@ -123,7 +122,7 @@ def _expired(leaf: Leaf, now: datetime) -> str:
     if leaf.not_after <= now:
         return f"expired on {leaf.not_after:%Y-%m-%d}"
     if ended := [one for one in leaf.carried if one.not_valid_after_utc <= now]:
-        return f"{plain_name(ended[0].subject)} above it expired on {ended[0].not_valid_after_utc:%Y-%m-%d}"
+        return f"its intermediate CA {plain_name(ended[0].subject)} expired on {ended[0].not_valid_after_utc:%Y-%m-%d}"
     return ""
 
 

@@ -2,7 +2,7 @@
 
     issued/0001/       issued.json NAME.crt, and NAME.key if the key was made here
 
-An entry is written once and never changed; whether it is revoked stands in the generation.
+An entry is written once and never changed. Revocations are stored in the generation.
 """
 
 from __future__ import annotations
@@ -41,11 +41,11 @@ class Issued:
     """None: the key never left its owner."""
     leaf: Leaf
     days: int = 0
-    """What was asked for; 0: what the inventory said, or not known."""
+    """The lifetime that was requested; 0: the inventory's default, or unknown."""
 
     @property
     def credential(self) -> Credential | None:
-        """What one dials with; None without the key."""
+        """The certificate and key for connecting; None without the key."""
         return None if self.key_pem is None else Credential(self.certificate_pem, self.key_pem)
 
     def valid(self, now: datetime) -> bool:
@@ -53,12 +53,12 @@ class Issued:
         return now < self.leaf.not_after
 
     def accepted(self, held: Generation, now: datetime) -> bool:
-        """Whether members accept it: not expired, not revoked, and of a CA that they trust."""
+        """Whether members accept it: not expired, not revoked, and signed by a CA that they trust."""
         revoked = self.leaf.serial in held.revocations.serials
         return self.valid(now) and not revoked and self.leaf.trusted_by(held.ca_bundle)
 
     def reissue_command(self, folder: str = "") -> str:
-        """The command that makes another one of the same sort, written to `folder` if one is given."""
+        """The command that issues a certificate like this one, into `folder` if one is given."""
         words = ["certs.issue", "--name", self.name, *(("--kind", self.kind) if self.kind else ())]
         if self.leaf.usages and self.leaf.usages != ("client",):
             words += ["--usage", ",".join(self.leaf.usages)]
@@ -76,7 +76,7 @@ def issued(root: Path) -> tuple[Issued, ...]:
     except OSError as error:
         raise UsageError(
             f"{error.filename or root} cannot be read: {error.strerror}",
-            "put it back from a backup, or give it to yourself with chown",
+            "restore it from a backup, or make yourself its owner with chown",
         ) from error
 
 
@@ -101,10 +101,7 @@ def entry_files(one: Issued) -> Mapping[str, bytes]:
 
 
 def for_listing(root: Path, revoked: Collection[str], now: datetime) -> tuple[Issued, ...]:
-    """By name, what applications use as far as we know: the newest of each that was not revoked.
-
-    And what was, until it ends.
-    """
+    """Return each application's newest unrevoked certificate, and revoked ones until they expire; by name."""
     register = issued(root)
     newest = {one.name: one for one in register if one.leaf.serial not in revoked}
     gone = [one for one in register if one.leaf.serial in revoked and one.valid(now)]
@@ -121,11 +118,11 @@ def _entry(folder: Path) -> Issued:
         name, kind, authority = str(about["name"]), str(about["kind"]), str(about["authority"])
         serial, days = str(about["serial"]), int(about.get("days", 0))
         if not NAME.fullmatch(name):
-            raise ValueError(f"{name!r} is no name")
+            raise ValueError(f"{name!r} is not a valid name")
     if kind not in KINDS:
         raise UsageError(
-            f"{folder / META} has the kind {kind!r}, which this release does not know",
-            "use the release of etcdctl-remote that wrote it, or a newer one",
+            f"{folder / META} has the kind {kind!r}, which this version does not support",
+            "use the version of etcdctl-remote that wrote it, or a newer one",
         )
     path = folder / f"{name}.crt"
     pem, key = reading.required(path), reading.private_key(folder / f"{name}.key", folder.parents[1])

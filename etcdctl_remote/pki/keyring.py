@@ -1,6 +1,6 @@
-"""Open and seal CA keys: age files, opened by a passphrase or by an identity.
+"""Encrypt ("seal") and decrypt ("open") CA keys: age files, protected by a passphrase or an identity.
 
-What was typed or opened is kept in memory until the run ends, so it is asked for once.
+Passphrases and decrypted keys stay in memory until the run ends, so the operator is asked only once.
 """
 
 from __future__ import annotations
@@ -21,21 +21,21 @@ from ..secret import Secret
 Ask = Callable[[str], Secret]
 """Asks for a passphrase, by a prompt."""
 Opener = Callable[[bytes, str], Secret]
-"""Opens the content of an age file; the path is for messages and questions."""
+"""Decrypts the content of an age file; the path is for messages and prompts."""
 
 HEADER = b"age-encryption.org/v1\n"
 _SCRYPT = b"-> scrypt "
 TRIES, PAUSE = 5, 1.0
-"""How often, and with which seconds between, a busy computer tries to open what a passphrase encrypts."""
+"""How often a busy computer tries to decrypt with a passphrase, and the seconds between tries."""
 ENOUGH, SEALINGS = 15, 3
-"""How much work guessing a passphrase has to be, in doublings: a busy computer takes itself for a slow one, finds less
-enough, and is asked again, so often at most."""
+"""The minimum work factor (log2) for a passphrase, and how often to try for it. The library picks the factor by
+measuring this computer, so it picks too little when the computer is busy."""
 _INVENTORY = "`pki.ca_key.passphrase`"
 
 
 @dataclass(frozen=True)
 class Sealed:
-    """The content of a `.key.age` file, and what opens it."""
+    """The content of a `.key.age` file, and the function that decrypts it."""
 
     content: bytes = field(repr=False)
     place: str
@@ -47,43 +47,47 @@ class Sealed:
 
 
 def by_passphrase(content: bytes) -> bool:
-    """Whether an age file is opened by a passphrase: then that is its one stanza."""
+    """Whether an age file is protected by a passphrase, which is then its only stanza."""
     return content.startswith(HEADER + _SCRYPT)
 
 
 def refuse_other_file(content: bytes, place: str) -> None:
-    """Refuse what age did not write, before anybody is asked for what opens it."""
+    """Refuse a file that age did not write, before asking for a passphrase."""
     if not content.startswith(HEADER):
-        raise UsageError(f"{place} is no age file", "put it back from a backup, or name the right one")
+        raise UsageError(
+            f"{place} is not an age-encrypted file", "restore it from a backup, or give the right file"
+        )
 
 
 @dataclass
 class Passphrase:
-    """A passphrase from where the operator says: asked, in the environment, on a file descriptor."""
+    """A passphrase from the source that the operator chose: a prompt, the environment or a file descriptor."""
 
     source: str = "ask"
     ask: Ask | None = None
     known: Secret | None = None
     by: str = _INVENTORY
-    """What says where it comes from: the inventory, or a flag."""
+    """The inventory key or flag that sets the source; for messages."""
     lacks: str = field(init=False)
-    """Why nothing can come from its descriptor. Seen early: later the number may be a file of our own."""
+    """Why its descriptor is unusable. Checked early, because later the number may belong to a file that we opened."""
 
     def __post_init__(self) -> None:
         kind, _, place = self.source.partition(":")
         self.lacks = _unusable(int(place)) if kind == "fd" else ""
 
     def get(self, what: str, *, new: bool = False) -> Secret:
-        """Read it once in a run; a new one that is typed is typed twice."""
+        """Read it once per run. A new passphrase must be typed twice."""
         if self.known is None:
             self.known = self._read(what, new=new)
         if not self.known.reveal.strip():
             self.known = None
-            raise UsageError(f"the passphrase {what} is empty; nothing was changed", "give one that is not")
+            raise UsageError(
+                f"the passphrase {what} is empty; nothing was changed", "give a passphrase that is not empty"
+            )
         return self.known
 
     def of_each(self, what: str) -> Secret:
-        """Ask for every file anew: each may have its own. From elsewhere there is one for all."""
+        """Prompt for each file, as each may have its own passphrase. Other sources give one for all."""
         return replace(self, known=None).get(what) if self.source == "ask" else self.get(what)
 
     def _read(self, what: str, *, new: bool) -> Secret:
@@ -92,20 +96,22 @@ class Passphrase:
             if place not in os.environ:
                 raise UsageError(
                     f"the passphrase {what} should be in ${place}, which is not set",
-                    f"set it, or say by {self.by} where else it comes from: ask, env:NAME or fd:NUMBER",
+                    f"set it, or choose another source with {self.by}: ask, env:NAME or fd:NUMBER",
                 )
             return Secret(os.environ[place].encode())
         if kind == "fd":
             return self._from_descriptor(int(place), what)
         if self.ask is None:
-            raise UsageError(f"the passphrase {what} is needed, and there is nobody to ask", self._ways())
+            raise UsageError(
+                f"the passphrase {what} is required, but there is no terminal to ask for it", self._ways()
+            )
         typed = self.ask(f"{'New passphrase' if new else 'Passphrase'} {what}")
-        if new and self.ask(f"Again: new passphrase {what}") != typed:
-            raise UsageError("the two passphrases differ; nothing was changed", "run it again")
+        if new and self.ask(f"Repeat the new passphrase {what}") != typed:
+            raise UsageError("the two passphrases differ; nothing was changed", "run the task again")
         return typed
 
     def _ways(self) -> str:
-        return f"run it from a terminal, or say by {self.by} where it comes from: env:NAME or fd:NUMBER"
+        return f"run the task from a terminal, or set {self.by} to env:NAME or fd:NUMBER"
 
     def _from_descriptor(self, number: int, what: str) -> Secret:
         content, lacks = b"", self.lacks
@@ -117,7 +123,7 @@ class Passphrase:
                 lacks = os.strerror(error.errno or 0)
         if lacks:
             raise UsageError(
-                f"the passphrase {what} should come from file descriptor {number}: {lacks}",
+                f"the passphrase {what} cannot be read from file descriptor {number}: {lacks}",
                 f"for example: … {number}< FILE",
             )
         return Secret(content.removesuffix(b"\n").removesuffix(b"\r"))
@@ -134,7 +140,7 @@ def _unusable(number: int) -> str:
 
 @dataclass
 class Keyring:
-    """What opens and seals the CA keys of one cluster, as its inventory says; made before anything is opened."""
+    """Encrypts and decrypts a cluster's CA keys as its inventory says. Create it before opening any file."""
 
     spec: CaKeySpec = field(default_factory=CaKeySpec)
     ask: Ask | None = None
@@ -145,25 +151,27 @@ class Keyring:
         self.passphrase = Passphrase(self.spec.passphrase, self.ask)
 
     def open(self, content: bytes, place: str) -> Secret:
-        """Decrypt a key file, once in a run; UsageError if what was given does not open it."""
+        """Decrypt a key file, once per run; UsageError if the passphrase or identity is wrong."""
         if content not in self.opened:
             self.opened[content] = self._open(content, place)
         return self.opened[content]
 
     def seal(self, key: Secret, what: str) -> bytes:
-        """Encrypt a key as the inventory says. For recipients it is opened again: that is cheap to prove."""
+        """Encrypt a key as the inventory says. With recipients it is decrypted again as a cheap test."""
         if self.spec.protect == "passphrase":
             sealed = encrypt(key, self.passphrase.get(what, new=True))
         else:
             sealed = encrypt(key, self.spec.recipients)
-            self.prove(sealed, key, what)
+            self.prove(sealed, key, what.removeprefix("for "))
         self.opened[sealed] = key
         return sealed
 
     def prove(self, sealed: bytes, key: Secret, what: str) -> None:
-        """Open what was sealed; UsageError if that is not the key."""
+        """Decrypt what was just encrypted; UsageError if the result is not the key."""
         if self._open(sealed, what) != key:
-            raise UsageError(f"{what}: what was sealed did not open again; nothing was changed")
+            raise UsageError(
+                f"{what}: a test decryption did not return the original key; nothing was changed"
+            )
 
     def _open(self, content: bytes, place: str) -> Secret:
         refuse_other_file(content, place)
@@ -171,8 +179,8 @@ class Keyring:
             return decrypt(content, place, self.passphrase.get(f"of {place}"))
         if self.spec.identity is None:
             raise UsageError(
-                f"{place} is encrypted for an age identity, and none is named",
-                "name its file under `pki.ca_key.identity` (for a backup also --identity)",
+                f"cannot decrypt {place}: an age identity is required, but none is given",
+                "set `pki.ca_key.identity` to the identity file (for a backup, you can also use --identity)",
             )
         return decrypt(content, place, self.spec.identity)
 
@@ -187,7 +195,7 @@ def encrypt(content: Secret, to: Secret | Sequence[str]) -> bytes:
 
 
 def _passphrase_encrypt(content: Secret, passphrase: str) -> bytes:
-    """Encrypt for a passphrase; of several files the one that is the most work is kept."""
+    """Encrypt for a passphrase; of several tries, keep the one with the highest work factor."""
     import pyrage
 
     best = b""
@@ -199,12 +207,12 @@ def _passphrase_encrypt(content: Secret, passphrase: str) -> bytes:
 
 
 def work_factor(content: bytes) -> int:
-    """Return how much work it is to try a passphrase on an age file, in doublings: its stanza says so."""
+    """Return the work factor (log2) of trying one passphrase, as the age file's stanza states it."""
     return int(content.split(b"\n", 2)[1].split()[-1]) if by_passphrase(content) else 0
 
 
 def decrypt(content: bytes, place: str, by: Secret | Path) -> Secret:
-    """Decrypt with a passphrase or an identity file; UsageError says which of the two did not fit."""
+    """Decrypt with a passphrase or an identity file; UsageError names the one that failed."""
     import pyrage
 
     refuse_other_file(content, place)
@@ -215,13 +223,13 @@ def decrypt(content: bytes, place: str, by: Secret | Path) -> Secret:
     except pyrage.DecryptError as error:
         how = "the passphrase" if isinstance(by, Secret) else f"the identity {by}"
         raise UsageError(
-            f"{place} does not open: {how} is wrong, or the file is damaged ({error}); nothing was changed",
-            "run it again with the right one",
+            f"cannot decrypt {place}: {how} is wrong, or the file is damaged ({error}); nothing was changed",
+            "run the task again with the right passphrase or identity",
         ) from error
 
 
 def _passphrase_decrypt(content: bytes, place: str, passphrase: str) -> Secret:
-    """Decrypt with a passphrase. The library measures first how long that would take, and gives up on a busy computer."""
+    """Decrypt with a passphrase. The library estimates the time first and gives up on a busy computer, so retry."""
     import pyrage
 
     for _ in range(TRIES):
@@ -232,9 +240,9 @@ def _passphrase_decrypt(content: bytes, place: str, passphrase: str) -> Secret:
                 raise
             time.sleep(PAUSE)
     raise UsageError(
-        f"{place} was not opened: this computer is too busy, or much slower than the one that encrypted it; nothing was "
-        "changed",
-        "run it again when it has less to do",
+        f"cannot decrypt {place}: this computer is too busy, "
+        "or much slower than the one that encrypted the file; nothing was changed",
+        "run the task again when this computer is less busy",
     )
 
 
@@ -246,21 +254,21 @@ def _text(passphrase: Secret) -> str:
 
 
 def recipient(text: str) -> object:
-    """Read an age recipient or an SSH public key; UsageError says what is wanted."""
+    """Parse an age recipient or an SSH public key; UsageError says what is expected."""
     import pyrage
 
     kind = pyrage.x25519.Recipient if text.startswith("age1") else pyrage.ssh.Recipient
     try:
         return kind.from_str(text)
     except pyrage.RecipientError as error:
-        raise UsageError(f"{text!r} is no recipient that can be used: {error}", _wanted(text)) from error
+        raise UsageError(f"{text!r} is not a valid recipient: {error}", _wanted(text)) from error
 
 
 def _wanted(text: str) -> str:
-    """Say what a recipient is; of a file its content is."""
+    """Explain what a recipient is. A common mistake is to give a file name instead of its content."""
     if Path(text).expanduser().is_file():
-        return f'the content of the file is wanted, not its name: "$(cat {shlex.quote(text)})"'
-    return "an age recipient (age1…, `age-keygen -y` prints it), or an SSH public key: ssh-ed25519 AAAA… or ssh-rsa AAAA…"
+        return f'give the content of the file, not its name: "$(cat {shlex.quote(text)})"'
+    return "give an age recipient (age1…, from `age-keygen -y`) or an SSH public key (ssh-ed25519 AAAA… or ssh-rsa AAAA…)"
 
 
 def identities(path: Path) -> list[object]:
@@ -279,6 +287,6 @@ def identities(path: Path) -> list[object]:
         return [pyrage.ssh.Identity.from_buffer(content)]
     except pyrage.IdentityError as error:
         raise UsageError(
-            f"{path} holds no identity that can be used: {error}",
-            "an age identity file, or an SSH private key (ed25519, RSA) without a passphrase",
+            f"{path} does not contain a usable identity: {error}",
+            "give an age identity file, or an SSH private key (ed25519, RSA) without a passphrase",
         ) from error

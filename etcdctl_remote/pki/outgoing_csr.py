@@ -1,6 +1,6 @@
-"""Requests (CSR) that we make for a CA elsewhere, and what came back, checked.
+"""Our signing requests (CSR) to an external CA, and the checks of its answers.
 
-What others request of us is in `incoming_csr`.
+Requests from applications to us are in `incoming_csr`.
 """
 
 from __future__ import annotations
@@ -31,13 +31,13 @@ from .profiles import Profile
 
 
 def describe_subject(common_name: str) -> str:
-    """Say what a certificate calls its holder: to etcd a user, or nobody."""
+    """Describe a certificate's common name, which etcd uses as the user name."""
     return f"CN {common_name}" if common_name else "no common name"
 
 
 @dataclass(frozen=True)
 class Request:
-    """One leaf that somebody else has to sign, or that waits for the CA's key to be opened."""
+    """One leaf that waits for an external CA, or for the CA's key to be decrypted."""
 
     owner: str
     """The node, or the application."""
@@ -47,7 +47,7 @@ class Request:
 
     @property
     def label(self) -> str:
-        """What its files are called, without the suffix."""
+        """The name of its files, without the suffix."""
         return f"{self.owner}-{self.kind}"
 
     def __str__(self) -> str:
@@ -59,7 +59,7 @@ class Request:
 
 @dataclass(frozen=True)
 class KeyedCsr:
-    """A request as it went out, and the key that belongs to it."""
+    """A request as it was sent, and its private key."""
 
     csr: bytes
     key: Secret
@@ -75,7 +75,7 @@ class KeyedCsr:
         return cls(csr.public_bytes(serialization.Encoding.PEM), key_pem(key))
 
     def fits(self, profile: Profile) -> bool:
-        """Whether this still asks for `profile`, with the key that lies beside it."""
+        """Whether this request still matches `profile` and its own key."""
         try:
             csr, key = x509.load_pem_x509_csr(self.csr), load_key(self.key)
         except (ValueError, TypeError):
@@ -97,10 +97,10 @@ class KeyedCsr:
 def accepted(
     asked: KeyedCsr, request: Request, answer: Sequence[x509.Certificate], now: datetime
 ) -> Credential:
-    """Check what came back, and make a credential of it; ValueError says everything that is wrong.
+    """Check the CA's answer and return it as a credential; ValueError lists every problem.
 
-    The leaf may stand anywhere in it. It may begin a little later than `now`: it was signed since, by another
-    clock. Each node's own is asked before anything is installed.
+    The leaf may be anywhere in the answer. It may become valid a little after `now`, because it was signed
+    later and by another clock. Each node's own clock is checked before anything is installed.
     """
     certificate = next(filter(asked.is_for, answer), answer[0])
     path = chain.upwards(certificate, (*request.authority.chain, *answer))
@@ -114,14 +114,14 @@ def accepted(
 def _leaf_errors(asked: KeyedCsr, request: Request, leaf: Leaf, now: datetime) -> Iterator[str]:
     profile = request.profile
     if not asked.is_for(leaf.certificate):
-        yield "has another key than the request"
+        yield "has a different key than the request"
     if is_ca(leaf.certificate):
-        yield "is the certificate of a CA"
+        yield "is a CA certificate"
     if (common := common_name(leaf.certificate.subject)) != profile.common_name:
         yield (
-            f"has the common name {common!r}, not {profile.common_name!r}: etcd takes it for a user"
+            f"has the common name {common!r}, not {profile.common_name!r} (etcd uses it as the user name)"
             if profile.common_name
-            else f"has the common name {common!r}, and may have none, or etcd's JSON gateway refuses it"
+            else f"has the common name {common!r}, but must have none, or etcd's JSON gateway refuses it"
         )
     if lacking := sorted(profile.names - leaf.names):
         yield f"lacks the names {', '.join(lacking)}"
@@ -130,22 +130,25 @@ def _leaf_errors(asked: KeyedCsr, request: Request, leaf: Leaf, now: datetime) -
     if leaf.not_after <= now:
         yield f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC"
     if leaf.not_before > now + BACKDATE:
-        yield f"begins on {leaf.not_before:%Y-%m-%d %H:%M} UTC, and it is {now:%Y-%m-%d %H:%M} here"
+        yield (
+            f"is not valid before {leaf.not_before:%Y-%m-%d %H:%M} UTC, "
+            f"but the clock of this computer shows {now:%Y-%m-%d %H:%M}"
+        )
 
 
 def _chain_errors(path: Sequence[x509.Certificate], trusted: Authority, now: datetime) -> Iterator[str]:
     if path[-1] not in trusted.chain:
         signer = plain_name(path[-1].issuer)
-        yield f"does not lead to {trusted.common_name!r}: it was signed by {signer!r}" + (
+        yield f"does not chain to {trusted.common_name!r}: it was signed by {signer!r}" + (
             ""
             if chain.is_root(path[-1])
-            else f"; append the certificate of {signer!r}, if {trusted.common_name!r} has signed that"
+            else f"; if {trusted.common_name!r} signed that CA, append the certificate of {signer!r}"
         )
     for one in path[1:]:
         if not is_ca(one):
-            yield f"was signed by {plain_name(one.subject)!r}, which is no CA"
+            yield f"was signed by {plain_name(one.subject)!r}, which is not a CA"
         if one.not_valid_before_utc > now + BACKDATE or one.not_valid_after_utc <= now:
             yield f"was signed by {plain_name(one.subject)!r}, which is not valid now"
     for one in path:
         if not chain.is_root(one) and chain.weak(one):
-            yield f"{plain_name(one.subject)!r} is signed with {chain.weak(one)}, which nobody accepts"
+            yield f"{plain_name(one.subject)!r} is signed with {chain.weak(one)}, which is too weak to be accepted"

@@ -1,4 +1,4 @@
-"""Which certificates a node needs, and what stands in each.
+"""Which certificates a node needs, and what each contains.
 
 Every certificate names one node only. Nothing here knows keys or files.
 """
@@ -62,9 +62,8 @@ class Profile:
 def node_profiles(cluster: ClusterSpec, node: NodeSpec) -> dict[Kind, Profile]:
     """Say what the three leaves of `node` must contain.
 
-    Common names carry a prefix because etcd takes the CN of a client certificate for a user
-    name once `auth enable` was given, and server certificates can serve as client ones: a node
-    called `root` must not make a superuser.
+    Common names have a prefix. After `auth enable`, etcd uses a client certificate's CN as the user name,
+    and server certificates also work as client certificates. A node called `root` must not become a superuser.
     """
     return {
         Kind.SERVER: _server(cluster, node),
@@ -74,22 +73,21 @@ def node_profiles(cluster: ClusterSpec, node: NodeSpec) -> dict[Kind, Profile]:
 
 
 def _server(cluster: ClusterSpec, node: NodeSpec) -> Profile:
-    """What clients dial: the advertised and bound address, names, and loopback on the node itself.
+    """The names that clients connect to: the advertised and bound address, extra names, and loopback.
 
-    `clientAuth` too: etcd's JSON gateway dials its own gRPC port with this certificate
-    (etcd#9785). `host`, what SSH dials, is no name of etcd's.
+    It has `clientAuth` too, because etcd's JSON gateway connects to its own gRPC port with this certificate
+    (etcd#9785). `host` is left out: only SSH uses it.
     """
     local = ("localhost", "127.0.0.1", "::1")
     return _listener("etcd-server", cluster, node, (*local, *_reached(node), *cluster.pki.names))
 
 
 def _peer(cluster: ClusterSpec, node: NodeSpec) -> Profile:
-    """What members dial and dial from; both usages, since peers connect both ways.
+    """The names that members connect to and from. It has both usages, because peers connect both ways.
 
-    The accepting peer wants the source address among the IP names, and passes at once if it
-    is; only then does it try the DNS names, by reverse and forward lookup (etcd's
-    `checkCertSAN`). So DNS names beside the addresses never harm, and help a host with
-    several addresses that a resolver knows.
+    The accepting peer first looks for the source address among the IP names. Only if that fails does it try
+    the DNS names, by reverse and forward lookup (etcd's `checkCertSAN`). So extra DNS names never harm, and
+    they help a host with several addresses that the resolver knows.
     """
     return _listener("etcd-peer", cluster, node, (*_reached(node), *cluster.pki.names))
 
@@ -106,8 +104,8 @@ def _listener(prefix: str, cluster: ClusterSpec, node: NodeSpec, names: Iterable
 def _client(cluster: ClusterSpec, node: NodeSpec) -> Profile:
     """The certificate of etcdctl on this node, and of the laptop that acts for it.
 
-    Its only name is a URI: strict verifiers want a name, while a DNS or IP name would be
-    held against the caller's address on an https metrics port.
+    Its only name is a URI. Strict verifiers require a name, but an https metrics port would check a DNS or
+    IP name against the caller's address.
     """
     uri = f"urn:etcdctl-remote:{quote(cluster.name, safe='')}:{quote(node.name, safe='')}"
     pki = cluster.pki
@@ -121,7 +119,7 @@ def _reached(node: NodeSpec) -> tuple[str, ...]:
 def split_names(names: Iterable[str]) -> tuple[tuple[str, ...], tuple[Address, ...]]:
     """Sort names into DNS names and addresses, each once, in the order given.
 
-    An unspecified address (`0.0.0.0`, `::`) is nothing one can dial and falls out.
+    An unspecified address (`0.0.0.0`, `::`) is dropped, because no client can connect to it.
     """
     dns: dict[str, None] = {}
     addresses: dict[Address, None] = {}
@@ -150,14 +148,14 @@ def _dns_name(text: str) -> str:
     name = name.lower().removesuffix(".")
     if not _well_formed(name.removeprefix("*.")):
         raise UsageError(
-            f"{text!r} cannot stand in a certificate: neither a host name nor an IP address",
+            f"{text!r} cannot be used in a certificate: it is not a host name or an IP address",
             "correct it under `names`, `advertise` or `pki.names` in the inventory",
         )
     return name
 
 
 def resolvable(name: str) -> bool:
-    """Whether a node's name could be a host name that somebody dials."""
+    """Whether a node's name could be used as a host name."""
     return name.isascii() and _address(name) is None and _well_formed(name.lower()) and "_" not in name
 
 
@@ -166,7 +164,7 @@ def _well_formed(name: str) -> bool:
 
 
 def common_name(prefix: str, name: str) -> str:
-    """Join prefix and name, shortened with a digest where a certificate has no room for it."""
+    """Join prefix and name. If the result is too long for a certificate, shorten it with a digest."""
     whole = f"{prefix}-{name}"
     if len(whole) <= _COMMON_NAME:
         return whole

@@ -1,7 +1,7 @@
 """Read a store from disk, and say exactly which file is wrong when it is damaged.
 
-Nothing is written or repaired here. A store that was copied without its `current` link, or
-cut off before the link was first made, is read all the same if there is no doubt about it.
+Nothing is written or repaired here. A store may lack its `current` link, because it was copied without it or
+its first save was interrupted. It is still read if only one generation can be meant.
 """
 
 from __future__ import annotations
@@ -28,10 +28,10 @@ FORMAT = 1
 META = "generation.json"
 FORMED = "cluster.json"
 RESERVED = frozenset({META, "ca.crt", "peer-ca.crt", *crl.FILES.values()})
-"""What lies in a generation beside the nodes' directories."""
+"""The files of a generation, other than the nodes' directories."""
 
 OUTSIDE = "external"
-"""The suffix of a file that says: the key of this CA is elsewhere."""
+"""The suffix of the file that marks a CA as external."""
 SEALED = "key.age"
 """The suffix of a key that is encrypted."""
 
@@ -39,14 +39,14 @@ SEALED = "key.age"
 def load(root: Path, opener: Opener) -> Generation | None:
     """Read the current state; None if the store is empty. UsageError names what is damaged.
 
-    Keys that are sealed stay so; `opener` opens them once something has to be signed.
+    Encrypted keys stay encrypted; `opener` decrypts them when something has to be signed.
     """
     try:
         return _load(root, opener)
     except OSError as error:
         raise UsageError(
             f"{error.filename or root} cannot be read: {error.strerror}",
-            "run as the owner of the certificates, or give them to yourself with chown",
+            "run the task as the owner of the certificate store, or make yourself its owner with chown",
         ) from error
 
 
@@ -63,7 +63,7 @@ def _load(root: Path, opener: Opener) -> Generation | None:
 
 
 def former(root: Path, opener: Opener) -> tuple[str, Generation] | None:
-    """Read the newest older generation with other certificates than the one in force, and its name."""
+    """Return the name and content of the newest earlier generation whose certificates differ from the current."""
     directory = current(root)
     if directory is None:
         return None
@@ -77,7 +77,7 @@ def former(root: Path, opener: Opener) -> tuple[str, Generation] | None:
 
 
 def former_leaf(root: Path, serial: str) -> tuple[Slot, Credential, Leaf] | None:
-    """Find a node's leaf by its serial in the generations on disk. One that is damaged is passed over."""
+    """Find a node's leaf by its serial in the generations on disk. Damaged ones are skipped."""
     for number in reversed(numbered(root / "generations")):
         for kind in Kind:
             for path in sorted((root / "generations" / number).glob(f"*/{kind.stem}.crt")):
@@ -97,20 +97,20 @@ def _content(generation: Generation) -> tuple[object, ...]:
 
 
 def seen(root: Path) -> tuple[str, ...]:
-    """Name all that a change could collide with: the CA sets and the current generation."""
+    """Return what a concurrent change would alter: the CA sets and the current generation."""
     directory = current(root)
     return (*numbered(root / "ca"), directory.name if directory else "-")
 
 
 def current(root: Path) -> Path | None:
-    """Find the generation in force; None if there is none yet."""
+    """Find the current generation; None if there is none yet."""
     link, found = root / "current", numbered(root / "generations")
     if link.is_symlink():
         target = root / link.readlink()
         if target.parent.name != "generations" or target.name not in found:
             raise UsageError(
-                f"{link} points to {link.readlink()}, which is not there",
-                f"point it to one of generations/: {', '.join(found) or 'none is left'}",
+                f"{link} points to {link.readlink()}, which does not exist",
+                f"point the link to a folder in generations/: {', '.join(found) or 'none is left'}",
             )
         return root / "generations" / target.name
     if not found:
@@ -131,8 +131,9 @@ def _only(names: tuple[str, ...], place: Path) -> str:
     if len(names) == 1:
         return names[0]
     raise UsageError(
-        f"{place.parent}: the link `current` is missing, and several states are there: {', '.join(names)}",
-        f"restore it: ln -s generations/NUMBER {place.parent / 'current'}",
+        f"{place.parent}: the link `current` is missing, and there are several candidates: "
+        f"{', '.join(names)}",
+        f"create the link again: ln -s generations/NUMBER {place.parent / 'current'}",
     )
 
 
@@ -157,13 +158,13 @@ def _generation(root: Path, directory: Path, opener: Opener) -> Generation:
 
 @contextmanager
 def record(path: Path) -> Iterator[Mapping[str, Any]]:
-    """Open a JSON file of the store; UsageError if it is of another format, or a field that is read is wrong."""
+    """Open a JSON file of the store; UsageError if its format is unknown, or a field that is read is wrong."""
     try:
         about = json.loads(required(path))
         if about["format"] != FORMAT:
             raise UsageError(
-                f"{path} has format {about['format']}; this release knows {FORMAT}",
-                "use the release of etcdctl-remote that wrote it, or a newer one",
+                f"{path} has format {about['format']}, but this version reads format {FORMAT}",
+                "use the version of etcdctl-remote that wrote it, or a newer one",
             )
         yield about
     except (ValueError, KeyError, TypeError, AttributeError) as error:
@@ -171,7 +172,7 @@ def record(path: Path) -> Iterator[Mapping[str, Any]]:
 
 
 def formed_at(root: Path, token: str) -> Path:
-    """Name the directory that is there once the cluster of this token was seen serving."""
+    """Return the directory that exists once the cluster with this token was seen running."""
     return root / "formed" / token
 
 
@@ -189,7 +190,7 @@ def _formed(path: Path) -> Formed | None:
 def _bundle(path: Path, signer: Authority) -> bytes:
     bundle = required(path)
     if missing := [root for root in chain.roots(signer.chain) if chain.pem([root]).strip() not in bundle]:
-        raise UsageError(f"{path} lacks the CA that signs: {plain_name(missing[0].subject)}", RESTORE)
+        raise UsageError(f"{path} lacks the signing CA {plain_name(missing[0].subject)}", RESTORE)
     return bundle
 
 
@@ -203,7 +204,7 @@ def authorities(directory: Path, opener: Opener) -> Authorities:
 
 
 def authority(path: Path, opener: Opener) -> Authority:
-    """Read one CA. A key in the clear is held against the certificate now, a sealed one when it is opened."""
+    """Read one CA. An unencrypted key is checked against the certificate now, an encrypted one on decryption."""
     key, key_file = _ca_key(path, opener)
     found = Authority(required(path), key, str(key_file), path.with_suffix(f".{OUTSIDE}").exists())
     try:
@@ -212,16 +213,16 @@ def authority(path: Path, opener: Opener) -> Authority:
     except ValueError as error:
         raise UsageError(f"{path} or its key cannot be read: {error}", RESTORE) from error
     if not fit:
-        raise UsageError(f"{path} is not the certificate of a CA", RESTORE)
+        raise UsageError(f"{path} is not a CA certificate", RESTORE)
     if not found.trust:
-        raise UsageError(f"{path} does not hold the root of its CA: the chain belongs in it", RESTORE)
+        raise UsageError(f"{path} must contain the whole chain, but the root certificate is missing", RESTORE)
     if not matches:
         raise UsageError(f"{key_file} is not the key of {path.name}", RESTORE)
     return found
 
 
 def _ca_key(path: Path, opener: Opener) -> tuple[Secret | Sealed | None, Path]:
-    """Read a CA's key as it lies there, and where. Of two, left by a killed `certs.init`, the plain one."""
+    """Return a CA's key as stored, and its path. If a killed `certs.init` left two, use the unencrypted one."""
     store, plain, sealed = path.parents[2], path.with_suffix(".key"), path.with_suffix(f".{SEALED}")
     if (key := private_key(plain, store)) is not None:
         return key, plain
@@ -240,7 +241,7 @@ def _held(directory: Path) -> Iterator[tuple[Slot, tuple[Credential, Leaf]]]:
 
 
 def _pair(path: Path) -> tuple[Credential, Leaf] | None:
-    """Read a leaf and its key; None if both are missing, which is what a new leaf mends."""
+    """Read a leaf and its key; None if both are missing, because then a new leaf can be issued."""
     key_file = path.with_suffix(".key")
     pem, key = _read(path), private_key(key_file, store=path.parents[3])
     if pem is None and key is None:
@@ -248,23 +249,24 @@ def _pair(path: Path) -> tuple[Credential, Leaf] | None:
     missing, other = (path, key_file) if pem is None else (key_file, path)
     if pem is None or key is None:
         raise UsageError(
-            f"{missing} is missing, though {other.name} is there: a store copied in part?",
-            f"copy it again, or remove {other.name}: the next deploy issues both anew",
+            f"{missing} is missing, but {other.name} exists: the certificate store may be an incomplete copy",
+            f"copy it again, or remove {other.name} so that the next deploy issues a new certificate and key",
         )
     try:
         return Credential(pem, key), read_leaf(pem, key)
     except ValueError as error:
         raise UsageError(
             f"{path} or its key cannot be read: {error}",
-            "put it back from a backup, or remove both: the next deploy issues them anew",
+            "restore it from a backup, or remove the certificate and its key so that the next deploy issues "
+            "new ones",
         ) from error
 
 
 def required(path: Path) -> bytes:
-    """Read a file that every whole store has."""
+    """Read a file that every complete store has."""
     content = _read(path)
     if content is None:
-        raise UsageError(f"{path} is missing: a store copied in part?", RESTORE)
+        raise UsageError(f"{path} is missing: the certificate store may be an incomplete copy", RESTORE)
     return content
 
 
@@ -276,7 +278,7 @@ def _read(path: Path) -> bytes | None:
 
 
 def private_key(path: Path, store: Path) -> Secret | None:
-    """Read a key that only its owner may; what was copied with other modes is mended at once in all the store."""
+    """Read a key, unless others can read it too. The hint then fixes the modes of the whole store at once."""
     content = _read(path)
     if content is None:
         return None
@@ -285,9 +287,10 @@ def private_key(path: Path, store: Path) -> Secret | None:
 
 
 def refuse_open(path: Path, store: Path) -> None:
-    """Refuse a key that others than its owner can read."""
+    """Refuse a key that is accessible to anyone but its owner."""
     mode = path.stat().st_mode & 0o777
     if mode & 0o077:
         raise UsageError(
-            f"{path} is open to other users (mode {mode:04o})", f"chmod -R go= {shlex.quote(str(store))}"
+            f"{path} is accessible to other users (mode {mode:04o})",
+            f"chmod -R go= {shlex.quote(str(store))}",
         )

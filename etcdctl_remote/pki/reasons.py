@@ -14,7 +14,7 @@ class Cause(enum.Enum):
     NEW = enum.auto()
     ASKED = enum.auto()
     EXPIRED = enum.auto()
-    """The leaf has expired, or a CA that it carries has."""
+    """The leaf or one of its intermediates has expired."""
     EXPIRING = enum.auto()
     NAMES = enum.auto()
     USAGES = enum.auto()
@@ -25,7 +25,7 @@ class Cause(enum.Enum):
 
 @dataclass(frozen=True)
 class Reason:
-    """A cause, and the words that tell it with its dates and names."""
+    """A cause, and its text with dates and names."""
 
     cause: Cause
     text: str

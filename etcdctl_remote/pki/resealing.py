@@ -1,8 +1,8 @@
-"""Keep CA keys otherwise than before: sealed, or in the clear.
+"""Change how CA keys are stored: encrypted or unencrypted.
 
-The certificates stay, so a set of CAs stays the same set; of its key the new file is whole, durable
-and was opened for proof before the old one goes. Killed between the two, both are there and the
-next run goes on.
+The certificates do not change, so the set of CAs stays the same. The old key file is removed only after the
+new one is complete, synced and test-decrypted. If the run is killed in between, both files exist and the next
+run continues.
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ from .keyring import by_passphrase
 from .store import Store
 
 PROTECTION = {
-    "none": "in the clear",
-    "passphrase": "sealed by a passphrase",
-    "age": "sealed for age recipients",
+    "none": "unencrypted",
+    "passphrase": "encrypted with a passphrase",
+    "age": "encrypted for age recipients",
 }
 
 
 def protection_warnings(store: Store) -> tuple[str, ...]:
-    """Say which keys of CAs lie otherwise than the inventory says, and what brings them to it."""
+    """Warn about CA keys that are not protected as the inventory says, with the command that fixes it."""
     wanted = store.keys.spec.protect
     named: dict[str, list[str]] = {}
     try:
@@ -33,23 +33,24 @@ def protection_warnings(store: Store) -> tuple[str, ...]:
     for path in found:
         how = " and ".join(PROTECTION[kind] for kind in sorted(_protections(path)))
         named.setdefault(how, []).append(str(path.relative_to(store.root)))
-    does = "opens it for good" if wanted == "none" else "seals it so"
+    does = "decrypt it permanently" if wanted == "none" else "encrypt it that way"
     return tuple(
-        f"the key of {', '.join(names)} lies {how}, though the inventory says `pki.ca_key.protect: {wanted}`: "
-        f"`certs.init` {does}"
+        f"the key of {', '.join(names)} is stored {how}, "
+        f"but the inventory says `pki.ca_key.protect: {wanted}`; "
+        f"run `certs.init` to {does}"
         for how, names in named.items()
     )
 
 
 def wrongly_protected(store: Store) -> tuple[Path, ...]:
-    """Name the CA certificates whose keys lie otherwise than the inventory says."""
+    """Return the CA certificates whose keys are not protected as the inventory says."""
     folders = [store.root / "ca" / name for name in reading.numbered(store.root / "ca")]
     found = [path for folder in folders for path in sorted(folder.glob("*ca.crt"))]
     return tuple(path for path in found if _protections(path) not in ({store.keys.spec.protect}, set()))
 
 
 def _protections(path: Path) -> set[str]:
-    """Say how a key lies there: in one way, in none (elsewhere, lost), or in two (a killed run)."""
+    """Return how a key is stored: in one way, in none (external or lost), or in two (after a killed run)."""
     plain, sealed = path.with_suffix(".key"), path.with_suffix(f".{reading.SEALED}")
     found = {"none"} if plain.exists() else set()
     if sealed.exists():
@@ -58,8 +59,8 @@ def _protections(path: Path) -> set[str]:
 
 
 def reseal(store: Store, paths: tuple[Path, ...]) -> None:
-    """Bring each key to how it should lie; Failed if the disk does not take it."""
-    hint = "every key that was there is still there; mend the disk and run again"
+    """Store each key as the inventory says; Failed if writing fails."""
+    hint = "no key was lost; fix the disk problem, then run the task again"
     with writing("the CA key", store.root, hint), exclusive(store.root / ".lock"):
         for path in paths:
             _reseal_key(store, path)
@@ -75,6 +76,8 @@ def _reseal_key(store: Store, path: Path) -> None:
         content = store.seal(opened)
         disk.put(sealed, content)
         if sealed.read_bytes() != content:
-            raise Failed(f"{sealed} is not what was written; {plain.name} stays", "look at the disk")
+            raise Failed(
+                f"{sealed} differs from what was written, so {plain.name} was kept", "check the disk"
+            )
         store.keys.prove(content, opened, str(sealed))
         disk.forget(plain)

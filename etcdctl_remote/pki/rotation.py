@@ -1,8 +1,8 @@
-"""Replace CAs under a running cluster: trust both, sign with the new, trust the new only.
+"""Replace the CAs of a running cluster: trust both, sign with the new CA, trust only the new CA.
 
-Each state is a generation like any other. A member reads its bundle only at its start, so the
-first and the last state take a rolling restart; the leaves between them take none. In memory
-only: the next state is saved when nothing is left to do for the one before.
+Each state is an ordinary generation. A member reads its bundle only when it starts, so the first and the last
+state need a rolling restart; the new leaves in between need none. This module works in memory only. The next
+state is saved once the previous one is complete.
 """
 
 from __future__ import annotations
@@ -20,27 +20,27 @@ from .generation import Authorities, Generation, Rotation, State, new_authoritie
 Which = Literal["client", "peer"]
 BOTH: frozenset[Which] = frozenset(("client", "peer"))
 TITLES = {
-    State.TRUST_BOTH: "trust both",
-    State.NEW_LEAVES: "leaves from the new",
-    State.TRUST_NEW: "trust the new only",
+    State.TRUST_BOTH: "trust both CAs",
+    State.NEW_LEAVES: "use new certificates",
+    State.TRUST_NEW: "trust only the new CA",
 }
 """The states in their order."""
 
 
 def title(state: State) -> str:
-    """Name a state in the one way in which people read it."""
+    """Return the name of a state as all messages show it."""
     return f"state {list(TITLES).index(state) + 1} of {len(TITLES)}, {TITLES[state]}"
 
 
 def waits(held: Generation | None) -> tuple[str, ...]:
-    """Say that a replacement is to be finished; nothing outside of one."""
+    """Return a note about an unfinished replacement, if there is one."""
     if held is None or held.rotation is None:
         return ()
-    return (f"a CA is being replaced ({title(held.rotation.state)}): `rotate-certs --ca` goes on with it",)
+    return (f"a CA is being replaced ({title(held.rotation.state)}): run `rotate-certs --ca` to continue",)
 
 
 def of(held: Generation) -> Rotation:
-    """Return how far its replacement has come; ValueError where no CA is being replaced."""
+    """Return the replacement in progress; ValueError if there is none."""
     if held.rotation is None:
         raise ValueError("no CA is being replaced")
     return held.rotation
@@ -54,9 +54,11 @@ def reached(held: Generation) -> str:
 def trust_both(
     held: Generation, cluster: ClusterSpec, now: datetime, which: Collection[Which] = BOTH
 ) -> Generation:
-    """Make new CAs and have everybody trust them beside the old, which go on signing."""
+    """Create new CAs and trust them in addition to the old ones, which keep signing."""
     coming = _successors(held.authorities, cluster, now, which)
-    lines = [f"{_named(ca)} (new, trusted beside the old one)" for ca in _new(held.authorities, coming)]
+    lines = [
+        f"{_named(ca)} (new, trusted in addition to the old one)" for ca in _new(held.authorities, coming)
+    ]
     return replace(
         _trusting(held, held.authorities, coming),
         rotation=Rotation(State.TRUST_BOTH, coming),
@@ -82,9 +84,9 @@ def advanced(held: Generation) -> Generation:
 
 
 def at_once(held: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
-    """Replace the CAs that have expired without the way between: nobody can use them any more.
+    """Replace expired CAs in one step: an expired CA cannot be trusted during a transition.
 
-    What a rotation under way has made already is taken.
+    CAs that an unfinished replacement has already created are reused.
     """
     coming = held.authorities
     if held.rotation and held.rotation.state is State.TRUST_BOTH:
@@ -92,7 +94,8 @@ def at_once(held: Generation, cluster: ClusterSpec, now: datetime) -> Generation
     if ended := expired(coming, now):
         coming = _successors(coming, cluster, now, ended)
     lines = [
-        f"{_named(ca)} (new, at once: its predecessor has expired)" for ca in _new(held.authorities, coming)
+        f"{_named(ca)} (new, used immediately because the old CA has expired)"
+        for ca in _new(held.authorities, coming)
     ]
     return replace(
         _trusting(held, coming),
@@ -103,7 +106,7 @@ def at_once(held: Generation, cluster: ClusterSpec, now: datetime) -> Generation
 
 
 def expired(authorities: Authorities, now: datetime) -> frozenset[Which]:
-    """Name the CAs that have ended."""
+    """Name the CAs that have expired."""
     return frozenset(which for which, ca in authorities.by_port.items() if ca.not_after <= now)
 
 
@@ -129,7 +132,7 @@ def old_and_new(held: Generation) -> tuple[Authorities, Authorities]:
 def _successors(
     held: Authorities, cluster: ClusterSpec, now: datetime, which: Collection[Which]
 ) -> Authorities:
-    """Make the CAs to come. Of an outside CA there has to be another root by now."""
+    """Create the new CAs. For an external CA, the inventory must name a new root by now."""
     coming = made = new_authorities(cluster, now)
     if held.own_peer is not None:
         coming = Authorities(
@@ -138,14 +141,15 @@ def _successors(
         )
     if not _new(held, coming):
         raise Refused(
-            f"the files of `pki.external` hold the CAs that {cluster.name} trusts already; nothing was changed",
-            "put the root of the new CA into `trust` or `peer_trust`, and have its key sign",
+            f"the files in `pki.external` contain only the CAs that {cluster.name} already trusts; "
+            "nothing was changed",
+            "put the root of the new CA into `trust` or `peer_trust`, and have the new CA sign the requests",
         )
     return coming
 
 
 def _new(before: Authorities, after: Authorities) -> tuple[Authority, ...]:
-    """List the CAs of `after` that `before` has not."""
+    """List the CAs that are in `after` but not in `before`."""
     known = {ca.certificate for ca in before.distinct.values()}
     return tuple(ca for ca in after.distinct.values() if ca.certificate not in known)
 
@@ -157,4 +161,4 @@ def _trusting(held: Generation, *trusted: Authorities) -> Generation:
 
 
 def _named(ca: Authority) -> str:
-    return f"CA {ca.common_name!r}, until {ca.not_after:%Y-%m-%d}"
+    return f"CA {ca.common_name!r}, valid until {ca.not_after:%Y-%m-%d}"

@@ -1,7 +1,8 @@
-"""Files for a folder from which somebody else reads: a new one takes owner, group and mode of the one in its place.
+"""Write files that another user reads. A new file gets the owner, group and mode of the one that it replaces.
 
-The folder may be another user's, who can put a link or a file of his at any name, at any moment. So a folder is opened
-once, and all is done in what was opened; root follows no link on the way there that others could have made.
+The folder may belong to another user, who can put a link or a file at any name at any moment. So the folder is
+opened once, and everything is done through that descriptor. On the way to it, root follows no link that another
+user could have created.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ _FOLDER = os.O_RDONLY | os.O_DIRECTORY
 LIMIT = 1 << 20
 """Bytes; certificates and keys have some thousands."""
 _ACL = "system.posix_acl_access"
-"""Where Linux keeps who else may use a file (`setfacl`)."""
+"""The attribute in which Linux keeps a file's ACL (`setfacl`)."""
 
 
 @dataclass(frozen=True)
@@ -31,23 +32,23 @@ class ExistingFile:
     group: int
     mode: int
     access: bytes | None
-    """Its list of further users, if it has one: the group's bits in the mode mean something else then."""
+    """Its ACL, if it has one. With an ACL, the group bits of the mode have another meaning."""
 
     @property
     def private(self) -> bool:
-        """Whether nobody but who runs this can read it, and root."""
+        """Whether only the current user and root can read it."""
         return self.owner == os.geteuid() and not self.mode & 0o077
 
     @property
     def can_be_kept(self) -> bool:
-        """Whether who runs this may make another file of the same owner and group."""
+        """Whether the current user may create a file with the same owner and group."""
         mine = self.owner == os.geteuid() and self.group in (os.getegid(), *os.getgroups())
         return mine or os.geteuid() == 0
 
 
 @contextmanager
 def opened(folder: Path, *, make: bool = False) -> Iterator[int]:
-    """Open a folder; with `make` it is made for its owner alone, and what is missing above it. OSError if there is none."""
+    """Open a folder; OSError if it is missing. `make` creates it, private to its owner, and any missing parents."""
     mode = 0o700 if make else 0
     found = _as_root(folder, mode) if os.geteuid() == 0 else _opened(folder, mode)
     try:
@@ -63,7 +64,7 @@ def _opened(folder: Path, mode: int) -> int:
 
 
 def _as_root(folder: Path, mode: int) -> int:
-    """Go down step by step: a link counts only where root alone can have put it."""
+    """Open the path one component at a time. Follow a link only where no user but root can have created it."""
     if folder == folder.parent:
         return os.open(folder, _FOLDER)
     above = _as_root(folder.parent, mode and 0o755)
@@ -79,14 +80,14 @@ def _as_root(folder: Path, mode: int) -> int:
             return os.open(folder.name, flags, dir_fd=above)
         except NotADirectoryError as error:
             raise NotADirectoryError(
-                errno.ENOTDIR, "no folder, or a link that root does not follow", str(folder)
+                errno.ENOTDIR, "not a folder, or is a link that is unsafe for root to follow", str(folder)
             ) from error
     finally:
         os.close(above)
 
 
 def existing(folder: int, name: str) -> ExistingFile | None:
-    """Read a file of an opened folder; None if there is none. OSError if it is a link, or no plain file."""
+    """Read a file in an opened folder; None if it is missing. OSError if it is a link or not a regular file."""
     try:
         number = os.open(name, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder)
     except FileNotFoundError:
@@ -94,13 +95,13 @@ def existing(folder: int, name: str) -> ExistingFile | None:
     with os.fdopen(number, "rb") as file:
         about = os.fstat(number)
         if not stat.S_ISREG(about.st_mode):
-            raise OSError(errno.EINVAL, "no plain file", name)
+            raise OSError(errno.EINVAL, "not a regular file", name)
         content = file.read(LIMIT)
         return ExistingFile(content, about.st_uid, about.st_gid, about.st_mode & 0o777, _acl(number))
 
 
 def replaceable(folder: Path, names: Iterable[str]) -> bool:
-    """Whether who runs this may put newer files in the places of these, and leave them to their readers."""
+    """Whether the current user may replace these files and keep their owner and group."""
     try:
         with opened(folder) as found:
             kept = all(was is None or was.can_be_kept for was in (existing(found, name) for name in names))
@@ -110,7 +111,10 @@ def replaceable(folder: Path, names: Iterable[str]) -> bool:
 
 
 def put(folder: int, files: Mapping[str, bytes], before: Mapping[str, ExistingFile]) -> None:
-    """Write files beside their places, then rename all; keys are 0600 and the rest 0644, unless one was there `before`."""
+    """Write all files under temporary names, then rename them.
+
+    Keys get mode 0600 and the rest 0644, unless `before` has a file whose permissions to keep.
+    """
     made: dict[str, str] = {}
     try:
         for name, content in files.items():
@@ -140,7 +144,7 @@ def _write(folder: int, name: str, content: bytes, like: ExistingFile | None) ->
 
 
 def _copy_permissions(number: int, like: ExistingFile) -> None:
-    """Give an empty file the same readers: at no moment more than them."""
+    """Give an empty file the same permissions, without ever widening them on the way."""
     os.fchown(number, like.owner, like.group)
     if like.access is not None:
         os.setxattr(number, _ACL, like.access)  # and with it the mode

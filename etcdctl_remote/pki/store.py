@@ -1,21 +1,21 @@
 """Keep the certificates of one cluster beside the inventory.
 
     ca/0001/           ca.crt ca.key, and peer-ca.crt peer-ca.key if peers have their own;
-                       ca.key.age instead where keys are sealed, ca.external where they are elsewhere
+                       ca.key.age instead for an encrypted key, ca.external for an external CA
     generations/0003/  generation.json ca.crt peer-ca.crt, and a directory for each node
                        with server, peer and etcdctl, .crt and .key;
                        ca.crl, peer-ca.crl once something is revoked
-    pending/           keys of requests that somebody else signs, until he has
-    formed/TOKEN/      cluster.json: the cluster of this token was seen serving
+    pending/           keys of requests that wait for an external CA
+    formed/TOKEN/      cluster.json: the cluster with this token was seen running
     issued/0001/       a certificate of an application: issued.json NAME.crt, and NAME.key if it was made here
     given/0001/        given.json: into which folder one was written, and with which CAs
     backups.key        signs backups; made with the first one that is signed
     current            → generations/0003
     .lock
 
-What has a number or a token never changes once it is there. All that can change (leaves,
-trust, token, which CA signs) changes at once, when `current` is pointed elsewhere: a reader
-needs no lock, and a crash leaves the old state or the new one.
+A directory named by a number or a token never changes. Everything that can change (leaves, trust, token,
+the signing CA) changes at once, when `current` is pointed elsewhere. So a reader needs no lock, and a crash
+leaves either the old state or the new one.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ _ELSEWHERE = b"The key of this CA is not on this computer: see pki.external in t
 KEPT = 4
 """Generations on disk: the current one and three to go back to.
 
-A destroy, the deploy after it and the destroy of that one are three: the first can still be undone.
+A destroy, a deploy and another destroy add three generations, so the first destroy can still be undone.
 """
 
 
@@ -63,7 +63,7 @@ class Store:
 
     root: Path
     keys: Keyring = field(default_factory=Keyring)
-    """What opens and seals the keys of CAs."""
+    """Encrypts and decrypts the CA keys."""
 
     @classmethod
     def beside(cls, cluster: ClusterSpec, keys: Keyring | None = None) -> Store:
@@ -86,8 +86,8 @@ class Store:
     ) -> Generation:
         """Work out the next state in memory: what is fine stays, what is missing or due is issued.
 
-        CAs are made for an empty store only. All addresses must be known by now
-        (`ClusterSpec.with_addresses`). Other CAs than the inventory's are refused, but to who is
+        CAs are created only for an empty store. All addresses must be known by now
+        (`ClusterSpec.with_addresses`). CAs that differ from the inventory's are refused, unless the caller is
         `replacing` them.
         """
         held = self.load()
@@ -98,32 +98,32 @@ class Store:
         return renewed(held, cluster, now, due, moving=moving)
 
     def former(self) -> Generation:
-        """Take the state before the current one for the next; Refused if there is none of this cluster."""
+        """Return the previous state, to be saved as the next one; Refused if this cluster has none."""
         held, found = self.load(), reading.former(self.root, self.keys.open)
         if held is None or found is None:
             raise Refused(
-                f"{self.root / 'generations'} holds nothing before the current state",
-                "there is nothing to go back to; `rotate-certs --force` issues anew",
+                f"{self.root / 'generations'} has no earlier certificates",
+                "there is nothing to roll back to; `rotate-certs --force` issues new certificates",
             )
         name, former = found
         if former.token != held.token:
             raise Refused(
-                f"generation {name} is of a cluster that was destroyed since: its token is another",
-                "there is nothing to go back to",
+                f"generation {name} belongs to a cluster that has been destroyed (its cluster token differs)",
+                "there is nothing to roll back to",
             )
         revoked = held.revocations.serials & {leaf.serial for leaf in former.leaves.values()}
         if revoked:
             raise Refused(
-                f"generation {name} has certificates that were revoked since: {', '.join(sorted(revoked))}",
-                "there is nothing to go back to; `rotate-certs --force` issues anew",
+                f"generation {name} contains certificates that are now revoked: {', '.join(sorted(revoked))}",
+                "there is nothing to roll back to; `rotate-certs --force` issues new certificates",
             )
-        # Members refuse everybody without the list they were started with.
+        # Keep the lists: a member that was started with one refuses every connection without it.
         return replace(former, revocations=held.revocations, issued=(Reversal(name),))
 
     def signed(self, generation: Generation, cluster: ClusterSpec, now: datetime) -> Generation:
-        """Have really signed what only was stood in for: by keys that are opened now, or elsewhere.
+        """Replace the placeholders with real certificates, signed by a decrypted key or by the external CA.
 
-        The same generation if nothing was. Refused while requests wait in a folder.
+        Returns the same generation if it has no placeholders. Refused while requests wait in a folder.
         """
         theirs = {slot: request for slot, request in generation.pending.items() if request.authority.outside}
         ours = {slot: request for slot, request in generation.pending.items() if slot not in theirs}
@@ -136,17 +136,17 @@ class Store:
     def requested(
         self, cluster: ClusterSpec, requests: Sequence[Request], now: datetime
     ) -> Mapping[str, Credential]:
-        """Have requests signed as `pki.external` says; what was signed, by label."""
+        """Have requests signed as `pki.external` says; return the certificates by label."""
         spec = cluster.pki.external
         if spec is None:
             raise Refused(
-                f"the CA {requests[0].authority.common_name!r} signs elsewhere, and the inventory no longer "
-                "says where (`pki.external`)",
-                "put `pki.external` back until the CA is replaced",
+                f"the CA {requests[0].authority.common_name!r} is external, "
+                "but the inventory no longer has `pki.external`",
+                "put `pki.external` back, and keep it until the CA is replaced",
             )
         if spec.command or spec.folder is None:
             return external.by_command(spec, requests, cluster.source.absolute().parent, now)
-        # A killed run may have saved an answer and left its request: that would be taken for a renewal.
+        # A killed run may have saved an answer but left its request, which would be mistaken for a renewal.
         if held := self.load():
             self.tidy(cluster, tuple(held.credentials.values()))
         return external.Folder(spec.folder, self.root).sign(requests, now)
@@ -170,7 +170,7 @@ class Store:
                 self._restore_link()
 
     def remember(self, token: str, formed: Formed) -> None:
-        """Note, once and durably, that the cluster of this token was seen serving."""
+        """Record, once and durably, that the cluster with this token was seen running."""
         place = reading.formed_at(self.root, token)
         content = {"cluster_id": f"{formed.cluster_id:x}", "seen": formed.seen.isoformat()}
         with self._writing(), exclusive(self.root / ".lock"):
@@ -185,17 +185,18 @@ class Store:
             return self._add(folder, dict(files))
 
     def signer(self) -> backup_key.Signer:
-        """Return what signs backups, and make the key of it where there is none yet.
+        """Return the signer of backups; create its key if there is none yet.
 
-        Refused where there are no certificates: those come back with the key that was there before.
+        Refused if the store has no certificates: restoring them also restores the previous key.
         """
         found = backup_key.read(self.root)
         if found.keys:
             return found
         if self.load() is None:
             raise Refused(
-                f"{self.root} holds no certificates, and so no key that signs",
-                "put the folder there that the cluster was deployed with; without a copy of it `certs.restore --from-hosts`",
+                f"{self.root} contains no certificates and no signing key",
+                "restore the certificate store that the cluster was deployed with; if there is no copy, "
+                "run `certs.restore --from-hosts`",
             )
         with self._writing(), exclusive(self.root / ".lock"):
             if not (self.root / backup_key.FILE).exists():
@@ -203,7 +204,7 @@ class Store:
         return backup_key.read(self.root)
 
     def _writing(self) -> AbstractContextManager[None]:
-        hint = "the former certificates are still in force; mend the disk and run again"
+        hint = "the previous certificates are still in use; fix the disk problem, then run the task again"
         return writing("the certificates", self.root, hint)
 
     def _save(self, generation: Generation) -> None:
@@ -213,7 +214,7 @@ class Store:
             if reading.seen(self.root) != generation.seen:
                 raise Refused(
                     f"{self.root} was changed by another run in the meantime",
-                    "run again: it starts from the certificates that are there now",
+                    "run the task again: it starts from the current certificates",
                 )
             self._sweep()
             meta: dict[str, object] = {
@@ -300,4 +301,6 @@ def _files(generation: Generation) -> dict[str, bytes]:
 
 def _refuse_path(node: str) -> None:
     if "/" in node or node.startswith(".") or node in reading.RESERVED:
-        raise UsageError(f"{node!r} cannot be the name of a directory of certificates", "rename the node")
+        raise UsageError(
+            f"{node!r} cannot be used as a folder name in the certificate store", "rename the node"
+        )
