@@ -1,8 +1,8 @@
-"""Whether a port takes a certificate: a new connection, in the words of each protocol it speaks.
+"""Test whether a port accepts a certificate: a new connection for each protocol that the port speaks.
 
-etcd looks at its list of revoked certificates after the handshake, and closes without a word. So a
-certificate is refused if the server showed its own, and then ended instead of answering; silence is
-neither an answer nor a refusal.
+etcd checks its revocation list after the handshake, and then closes the connection without an alert. So a
+certificate counts as refused if the server presented its own and then closed instead of responding. A timeout
+proves nothing either way.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from .tls import Stream, offering
 from .wire import DIAL_SECONDS, reached
 
 Protocol = Literal["h2", "http/1.1"]
-"""gRPC speaks HTTP/2, all else HTTP/1.1; etcd parts them after the handshake."""
+"""gRPC uses HTTP/2, everything else HTTP/1.1; etcd separates them after the handshake."""
 
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 _SETTINGS = b"\x00\x00\x00\x04\x00\x00\x00\x00\x00"
@@ -30,16 +30,16 @@ class Acceptance:
     """How a port received a certificate."""
 
     accepted: bool | None
-    """None: it can't be told."""
+    """None: the result is inconclusive."""
     seen: str
 
 
 def probe(host: Host, address: str, port: int, own: Credential, protocol: Protocol) -> Acceptance:
-    """Dial a port from `host` and show `own`."""
+    """Connect to a port from `host` and present `own`."""
     try:
         tunnel = reached(host, address, port)
     except OSError as failure:
-        return Acceptance(None, f"cannot be dialled: {failure.strerror or failure}")
+        return Acceptance(None, f"cannot connect: {failure.strerror or failure}")
     try:
         stream = Stream(tunnel, offering(own, protocol), address, DIAL_SECONDS)
         return _received(stream, protocol)
@@ -56,7 +56,7 @@ def _received(stream: Stream, protocol: Protocol) -> Acceptance:
         stream.send(_PREFACE + _SETTINGS if protocol == "h2" else _GET)
         text = stream.receive()
     except TimeoutError:
-        return Acceptance(None, "it did not answer in time")
+        return Acceptance(None, "it did not respond in time")
     except ssl.SSLError as failure:
         alert = "ALERT" in (failure.reason or "")
         return Acceptance(
@@ -65,7 +65,7 @@ def _received(stream: Stream, protocol: Protocol) -> Acceptance:
     except (OSError, EOFError) as failure:
         return Acceptance(False if shown else None, str(failure) or "the connection was closed")
     if not text:
-        return Acceptance(False, "closed without an answer")
+        return Acceptance(False, "the connection was closed without a response")
     if text.startswith(b"HTTP/1.") or (protocol == "h2" and text[3:4] == b"\x04"):
         return Acceptance(True, "answered")
-    return Acceptance(None, "it answered something unknown")
+    return Acceptance(None, "its response was not understood")

@@ -1,4 +1,4 @@
-"""What makes a certificate fit, wherever it lies: its dates, its issuer, its names, its usages. Pure."""
+"""Check a certificate, wherever it is stored: its dates, issuer, names and usages. Pure."""
 
 from __future__ import annotations
 
@@ -15,10 +15,11 @@ from ...pki.inspect import Leaf, read_leaf
 from ...pki.profiles import Kind, Profile, node_profiles
 from .verdicts import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Fault, Survey, Verdict
 
-ROTATE, ROTATE_CA, DEPLOY = "`rotate-certs`", "`rotate-certs --ca`", "`deploy` puts the laptop's there"
+ROTATE, ROTATE_CA = "`rotate-certs`", "`rotate-certs --ca`"
+DEPLOY = "`deploy` installs the files from the certificate store"
 BUNDLES = {CLIENT_CA: "ca.crt", PEER_CA: "peer-ca.crt"}
 SLACK = timedelta(seconds=2)
-"""What the clocks of two healthy hosts may differ, and the round trip between."""
+"""The tolerance for the clocks of two healthy hosts, including the round trip."""
 _UNREADABLE = (
     ValueError,
     UnsupportedAlgorithm,
@@ -26,12 +27,12 @@ _UNREADABLE = (
     x509.InvalidVersion,
     x509.UnsupportedGeneralNameType,
 )
-"""All that reading a certificate may raise: a host can have anything where one should be."""
+"""Everything that parsing a certificate may raise: a host's file can contain anything."""
 _PEM = re.compile(rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?")
 
 
 def held_bundle(survey: Survey, role: str) -> tuple[Leaf, ...]:
-    """List the CAs that the laptop wants to be trusted in this role."""
+    """List the CAs that the store trusts in this role."""
     if survey.held is None:
         return ()
     return bundle(survey.held.ca_bundle if role == CLIENT_CA else survey.held.peer_ca_bundle)
@@ -40,7 +41,7 @@ def held_bundle(survey: Survey, role: str) -> tuple[Leaf, ...]:
 def signing(survey: Survey, role: str) -> str:
     """The fingerprint of the CA that signs now; empty if it is not known here.
 
-    Of one whose key is elsewhere that is the root: which intermediate signs next, its owner knows.
+    For an external CA this is the root, because only its owner knows which intermediate signs next.
     """
     if survey.held is None:
         return ""
@@ -50,7 +51,7 @@ def signing(survey: Survey, role: str) -> str:
 
 
 def bundle(pem: bytes | None) -> tuple[Leaf, ...]:
-    """Read every certificate of a file; what is none falls out."""
+    """Read every certificate of a file; unreadable ones are skipped."""
     found = []
     for block in _PEM.findall(pem or b""):
         try:
@@ -76,7 +77,7 @@ def faults(
         yield Fault(Verdict.WRONG_NAMES, f"it lacks {', '.join(lacks)}", cure)
     unfit = [usage for usage in (profile.usages if profile else ()) if usage not in leaf.usages]
     if unfit:
-        yield Fault(Verdict.WRONG_USAGES, f"it is not for use as {' and '.join(unfit)}", cure)
+        yield Fault(Verdict.WRONG_USAGES, f"it cannot be used as a {' and '.join(unfit)} certificate", cure)
 
 
 def dates(
@@ -84,28 +85,28 @@ def dates(
 ) -> Iterator[Fault]:
     """Judge a certificate's dates. `ahead`: how far the clock of `node` is ahead of this one."""
     there = survey.now + (ahead or timedelta())
-    clock = f"by the clock of {node}, which says {there:%Y-%m-%d %H:%M} UTC"
+    clock = f"by the clock of {node}, which shows {there:%Y-%m-%d %H:%M} UTC"
     if leaf.not_after <= survey.now:
         yield Fault(Verdict.EXPIRED, f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC", cure)
     elif leaf.not_after <= there:
-        yield Fault(Verdict.EXPIRED, f"expired {clock}", f"set the clock of {node}")
+        yield Fault(Verdict.EXPIRED, f"expired {clock}", f"correct the clock of {node}")
     elif there + SLACK < leaf.not_before:
         theirs = leaf.not_before <= survey.now
-        begins = f"begins on {leaf.not_before:%Y-%m-%d %H:%M} UTC"
-        seen = f"{begins}: not yet {clock}" if theirs else begins
-        do = f"set the clock of {node}" if theirs else f"see that the clocks are right; {cure}"
+        begins = f"valid from {leaf.not_before:%Y-%m-%d %H:%M} UTC"
+        seen = f"{begins}, still in the future {clock}" if theirs else begins
+        do = f"correct the clock of {node}" if theirs else f"check the clocks; {cure}"
         yield Fault(Verdict.NOT_YET_VALID, seen, do)
     elif leaf.not_after - survey.now <= window:
         left = (leaf.not_after - survey.now) // timedelta(days=1)
-        yield Fault(Verdict.EXPIRING, f"ends on {leaf.not_after:%Y-%m-%d}, in {left} days", cure)
+        yield Fault(Verdict.EXPIRING, f"expires on {leaf.not_after:%Y-%m-%d}, in {left} days", cure)
 
 
 def _issuer(survey: Survey, node: str, kind: Kind, leaf: Leaf, cure: str) -> Iterator[Fault]:
-    """Say who does not trust its issuer; or that this CA signs no longer."""
+    """Report the bundles that lack its issuer, or that its issuer is no longer the signing CA."""
     role = PEER_CA if kind is Kind.PEER else CLIENT_CA
     seen = survey.nodes.get(node)
     trusting = {
-        "the laptop's bundle": held_bundle(survey, role),
+        "the certificate store": held_bundle(survey, role),
         f"{BUNDLES[role]} of {node}": bundle(seen.pem(BUNDLES[role])) if seen else (),
     }
     between = [*leaf.carried, *(one.certificate for one in _intermediates(survey, node, kind))]
@@ -115,14 +116,14 @@ def _issuer(survey: Survey, node: str, kind: Kind, leaf: Leaf, cure: str) -> Ite
         if cas and not chain.leads_to(leaf.certificate, between, [ca.certificate for ca in cas])
     ]
     if strange:
-        yield Fault(Verdict.WRONG_ISSUER, f"{leaf.issuer} is not in {' nor in '.join(strange)}", cure)
+        yield Fault(Verdict.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(strange)}", cure)
     elif survey.held and not survey.held.authorities.signer(kind).signed(leaf.certificate, between):
         now = survey.held.authorities.signer(kind).common_name
-        yield Fault(Verdict.WRONG_ISSUER, f"{leaf.issuer} signed it, {now} signs now", cure)
+        yield Fault(Verdict.WRONG_ISSUER, f"signed by {leaf.issuer}, but the current CA is {now}", cure)
 
 
 def _intermediates(survey: Survey, node: str, kind: Kind) -> tuple[Leaf, ...]:
-    """What stands behind this leaf in its files: on the wire the chain is not seen."""
+    """Return the intermediates in this leaf's files. A leaf read from the wire comes without them."""
     held = survey.held.credentials.get((node, kind)) if survey.held else None
     seen = survey.nodes.get(node)
     files = (held.certificate_pem if held else None, seen.pem(f"{kind.stem}.crt") if seen else None)
@@ -136,7 +137,7 @@ def _profile(survey: Survey, node: str, kind: Kind) -> Profile | None:
 
 
 def remedy(survey: Survey, node: str, kind: Kind, leaf: Leaf | None) -> str:
-    """Say what mends a leaf on a node: the laptop's, where that one is fit, else a new one."""
+    """Advise how to fix a leaf on a node: install the store's if that one is fine, else issue a new one."""
     own = held(survey, node, kind)
     if own is None or (leaf and leaf.fingerprint == own.fingerprint):
         return ROTATE
@@ -149,10 +150,12 @@ def held(survey: Survey, node: str, kind: Kind) -> Leaf | None:
 
 
 def newer(survey: Survey) -> str:
-    """Say what to do where a node has something newer than the laptop."""
-    return f"somebody else changed it: get their certs/{survey.cluster.name}; else {DEPLOY}"
+    """Advise what to do if a node has something newer than the store."""
+    return (
+        f"another copy of certs/{survey.cluster.name} may be newer: get that copy; if there is none, {DEPLOY}"
+    )
 
 
 def port(survey: Survey, kind: Kind) -> int:
-    """Return the port on which a leaf of this kind is shown, or is shown to."""
+    """Return the port on which a leaf of this kind is served or presented."""
     return survey.cluster.ports.peer if kind is Kind.PEER else survey.cluster.ports.client

@@ -1,6 +1,6 @@
-"""CAs between the root and the leaves: a row for each at every place where it lies or is shown. Pure.
+"""Intermediate CAs: one row for each, at every place where it is stored or served. Pure.
 
-No bundle holds them. Leaves carry them, and a leaf that is shown without them is trusted by nobody.
+No bundle contains them. Leaves must include them, or the leaf cannot be verified.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ _ANEW = "rotate-certs --force"
 
 
 def intermediates(survey: Survey) -> Iterator[Row]:
-    """List them, with what is missing as a fault: those of the laptop, then node by node."""
+    """List the store's intermediates, then each node's; a missing one is a fault."""
     for kinds in ((Kind.SERVER, Kind.CLIENT), (Kind.PEER,)):
         yield from (_row(survey, "-", kinds[0], LAPTOP, leaf) for leaf in _on_laptop(survey, kinds))
     for node in survey.cluster.nodes:
         if seen := survey.nodes.get(node.name):
-            # Server and client certificate carry the same one: it is one row.
+            # The server and the client certificate share an intermediate: show it once.
             yield from dict.fromkeys(_on_node(survey, seen))
 
 
@@ -35,7 +35,7 @@ def _row(survey: Survey, node: str, kind: Kind, place: str, leaf: Leaf) -> Row:
 
 
 def _on_laptop(survey: Survey, kinds: Sequence[Kind]) -> Iterable[Leaf]:
-    """What stands above the signing CA's key, and behind the leaves that are held."""
+    """Return the store's intermediates: those of the signing CA, and those of its leaves."""
     if survey.held is None:
         return ()
     found = [*bundle(survey.held.authorities.signer(kinds[0]).intermediates)]
@@ -58,12 +58,12 @@ def _on_node(survey: Survey, seen: NodeCertificates) -> Iterator[Row]:
 def _chains(survey: Survey, seen: NodeCertificates) -> Iterator[tuple[Kind, str, bytes | None, str]]:
     """List a node's chains: the kind of leaf, the place, the PEM, and what to say if an intermediate is missing."""
     for kind in Kind:
-        lack = f"{kind.stem}.crt lacks it: who is shown that certificate cannot verify it"
+        lack = f"{kind.stem}.crt lacks this CA, so that certificate cannot be verified"
         yield kind, DISK, seen.pem(f"{kind.stem}.crt"), lack
     for kind in (Kind.SERVER, Kind.PEER):
         served = seen.served(kind)
         if served.certificate and served.carried is not None:
-            lack = f"etcd does not show it on {port(survey, kind)}: nobody can verify what it shows"
+            lack = f"etcd does not send this CA on port {port(survey, kind)}, so its certificate cannot be verified"
             yield kind, f"{WIRE}:{port(survey, kind)}", served.certificate + served.carried, lack
 
 
@@ -78,7 +78,7 @@ def _carried(pem: bytes | None) -> tuple[Leaf, ...]:
 
 
 def _wanted(survey: Survey, node: str, kind: Kind, pem: bytes | None) -> tuple[Leaf, ...]:
-    """What the laptop's copy of this very leaf carries; nothing where it has another one."""
+    """Return the intermediates of the store's copy of this leaf; none if the store has another leaf."""
     held = survey.held.credentials.get((node, kind)) if survey.held else None
     own, read = bundle(held.certificate_pem if held else None), bundle(pem)
     same = own and read and own[0].fingerprint == read[0].fingerprint

@@ -1,6 +1,6 @@
 """Judge every certificate at every place: on the laptop, on a node's disk, on the wire. Pure.
 
-Two clocks count: the node's own, by which its member verifies others, and the one here.
+Two clocks count: the node's, which its member uses to verify others, and this computer's.
 """
 
 from __future__ import annotations
@@ -31,8 +31,8 @@ from .verdicts import (
 )
 
 _OPEN = 0o007
-_OWNERS = "have its owner make another, then `rotate-certs --force`"
-"""What to do about an intermediate whose key is elsewhere."""
+_OWNERS = "ask the owner of the CA for a new intermediate, then run `rotate-certs --force`"
+"""The advice for an intermediate of an external CA."""
 
 
 def judge(survey: Survey) -> tuple[Row, ...]:
@@ -50,7 +50,7 @@ def judge(survey: Survey) -> tuple[Row, ...]:
 
 
 def _one_way_out(survey: Survey, rows: list[Row]) -> list[Row]:
-    """Where a node has what is newer than the laptop's, nothing of the laptop's is to be put anywhere before."""
+    """If any node has something newer than the store, never advise a plain deploy: it would overwrite that."""
     newer = fitness.newer(survey)
     if not any(fault.do == newer for row in rows for fault in row.faults):
         return rows
@@ -88,7 +88,7 @@ def _node_authorities(survey: Survey, node: str) -> Iterator[Row]:
             continue
         found = bundle(file.pem)
         if not found:
-            unreadable = Fault(Verdict.UNREADABLE, f"{name} holds no certificate", DEPLOY)
+            unreadable = Fault(Verdict.UNREADABLE, f"{name} contains no certificate", DEPLOY)
             yield _judged(survey, blank, (unreadable,))
             continue
         for leaf in found:
@@ -97,34 +97,36 @@ def _node_authorities(survey: Survey, node: str) -> Iterator[Row]:
 
 
 def _lacking(survey: Survey, blank: Row, known: set[str]) -> Iterator[Row]:
-    """Yield the CAs of the laptop's bundle that a node's lacks."""
+    """Yield the CAs that are in the store's bundle but not in a node's."""
     for leaf in held_bundle(survey, blank.role):
         if leaf.fingerprint not in known:
-            lacks = f"{BUNDLES[blank.role]} lacks this CA, which the laptop trusts"
+            lacks = f"{BUNDLES[blank.role]} lacks this CA, which is in the certificate store"
             yield _judged(survey, replace(blank, leaf=leaf), (Fault(Verdict.MISSING, lacks, DEPLOY),))
 
 
 def _authority(survey: Survey, row: Row, *more: Fault) -> Row:
-    """Judge one CA of a bundle. It is due while a leaf that it signs today still gets its whole life."""
+    """Judge one CA of a bundle. It becomes due while a new leaf would still get its full lifetime."""
     if row.leaf is None:
         return row
     window = survey.within or min(row.leaf.last_third, timedelta(days=survey.cluster.pki.leaf_days))
     ahead = survey.nodes[row.node].ahead if row.node in survey.nodes else None
     found = fitness.dates(survey, row.node, row.leaf, ahead, window, _OWNERS if row.anew else ROTATE_CA)
     fit = is_ca(row.leaf.certificate)
-    unfit = () if fit else (Fault(Verdict.WRONG_USAGES, "it is no CA's certificate", DEPLOY),)
+    unfit = () if fit else (Fault(Verdict.WRONG_USAGES, "it is not a CA certificate", DEPLOY),)
     signs = row.leaf.fingerprint == fitness.signing(survey, row.role)
     return _judged(survey, replace(row, signs=signs), found, more, unfit)
 
 
 def _trust(survey: Survey, seen: NodeCertificates, role: str, leaf: Leaf) -> Iterator[Fault]:
-    """Hold a CA on a node against the laptop's bundle, and against what the running process may have read."""
+    """Compare a CA on a node with the store's bundle, and with what the running process may have read."""
     if survey.held and leaf.fingerprint not in {ca.fingerprint for ca in held_bundle(survey, role)}:
-        other = "a CA that is not in the laptop's bundle"
+        other = "the certificate store does not trust this CA"
         yield Fault(Verdict.DIFFERS_FROM_LAPTOP, other, fitness.newer(survey))
     if seen.running and seen.stale:
-        stale = "etcd still runs with what it was started with: that may be another bundle"
-        yield Fault(Verdict.NOT_LOADED, stale, "`plan` shows who has to restart, `deploy` does it")
+        stale = "etcd has not restarted since its configuration changed, so it may still use other CAs"
+        yield Fault(
+            Verdict.NOT_LOADED, stale, "`plan` shows which members must restart, and `deploy` restarts them"
+        )
 
 
 # -- leaves ----------------------------------------------------------------------------------
@@ -147,21 +149,21 @@ def _on_laptop(survey: Survey, node: str, kind: Kind) -> Row:
         return _judged(survey, row, (missing,))
     found = [*fitness.faults(survey, node, kind, leaf, ROTATE)]
     if leaf.key_matches is False:
-        found.append(Fault(Verdict.WRONG_KEY, "the key beside it belongs to another certificate", ROTATE))
+        found.append(Fault(Verdict.WRONG_KEY, "its key belongs to another certificate", ROTATE))
     return _judged(survey, row, found, _refused(survey, node, kind))
 
 
 def _refused(survey: Survey, node: str, kind: Kind) -> Iterator[Fault]:
-    """Say where a member does not take what we show it: the node's client and peer certificates.
+    """Report if a member refuses the node's client or peer certificate when we present it.
 
-    Where its list of revoked certificates is missing, etcd closes after the handshake, without an alert.
+    If its revocation list is missing, etcd closes the connection after the handshake, without an alert.
     """
     if node not in survey.nodes or kind is Kind.SERVER:
         return
     port, served = fitness.port(survey, kind), survey.nodes[node].served(kind)
     if served.certificate and not served.accepted and ("alert" in served.error or served.closed):
         do = f"`plan`; `logs --node {node}`" if served.closed else f"`logs --node {node}`"
-        yield Fault(Verdict.REFUSED, f"{node} refuses it on {port}: {served.error}", do)
+        yield Fault(Verdict.REFUSED, f"{node} refuses it on port {port}: {served.error}", do)
 
 
 def _on_disk(survey: Survey, node: str, kind: Kind) -> Row:
@@ -173,7 +175,7 @@ def _on_disk(survey: Survey, node: str, kind: Kind) -> Row:
     row, read = Row(node, kind.value, DISK, file=key), bundle(file.pem)
     if not read:
         cure = fitness.remedy(survey, node, kind, None)
-        return _judged(survey, row, (Fault(Verdict.UNREADABLE, f"{name} holds no certificate", cure),))
+        return _judged(survey, row, (Fault(Verdict.UNREADABLE, f"{name} contains no certificate", cure),))
     leaf = read[0]
     return _judged(
         survey,
@@ -185,10 +187,10 @@ def _on_disk(survey: Survey, node: str, kind: Kind) -> Row:
 
 
 def _key(survey: Survey, node: str, kind: Kind, leaf: Leaf, key: File | None) -> Iterator[Fault]:
-    """Judge the key on disk, of which only the digest is known: so only beside the laptop's own certificate."""
+    """Judge the key on disk. Only its digest is known, so it is matched only if the store has the same leaf."""
     name = f"{kind.stem}.key"
     if key is None:
-        yield Fault(Verdict.MISSING, f"{name} is not there", fitness.remedy(survey, node, kind, None))
+        yield Fault(Verdict.MISSING, f"{name} does not exist", fitness.remedy(survey, node, kind, None))
         return
     own = fitness.held(survey, node, kind)
     if survey.held and own and own.fingerprint == leaf.fingerprint:
@@ -196,15 +198,17 @@ def _key(survey: Survey, node: str, kind: Kind, leaf: Leaf, key: File | None) ->
         if hashlib.sha256(secret.reveal).hexdigest() != key.sha256:
             yield Fault(Verdict.WRONG_KEY, f"{name} is not the key of this certificate", DEPLOY)
     if key.mode & _OPEN:
-        seen = f"{name} has mode {key.mode:04o}: everybody on {node} could read it"
-        yield Fault(Verdict.OPEN_KEY, seen, "`deploy`, then `rotate-certs --force` if anybody may have")
+        seen = f"{name} has mode {key.mode:04o}, so any user on {node} could read it"
+        yield Fault(
+            Verdict.OPEN_KEY, seen, "`deploy`, then `rotate-certs --force` if the key may have been read"
+        )
 
 
 def _as_held(survey: Survey, node: str, kind: Kind, leaf: Leaf) -> Iterator[Fault]:
     own = fitness.held(survey, node, kind)
     if own and own.fingerprint != leaf.fingerprint:
         do = fitness.newer(survey) if leaf.not_before > own.not_before else DEPLOY
-        seen = f"not the laptop's, which ends on {own.not_after:%Y-%m-%d}"
+        seen = f"the certificate store has a different one, which expires on {own.not_after:%Y-%m-%d}"
         yield Fault(Verdict.DIFFERS_FROM_LAPTOP, seen, do)
 
 
@@ -229,17 +233,17 @@ def _on_wire(survey: Survey, node: str, kind: Kind) -> Row:
 def _as_on_disk(seen: NodeCertificates, kind: Kind, leaf: Leaf) -> Iterator[Fault]:
     disk = bundle(seen.pem(f"{kind.stem}.crt"))
     if disk and disk[0].fingerprint != leaf.fingerprint:
-        other = f"etcd shows another one than {seen.place}/{kind.stem}.crt"
+        other = f"etcd serves a different certificate than {seen.place}/{kind.stem}.crt"
         yield Fault(Verdict.DIFFERS_FROM_DISK, other, f"`plan`; `logs --node {seen.node}`")
 
 
 def _unseen(seen: NodeCertificates, served: Served, disk: Row) -> Fault:
-    """Say why a port shows nothing; what is wrong with the files on disk comes first."""
+    """Explain why no certificate was seen on a port. Advice about the files on disk takes priority."""
     if not seen.running:
         if not seen.files:
             return Fault(Verdict.NOT_SEEN, f"etcd is not installed on {seen.node}", "`deploy`")
-        return Fault(Verdict.NOT_SEEN, "etcd does not run", f"`logs --node {seen.node}`, then `start`")
-    error = served.error or "it shows none"
+        return Fault(Verdict.NOT_SEEN, "etcd is not running", f"`logs --node {seen.node}`, then `start`")
+    error = served.error or "etcd sent no certificate"
     return Fault(Verdict.NOT_SEEN, error, disk.faults[0].do if disk.faults else f"`logs --node {seen.node}`")
 
 
@@ -250,7 +254,7 @@ def _absent(survey: Survey, node: str, name: str) -> Fault:
         return _unreached(survey, node)
     if not seen.files and not seen.running:
         return Fault(Verdict.MISSING, f"etcd is not installed on {node}", "`deploy`")
-    return Fault(Verdict.MISSING, f"{name} is not there", DEPLOY if survey.held else "`deploy`")
+    return Fault(Verdict.MISSING, f"{name} does not exist", DEPLOY if survey.held else "`deploy`")
 
 
 def _unreached(survey: Survey, node: str) -> Fault:

@@ -1,6 +1,6 @@
-"""The certificates of a node as they lie on its disk, and as its member serves them. Reads only.
+"""A node's certificates, as stored on its disk and as served by its member. Reads only.
 
-Of a private key only the digest, the owner and the mode leave the host.
+A private key never leaves the host; only its digest, owner and mode do.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ class File:
     owner: str
     group: str
     pem: bytes | None = None
-    """The content of a certificate or a bundle; None of a key."""
+    """The content of a certificate or a bundle; None for a key."""
     sha256: str = ""
-    """Hex digest of a key; empty of a certificate."""
+    """Hex digest of a key; empty for a certificate."""
 
 
 @dataclass(frozen=True)
@@ -46,10 +46,10 @@ class NodeCertificates:
     """The directory, as the installed unit names it."""
     files: Mapping[str, File] = field(default_factory=dict)
     ahead: timedelta | None = None
-    """How far the node's clock is ahead of this one; None if it did not tell."""
+    """How far the node's clock is ahead of this one; None if it was not reported."""
     running: bool = False
     stale: bool = False
-    """Whether the running process was started with something else than the unit says by now."""
+    """Whether the running process was started with another configuration than the unit has now."""
     wire: Wire | None = None
 
     def pem(self, name: str) -> bytes | None:
@@ -59,17 +59,17 @@ class NodeCertificates:
     def served(self, kind: Kind) -> Served:
         """What was seen on the port where a leaf of this kind is used."""
         if self.wire is None:
-            return Served(error="not dialled")
+            return Served(error="no connection was tried")
         return self.wire.peer if kind is Kind.PEER else self.wire.client
 
 
 def look(cluster: ClusterSpec, held: Generation | None, host: Host) -> NodeCertificates:
-    """Read a node's disk, and dial its member's two ports; raises Problem where the host does not answer."""
+    """Read a node's disk, and connect to its member's two ports; Problem if the host does not respond."""
     return replace(read(cluster, host), wire=wire.look(cluster, held, host))
 
 
 def read(cluster: ClusterSpec, host: Host) -> NodeCertificates:
-    """Read a node's disk in one round trip; Failed if its answer was cut off."""
+    """Read a node's disk in one round trip; Failed if the output is incomplete."""
     before = time.time()
     result = host.run(
         Command(
@@ -82,14 +82,14 @@ def read(cluster: ClusterSpec, host: Host) -> NodeCertificates:
     )
     if not result.text.endswith(END):
         raise Failed(
-            f"{host.name}: read certificates: the answer was cut off after {len(result.stdout)} bytes",
-            "run the task again; if it stays so, run `sh -c true` there by hand",
+            f"{host.name}: read certificates: the output stopped after {len(result.stdout)} bytes",
+            "run the task again; if it fails again, check that `sh -c true` works on that host",
         )
     return parse(host.name, result.text, (before + time.time()) / 2)
 
 
 def parse(node: str, output: str, asked_at: float) -> NodeCertificates:
-    """Turn the script's sections into facts; never raises: what cannot be read is not there."""
+    """Turn the script's sections into facts. Never raises: anything unreadable counts as absent."""
     said = sections(output)
     facts = dict(line.split("=", 1) for line in map(untrusted.clean, said.get("facts", [])) if "=" in line)
     clock, started = untrusted.seconds(facts.get("clock", "")), facts.get("started", "")

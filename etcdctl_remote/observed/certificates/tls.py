@@ -22,21 +22,21 @@ from ...remote.host import Tunnel
 T = TypeVar("T")
 
 DEADLINE_FACTOR = 5
-"""All of a handshake, or of an answer, has so many times as long as a piece of it: one that drips has an end, too."""
+"""A whole handshake or response may take this many read timeouts, so that a slow trickle times out too."""
 
 REQUEST = b"GET /version HTTP/1.1\r\nHost: probe\r\n\r\n"
-"""What both etcd's ports answer without a quorum, the peer port too."""
+"""A request that both of etcd's ports answer without a quorum."""
 CURVE = "prime256v1"
-"""The one group for key exchange, which etcd has, too. OpenSSL 3.0 takes 7 ms longer for a handshake where it may choose."""
+"""A key exchange group that etcd supports too. If OpenSSL 3.0 may choose, a handshake takes 7 ms longer."""
 _CHAIN, _DER = "get_unverified_chain", 2
 ANSWER = b"HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
-"""What stands in for etcd says to everybody: an application that writes to a node which is no member
-yet must not take it for a yes."""
+"""The response of our stand-in for etcd. An application that writes to a node that is not a member yet must
+not mistake it for success."""
 
 
 @dataclass(frozen=True)
 class Contexts:
-    """One node's four roles: it serves and dials on both ports."""
+    """One node's four roles: server and client, on both ports."""
 
     serve: Mapping[str, ssl.SSLContext]
     """By `client` and `peer`: the port's server side."""
@@ -49,12 +49,12 @@ def contexts(generation: Generation, nodes: Iterable[str]) -> dict[str, Contexts
 
 
 def client(generation: Generation, node: str) -> ssl.SSLContext:
-    """Be etcdctl on a node: with its certificate, and wanting the server's to be good."""
+    """Act as etcdctl on a node: present its certificate, and verify the server's."""
     return _context(ssl.PROTOCOL_TLS_CLIENT, generation.ca_bundle, generation.credential(node, Kind.CLIENT))
 
 
 def peer(generation: Generation, node: str) -> ssl.SSLContext:
-    """Be a member that connects to another one."""
+    """Act as a member that connects to another one."""
     return _context(
         ssl.PROTOCOL_TLS_CLIENT, generation.peer_ca_bundle, generation.credential(node, Kind.PEER)
     )
@@ -63,8 +63,8 @@ def peer(generation: Generation, node: str) -> ssl.SSLContext:
 def _contexts(generation: Generation, node: str) -> Contexts:
     """etcd's client port shows `server`, etcdctl shows `etcdctl`; peers show `peer` both ways.
 
-    Placeholders are trusted too, since the network is what is tested. A running member does not trust them,
-    so a node dials with the certificate that it has now, if it has one.
+    Placeholders are trusted too, because this tests the network. A running member does not trust them,
+    so a node connects with its current certificate, if it has one.
     """
     clients, peers = (
         each + generation.placeholder_trust for each in (generation.ca_bundle, generation.peer_ca_bundle)
@@ -98,9 +98,9 @@ def _context(protocol: int, bundle: bytes, own: Credential) -> ssl.SSLContext:
 
 @functools.lru_cache(maxsize=256)
 def offering(own: Credential | None, protocol: str = "http/1.1") -> ssl.SSLContext:
-    """Be a client that shows `own`, or none, and takes any certificate: for looking at what is served.
+    """Act as a client that presents `own`, if any, and accepts any certificate: to inspect what is served.
 
-    Made once: to load a key takes as long as a handshake, and a run that waits looks many times.
+    Cached, because loading a key takes as long as a handshake, and a waiting run polls many times.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -116,10 +116,10 @@ def offering(own: Credential | None, protocol: str = "http/1.1") -> ssl.SSLConte
 
 @contextmanager
 def _file(content: bytes) -> Iterator[Path]:
-    """Name a file with this content: the ssl module reads keys from files only.
+    """Provide a file with this content: the ssl module reads keys only from files.
 
-    Where the system can, it lies in memory, so that not even a killed run leaves a key behind;
-    elsewhere in a private directory for a moment.
+    If the system allows, the file is in memory, so that even a killed run leaves no key behind. Otherwise
+    it is briefly in a private directory.
     """
     if hasattr(os, "memfd_create") and Path("/proc/self/fd").is_dir():
         with os.fdopen(os.memfd_create("pair"), "wb") as stream:
@@ -146,7 +146,7 @@ class Stream:
         self._tls = context.wrap_bio(self._in, self._out, server_side=host is None, server_hostname=host)
 
     def begin(self) -> None:
-        """Give what comes from now on its time."""
+        """Restart the deadline."""
         self._end = time.monotonic() + DEADLINE_FACTOR * self._timeout
 
     def handshake(self) -> None:
@@ -160,9 +160,9 @@ class Stream:
 
     @property
     def chain(self) -> tuple[bytes, ...] | None:
-        """All that the other side showed (DER), its own first; None where this Python cannot tell.
+        """The chain that the other side sent (DER), its own certificate first; None if this Python cannot tell.
 
-        Before 3.13 only the object inside has it, and returns objects instead of bytes.
+        Before Python 3.13 only the inner object has it, and returns objects instead of bytes.
         """
         inner = getattr(self._tls, "_sslobj", None)
         told = getattr(self._tls, _CHAIN, None) or getattr(inner, _CHAIN, None)
@@ -178,7 +178,7 @@ class Stream:
     def receive(self) -> bytes:
         """Receive what comes next; empty if the other side has closed.
 
-        In TLS 1.3 it is only here that a client learns whether the server took its certificate.
+        In TLS 1.3 a client learns only here whether the server accepted its certificate.
         """
         try:
             return self._pump(lambda: self._tls.read(1 << 14))
@@ -206,7 +206,7 @@ class Stream:
 
     def _fill(self) -> None:
         if time.monotonic() > self._end:
-            raise TimeoutError(errno.ETIMEDOUT, f"not done after {DEADLINE_FACTOR * self._timeout:g} s")
+            raise TimeoutError(errno.ETIMEDOUT, f"not finished after {DEADLINE_FACTOR * self._timeout:g} s")
         data = self.tunnel.recv(1 << 16)
         if data:
             self._in.write(data)
@@ -217,7 +217,7 @@ class Stream:
 def answer(tunnel: Tunnel, context: ssl.SSLContext, timeout: float) -> None:
     """Be the server for one connection: handshake, read the request, answer it."""
     stream = Stream(tunnel, context, None, timeout)
-    with suppress(OSError, EOFError):  # the dialler sees and tells the same
+    with suppress(OSError, EOFError):  # the client sees the same error and reports it
         stream.handshake()
         if stream.receive():
             stream.send(ANSWER)

@@ -1,4 +1,4 @@
-"""What is said of certificates: a row for each, at each place where it lies or is shown."""
+"""Verdicts on certificates: one row for each, at each place where it is stored or served."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ CLIENT_INTERMEDIATE, PEER_INTERMEDIATE = "client intermediate CA", "peer interme
 
 
 class Verdict(StrEnum):
-    """What a certificate is at one place, the gravest last."""
+    """The state of a certificate at one place, the most serious last."""
 
     OK = "ok"
     REVOKED = "revoked"
-    """Of an application: members refuse it, as was asked for."""
+    """An application's certificate that members refuse, as requested."""
     RETIRED = "retired"
-    """Of an application: its CA was replaced, so no member takes it any more."""
+    """An application's certificate whose CA was replaced, so no member accepts it any more."""
     EXPIRING = "expiring"
     NOT_LOADED = "not loaded"
     """A bundle on disk that the running process may not have read."""
@@ -37,7 +37,7 @@ class Verdict(StrEnum):
     DIFFERS_FROM_DISK = "differs from disk"
     NOT_SEEN = "not seen"
     REFUSED = "refused"
-    """A member does not take it from us."""
+    """A member refuses it when we present it."""
     OPEN_KEY = "open key"
     """Its private key can be read by everybody on the node."""
     NOT_YET_VALID = "not yet valid"
@@ -52,7 +52,7 @@ class Verdict(StrEnum):
 
 GRAVITY = {verdict: number for number, verdict in enumerate(Verdict)}
 MILD = frozenset({Verdict.OK, Verdict.REVOKED, Verdict.RETIRED, Verdict.EXPIRING, Verdict.NOT_LOADED})
-"""What alone is no failure."""
+"""Verdicts that are not a failure by themselves."""
 
 
 @dataclass(frozen=True)
@@ -74,7 +74,7 @@ class Row:
     place: str
     leaf: Leaf | None = None
     left: timedelta | None = None
-    """Until it ends, by the clock here."""
+    """The time until it expires, by this computer's clock."""
     faults: tuple[Fault, ...] = ()
     """The gravest first."""
     signs: bool = False
@@ -82,11 +82,11 @@ class Row:
     file: File | None = None
     """Owner and mode on the node's disk."""
     anew: str = ""
-    """The line that makes another one: of an application's, of an intermediate whose key is elsewhere."""
+    """The command that renews it; only for applications and for intermediates of an external CA."""
 
     @property
     def authority(self) -> bool:
-        """Whether this is a CA's."""
+        """Whether this is a CA certificate."""
         return self.role in (CLIENT_CA, PEER_CA, CLIENT_INTERMEDIATE, PEER_INTERMEDIATE)
 
     @property
@@ -96,16 +96,16 @@ class Row:
 
     @property
     def gone(self) -> bool:
-        """Whether it is shown for the record only: when it ends concerns nobody."""
+        """Whether it is shown only for the record, so its expiry does not matter."""
         return self.verdict in (Verdict.REVOKED, Verdict.RETIRED)
 
     @property
     def days(self) -> int | None:
-        """Whole days left; negative once it has ended."""
+        """Whole days left; negative once it has expired."""
         return None if self.left is None else self.left // timedelta(days=1)
 
     def failing(self, within: timedelta) -> bool:
-        """Whether monitoring should call: a bad verdict, or an end within this time."""
+        """Whether monitoring should alert: a bad verdict, or an expiry within this time."""
         ends = self.left is not None and self.left <= within and not self.gone
         return self.verdict not in MILD or ends
 
@@ -116,16 +116,16 @@ class Survey:
 
     cluster: ClusterSpec
     held: Generation | None
-    """What the laptop holds; None if it holds nothing: then nothing is compared with it."""
+    """The certificate store's content; None if it is empty, and then nothing is compared with it."""
     nodes: Mapping[str, NodeCertificates]
     unreachable: Mapping[str, str]
-    """Why a host could not be looked at, by node."""
+    """Why a host could not be checked, by node."""
     now: datetime
     within: timedelta | None = None
     """When something counts as expiring; None: when a third of its life is left."""
     applications: tuple[Issued, ...] = ()
     ways_out: Mapping[str, str] = field(default_factory=dict)
-    """What to do about hosts that could not be looked at, where it is known."""
+    """What to do about hosts that could not be checked, if known."""
 
 
 @dataclass(frozen=True)
@@ -143,7 +143,7 @@ class Report:
     leaf_days: int = 0
     """How long a new leaf would live; 0: not known here."""
     ca_days: int = 0
-    """How long a new CA would."""
+    """How long a new CA would live."""
 
     @property
     def verdict(self) -> Verdict:
@@ -153,20 +153,20 @@ class Report:
 
     @property
     def first(self) -> Row | None:
-        """What ends first; a CA before the leaves that it takes along."""
+        """The row that expires first; a CA comes before the leaves that expire with it."""
         dated = [row for row in self.rows if row.leaf and not row.gone]
         return min(dated, key=lambda row: row.leaf.not_after if row.leaf else self.taken, default=None)
 
     @property
     def deployed(self) -> bool:
-        """Whether a certificate was seen anywhere, or a host could not be looked at."""
+        """Whether a certificate was seen anywhere, or a host could not be checked."""
         return bool(self.unreachable or self.damaged) or any(row.leaf for row in self.rows)
 
     def failing(self, within: timedelta) -> tuple[Row, ...]:
-        """The rows for which monitoring should call."""
+        """The rows for which monitoring should alert."""
         return tuple(row for row in self.rows if row.failing(within))
 
 
 def gravest_first(faults: Iterable[Fault]) -> tuple[Fault, ...]:
-    """Sort by gravity; what is equally grave stays in its order."""
+    """Sort the most serious first; equally serious faults keep their order."""
     return tuple(sorted(faults, key=lambda fault: -GRAVITY[fault.verdict]))

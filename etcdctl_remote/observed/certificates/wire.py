@@ -1,7 +1,7 @@
-"""What members show on the wire: a new TLS connection to each port, dialled from the member's own host.
+"""The certificates that members serve: a new TLS connection to each port, from the member's own host.
 
-Files on a disk say what will be shown; only a connection says what is. The served certificate is
-taken as it comes and judged afterwards, so that an expired or a wrong one can be named.
+Files on disk say what will be served; only a connection says what is served now. Any certificate is accepted
+at first and judged afterwards, so that an expired or wrong one can be named.
 """
 
 from __future__ import annotations
@@ -23,22 +23,22 @@ from ..state import Served, Wire
 from .tls import Stream, offering
 
 LINK_SECONDS = 1.2
-"""The same where only its links are wanted: a gate decides by nothing that is older than two."""
+"""Like DIAL_SECONDS, when only the links are needed: a gate uses no observation older than two seconds."""
 DIAL_SECONDS = 3.0
-"""Seconds for the connection, and again for the handshake: all is on one host."""
+"""Seconds for the connection, and again for the handshake; both stay within one host."""
 
 LIMIT = 8 << 20
 """Bytes of an answer that are read: the metrics of a large member are below one million."""
 _ACTIVE = re.compile(r'^etcd_network_active_peers\{Local="\w+",Remote="(\w+)"\} (\d+)', re.M)
 CLOSED = "it closed the connection"
-"""The error where the other side went away without a word."""
+"""The error when the other side closes without a response."""
 _REQUEST = "GET {path} HTTP/1.1\r\nHost: etcd\r\nConnection: close\r\n\r\n"
 
 
 def look(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wire:
-    """Dial both ports of a member with the certificates the laptop holds for its node, if it does.
+    """Connect to both ports of a member, with its node's certificates if the store has them.
 
-    Never raises: what could not be seen says why.
+    Never raises: the result contains any error.
     """
     node = cluster.node(host.name)
     mine = {kind: own(generation, (node.name, kind)) for kind in (Kind.CLIENT, Kind.PEER)}
@@ -52,11 +52,11 @@ def links(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wi
     node = cluster.node(host.name)
     mine = own(generation, (node.name, Kind.CLIENT))
     client, text = shown(host, node.bind, cluster.ports.client, mine, "/metrics", LINK_SECONDS)
-    return Wire(client, Served(error="not dialled"), active_peers(text))
+    return Wire(client, Served(error="no connection was tried"), active_peers(text))
 
 
 def own(generation: Generation | None, slot: Slot) -> Credential | None:
-    """Choose what to show; nothing where the key is another certificate's, which no handshake takes."""
+    """Choose the certificate to present; None if its key does not match, since the handshake would fail."""
     if generation is None or slot not in generation.leaves:
         return None
     return None if generation.leaves[slot].key_matches is False else generation.credentials.get(slot)
@@ -65,10 +65,10 @@ def own(generation: Generation | None, slot: Slot) -> Credential | None:
 def shown(
     host: Host, address: str, port: int, own: Credential | None, path: str, seconds: float | None = None
 ) -> tuple[Served, str]:
-    """Dial a port from `host` with the certificate `own`: what it shows, and what it answers to a GET.
+    """Connect to a port from `host` with `own`; return its certificate and its response to a GET.
 
-    A server that refuses `own`, or that it is given none, shows its certificate all the same in TLS
-    1.3, where it comes first; in TLS 1.2 its refusal is all that is seen.
+    In TLS 1.3 the server's certificate comes first, so it is seen even if the server refuses `own` or gets
+    none. In TLS 1.2 only the refusal is seen.
     """
     pem, carried, text, error, closed = b"", None, "", "", False
     seconds = seconds or DIAL_SECONDS
@@ -88,9 +88,9 @@ def shown(
     except http.client.RemoteDisconnected:
         error, closed = CLOSED, True
     except http.client.HTTPException:
-        error = "it answers, but not in HTTP"
+        error = "it responds, but not with HTTP"
     except TimeoutError:
-        error = f"no answer in {seconds:g} s"
+        error = f"no response in {seconds:g} s"
     except (OSError, EOFError) as failure:
         error, closed = str(failure) or CLOSED, not str(failure)
     finally:
@@ -108,16 +108,16 @@ def _pem(der: bytes) -> bytes:
 
 
 def speaks(host: Host, address: str, port: int, own: Credential | None, seconds: float) -> bool:
-    """Whether somebody answers there; without a certificate of ours, whether somebody shakes hands.
+    """Whether a server responds there. Without a certificate of ours: whether it does a handshake.
 
-    etcd binds its ports some time before, and shakes hands while it still loads its data.
+    An open port proves little: etcd binds its ports early, and does handshakes while it still loads its data.
     """
     served, _ = shown(host, address, port, own, "/version", seconds)
     return served.accepted or (own is None and served.refused)
 
 
 def reached(host: Host, address: str, port: int, seconds: float | None = None) -> Tunnel:
-    """Connect from the host: through its sshd, or where that forbids it by a program there."""
+    """Connect from the host: through its sshd, or through a relay program if sshd forbids forwarding."""
     try:
         return host.dial(address, port, seconds or DIAL_SECONDS)
     except PermissionError:
@@ -125,7 +125,7 @@ def reached(host: Host, address: str, port: int, seconds: float | None = None) -
 
 
 def _ask(stream: Stream, path: str) -> None:
-    """Send a request; where the other side has closed by then, what it said before is still to be read."""
+    """Send a request. If the other side has already closed, what it sent before can still be read."""
     try:
         stream.send(_REQUEST.format(path=path).encode())
     except (ssl.SSLError, TimeoutError):
@@ -135,7 +135,7 @@ def _ask(stream: Stream, path: str) -> None:
 
 
 class Incoming(io.RawIOBase):
-    """A TLS stream as the standard library reads HTTP from one."""
+    """A TLS stream as a file, so that the standard library can read HTTP from it."""
 
     def __init__(self, stream: Stream) -> None:
         self._stream, self._rest = stream, b""
@@ -155,25 +155,25 @@ class Incoming(io.RawIOBase):
 
 
 def _answer(stream: Stream) -> str:
-    """Read the body of an HTTP answer; ConnectionError if there is none: the other side turned us away."""
+    """Read the body of an HTTP response; ConnectionError if the other side closed instead."""
     return begun(Incoming(stream)).read(LIMIT).decode("utf-8", "replace")
 
 
 def begun(incoming: Incoming) -> http.client.HTTPResponse:
-    """Read the head of an answer; its body is read from what is returned."""
+    """Read the head of a response; read the body from the returned object."""
     response = http.client.HTTPResponse(incoming)  # type: ignore[arg-type]
     response.begin()
     return response
 
 
 def agreed(answer: str) -> str:
-    """Read from a member's answer to `/version` on which one the cluster has agreed; empty if it does not tell."""
+    """Read the cluster version from a member's response to `/version`; empty if it has none."""
     found = re.search(r'"etcdcluster":\s*"([0-9]{1,4}(?:\.[0-9]{1,4}){2})"', answer)
     return found[1] if found else ""
 
 
 def active_peers(metrics: str) -> frozenset[int] | None:
-    """Read from a member's metrics to which peers its links stand; None if it does not tell."""
+    """Read from a member's metrics which peers it is connected to; None if the metrics are missing."""
     found: Mapping[str, str] = dict(_ACTIVE.findall(metrics))
     if not metrics or "etcd_server_id" not in metrics:
         return None
