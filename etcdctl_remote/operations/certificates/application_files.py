@@ -1,4 +1,4 @@
-"""Write what an application gets, and say who has to read it, and who has to read it again."""
+"""Write an application's files, and say which user needs access and what must be restarted."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from ...pki.safe_write import ExistingFile
 from ...pki.store import Store
 
 OPERATOR = "operator"
-"""Who is given out where nobody is named: whoever runs this."""
+"""The default name for `certs.export`: the person who runs it."""
 
 
 def deliver(store: Store, given: Bundle, one: Issued, ca_bundle: bytes) -> tuple[str, ...]:
-    """Write the files and record that in the store; return what the operator should know of them."""
+    """Write the files and record that in the store; return notes for the operator."""
     name = stem(one.name, one.kind)
     key = {f"{name}.key": one.key_pem.reveal} if one.key_pem else {}
     before = given.write({**key, f"{name}.crt": one.certificate_pem, CA: ca_bundle})
@@ -24,14 +24,15 @@ def deliver(store: Store, given: Bundle, one: Issued, ca_bundle: bytes) -> tuple
     notes = []
     if CA in before and before[CA].content != ca_bundle:
         notes.append(
-            f"{given.folder / CA} holds other CAs than before: restart what reads it only at its start, as kube-apiserver "
-            "does, one host after the other"
+            f"the CAs in {given.folder / CA} have changed: "
+            "restart programs that read this file only at startup "
+            "(such as kube-apiserver), one host at a time"
         )
     return (*notes, *_unreadable(given, before, one))
 
 
 def _unreadable(given: Bundle, before: Mapping[str, ExistingFile], one: Issued) -> Iterator[str]:
-    """Tell of a key that nobody but its writer can read: the application runs as somebody else."""
+    """Warn about a key that only its writer can read: the application runs as another user."""
     key, user = f"{stem(one.name, one.kind)}.key", KINDS[one.kind].user
     if (
         not one.key_pem
@@ -40,9 +41,11 @@ def _unreadable(given: Bundle, before: Mapping[str, ExistingFile], one: Issued) 
         or (key in before and not before[key].private)
     ):
         return
-    reader = f"the user {user}" if user else "the user it runs as"
+    reader = f"the user {user}" if user else "the application's user"
     yield (
-        f"{given.folder / key} can be read by you alone, and {one.name} has to read it: copy the files to each host "
-        f"where it runs, into a folder of {reader}, and name that folder in its settings. A new key keeps the owner, "
-        "group and mode of the one in its place"
+        f"only you can read {given.folder / key}, but {one.name} needs it. On each host where it runs, "
+        "copy the files to a "
+        f"folder owned by {reader}, and set that folder in its configuration. When a key is replaced, "
+        "it keeps its "
+        "owner, group and mode"
     )

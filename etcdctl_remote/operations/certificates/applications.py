@@ -21,13 +21,15 @@ from ...pki.generation import Generation, State
 from ...pki.issued import issued
 
 READS = {
-    "apiserver": "a kube-apiserver reads ca.crt only when it starts: restart one after the other",
-    "patroni": "Patroni reads these files anew for each connection",
-    "prometheus": "Prometheus reads these files anew when they change",
+    "apiserver": "kube-apiserver reads ca.crt only at startup, so restart one instance at a time",
+    "patroni": "Patroni reads these files again for each connection",
+    "prometheus": "Prometheus reads these files again when they change",
 }
-"""How an application of a kind takes files that are replaced in their places."""
-OTHERS = "restart what reads its files only when it starts"
-WAITS = "it stops there with exit 4 until these applications are brought along; then run it again"
+"""How each kind of application picks up replaced files."""
+OTHERS = "restart applications that read their files only at startup"
+WAITS = (
+    "this run then stops with exit code 4 to protect these applications: update them, then run the task again"
+)
 
 
 @dataclass(frozen=True)
@@ -38,8 +40,8 @@ class Lockout:
     hint: str
 
     def message(self, here: Generation) -> str:
-        """Say that the replacement stays in the state `here` for these applications."""
-        return f"paused after {rotation.reached(here)}: the next one cuts off {', '.join(self.applications)}"
+        """Say that the replacement stays in the state `here` because of these applications."""
+        return f"paused after {rotation.reached(here)}: the next state would lock out {', '.join(self.applications)}"
 
 
 @dataclass(frozen=True)
@@ -50,7 +52,7 @@ class Route:
     waits: bool
     """Whether it ends earlier than was asked for, because the next state would cut off an application."""
     left_behind: tuple[str, ...]
-    """The notes on applications that it cuts off: they take the cluster's name."""
+    """The notes on applications that it cuts off; they require the cluster's name as consent."""
     notes: tuple[str, ...]
     """All notes for the plan."""
 
@@ -71,7 +73,7 @@ class Applications:
         if cutoffs and not self.overruled:
             return Route(asked[: min(cutoffs)], True, (), (*self._notes(asked[0]), WAITS))
         names = dict.fromkeys(name for each in cutoffs.values() for name in each.applications)
-        left_behind = tuple(f"left behind: {name}" for name in names)
+        left_behind = tuple(f"will be locked out: {name}" for name in names)
         return Route(asked, False, left_behind, (*self._notes(asked[0]), *left_behind))
 
     def cutoff(self, here: Generation) -> Lockout | None:
@@ -87,17 +89,18 @@ class Applications:
         known = holders(self.store, here, self.now)
         if state is State.TRUST_BOTH:
             found = [each for each in known if not each.trusts_all(new.trust)]
-            why = f"without the CA {new.common_name!r}, which then signs members' certificates"
+            why = f"does not trust the CA {new.common_name!r}, which will sign the members' certificates"
             lines = [f"{each.one.name} ({why})" for each in found]
         else:
             found = [each for each in known if not each.one.leaf.trusted_by(new.trust)]
             lines = [
-                f"{each.one.name} (with a certificate of {each.one.leaf.issuer!r}, which is then trusted no longer)"
+                f"{each.one.name} (has a certificate from {each.one.leaf.issuer!r}, "
+                "which will no longer be trusted)"
                 for each in found
             ]
         if not found:
             return None
-        goes_on = f"Then `rotate-certs --ca` goes on; --confirm {self.cluster} does so without them"
+        goes_on = f"Then continue with `rotate-certs --ca`. To continue now and lock them out, add --confirm {self.cluster}"
         return Lockout(tuple(lines), f"{_advice(found, state)}. {goes_on}")
 
     def refuse_lockout(self, here: Generation) -> None:
@@ -112,40 +115,42 @@ class Applications:
         old = rotation.old_and_new(first)[0].client
         if rotation.of(first).state is State.TRUST_BOTH:
             yield (
-                f"clients have to trust the new CA beside {old.common_name!r} before the leaves change "
-                "(`certs.export` writes the bundle of both; --pause-before-leaves stops before that). Restart those that "
-                "read it only at their start, such as kube-apiserver"
+                f"clients must trust both the new CA and {old.common_name!r} before the members get new "
+                "certificates "
+                "(--pause-before-leaves stops before that step). `certs.export` writes a file with both CAs. "
+                "Restart clients that read it only at startup, such as kube-apiserver"
             )
         pause = (
             "" if rotation.of(first).state is State.TRUST_NEW else " (--pause-before-drop stops before that)"
         )
         yield (
-            f"clients with certificates of {old.common_name!r} are refused in the last state{pause}; "
-            f"after {old.not_after:%Y-%m-%d} in any case"
+            f"clients with certificates from {old.common_name!r} are refused in the last state{pause}, "
+            f"and in any case after {old.not_after:%Y-%m-%d}"
         )
         concerned = dict.fromkeys(
-            f"{one.name} (serial {one.leaf.serial}, until {one.leaf.not_after:%Y-%m-%d})"
+            f"{one.name} (serial {one.leaf.serial}, valid until {one.leaf.not_after:%Y-%m-%d})"
             for one in (each.one for each in holders(self.store, first, self.now))
             if old.signed(one.leaf.certificate, one.leaf.carried)
         )
         if concerned:
-            yield f"to be issued anew before that, once members have certificates of the new CA: {', '.join(concerned)}"
+            yield f"after state 2 and before the last state, issue new certificates for: {', '.join(concerned)}"
 
     def _unregistered(self, here: Generation) -> Lockout:
         """Say what every application needs before the next state, and how to confirm that all have it."""
         old, new = (each.client.common_name for each in rotation.old_and_new(here))
-        lost = "the register of applications is lost, so"
+        lost = "the register of applications is lost, so you must"
         if rotation.of(here).state is State.TRUST_BOTH:
             return Lockout(
-                (f"every application without the CA {new!r}",),
-                f"{lost} give every application {self.store / 'current' / CA} in the place of its CA file "
-                f"({'; '.join(READS.values())}). Once all have it, "
-                f"`rotate-certs --ca --pause-before-drop --confirm {self.cluster}`",
+                (f"every application that does not trust the CA {new!r}",),
+                f"{lost} replace the CA file of every application with {self.store / 'current' / CA} "
+                f"({'; '.join(READS.values())}). When all have it, "
+                f"run `rotate-certs --ca --pause-before-drop --confirm {self.cluster}`",
             )
         return Lockout(
-            (f"every application with a certificate of {old!r}",),
-            f"{lost} give every application a new certificate (certs.issue --name NAME --out FOLDER). Once all have "
-            f"one, `rotate-certs --ca --confirm {self.cluster}`",
+            (f"every application with a certificate from {old!r}",),
+            f"{lost} give every application a new certificate (certs.issue --name NAME --out FOLDER). "
+            "When all have "
+            f"one, run `rotate-certs --ca --confirm {self.cluster}`",
         )
 
 
@@ -153,10 +158,12 @@ def _advice(found: Sequence[Holder], state: State) -> str:
     """Name the commands that give applications what the next state needs, and what their owners do."""
     commands = dict.fromkeys(f"`{_command(each, state)}`" for each in found)
     reads = dict.fromkeys(READS.get(each.one.kind, OTHERS) for each in found)
-    copy = f"copy the files to where the application reads them, if that is elsewhere ({'; '.join(reads)})"
+    copy = f"If the application reads its files from another place, copy them there ({'; '.join(reads)})"
     away = dict.fromkeys(each.folder for each in found if each.unwritable)
-    other = f"; {', '.join(away)} is not yours to write to: name another folder, and have root copy the files from there"
-    return f"{', '.join(commands)}, and {copy}{other if away else ''}"
+    other = (
+        f". You cannot write to {', '.join(away)}: use another folder, and copy the files from there as root"
+    )
+    return f"run {', '.join(commands)}. {copy}{other if away else ''}"
 
 
 def _command(holder: Holder, state: State) -> str:

@@ -1,4 +1,4 @@
-"""Save the whole store of certificates as one encrypted file, and put it back. Contacts no host."""
+"""Save the whole certificate store as one encrypted file, and restore it. Contacts no host."""
 
 from __future__ import annotations
 
@@ -22,8 +22,8 @@ from ...pki.keyring import Keyring, Passphrase, encrypt
 from ...pki.store import Store
 
 ASIDE = ".moved-aside."
-"""What stands between the name of a store and the time at which it was moved aside."""
-_MEND = "what was there is as it was; mend the disk and run it again"
+"""The separator between the name of a store and the time at which it was moved aside."""
+_MEND = "existing files were not changed; fix the disk problem, then run the task again"
 
 
 def backup(
@@ -32,15 +32,16 @@ def backup(
     """Write the backup; for recipients if there are any, else for the passphrase."""
     if store.load() is None:
         raise Refused(
-            f"there are no certificates of {cluster.name} here: nothing to back up",
-            f"they would be in {store.root}",
+            f"there are no certificates of {cluster.name} on this computer: nothing to back up",
+            f"they are expected in {store.root}",
         )
     if out.exists() or out.is_symlink():
-        raise UsageError(f"{out} is there already; nothing was written", "choose another --out")
+        raise UsageError(f"{out} already exists; nothing was written", "choose another --out")
     if not out.parent.is_dir() or not os.access(out.parent, os.W_OK | os.X_OK):
-        why = "cannot be written to" if out.parent.is_dir() else "is no folder"
+        why = "is not writable" if out.parent.is_dir() else "is not a folder"
         raise UsageError(
-            f"--out {out}: {out.parent} {why}; nothing was written", "name a file in a folder of yours"
+            f"--out {out}: {out.parent} {why}; nothing was written",
+            "choose a file in a folder that you can write to",
         )
     with exclusive(store.root / ".lock"):
         found = Archive(cluster.name, tree(store.root))
@@ -54,17 +55,17 @@ def backup(
 def restore(
     cluster: ClusterSpec, store: Store, source: Path, keys: Keyring, now: datetime, *, moving: bool = False
 ) -> str:
-    """Put a backup in place; what was there is moved aside. Says what was done; empty: nothing to do.
+    """Restore a backup and move the existing store aside. Return what was done; empty: nothing to do.
 
-    The key that signs backups stays where the copy has none: without it nobody would know the backups made since.
-    Refused if it is that of other hosts, unless the cluster is `moving` to others.
+    If the backup has no key for signing backups, the existing one is kept: newer backups cannot be verified
+    without it. A backup for other hosts is refused, unless the cluster is `moving`.
     """
     found = unpack(keys.open(_read(source), str(source)), str(source))
     if found.cluster != cluster.name:
         raise UsageError(
-            f"{source} is a backup of {found.cluster!r}, and the inventory is that of {cluster.name!r}; "
+            f"{source} is a backup of {found.cluster!r}, but the inventory is for {cluster.name!r}; "
             "nothing was changed",
-            "use its own inventory, or another backup",
+            "use that cluster's inventory, or another backup",
         )
     found = replace(found, tree={**signing_key_file(store.root), **found.tree})
     if store.root.exists() and tree(store.root) == found.tree:
@@ -77,7 +78,7 @@ def restore(
 
 @contextmanager
 def staged(store: Store) -> Iterator[Store]:
-    """Provide an empty store beside this one, to be filled and then swapped in; what is left of it is removed."""
+    """Provide an empty store next to this one, to be filled and swapped in. Leftovers are removed."""
     partial = store.root.with_name(f"{PARTIAL}restore-{store.root.name}")
     shutil.rmtree(partial, ignore_errors=True)
     try:
@@ -88,7 +89,7 @@ def staged(store: Store) -> Iterator[Store]:
 
 
 def signing_key_file(root: Path) -> Tree:
-    """Return the file with the key that signs backups here, if there is one: a run that was killed has it moved aside."""
+    """Return the key file that signs backups, if any. A killed run may have moved its store aside."""
     places = (root, *sorted(root.parent.glob(f"{root.name}{ASIDE}*"), reverse=True))
     key = next((place / FILE for place in places if (place / FILE).is_file()), None)
     return {FILE: key.read_bytes()} if key else {}
@@ -100,26 +101,26 @@ def _read(source: Path) -> bytes:
     except OSError as error:
         raise UsageError(
             f"{source} cannot be read: {error.strerror}; nothing was changed",
-            "name a file that `certs.backup` wrote",
+            "give a file that `certs.backup` wrote",
         ) from error
 
 
 def _refuse_unfit(cluster: ClusterSpec, restored: Store, source: Path, *, moving: bool) -> None:
-    """See that what was unpacked is a whole store, and of the nodes of this inventory."""
+    """Check that the unpacked store is complete and belongs to this inventory's nodes."""
     try:
         held = restored.load()
     except UsageError as error:
         raise UsageError(
-            f"{source} holds a damaged store: {error.message}; nothing was changed", error.hint
+            f"{source} contains a damaged certificate store: {error.message}; nothing was changed", error.hint
         ) from error
     if held is None:
-        raise UsageError(f"{source} holds no certificates; nothing was changed")
+        raise UsageError(f"{source} contains no certificates; nothing was changed")
     if not moving:
         refuse_other_nodes(held, cluster)
 
 
 def swap_in(store: Store, partial: Path, now: datetime) -> str:
-    """Swap by two renames; killed between them, the next run has nothing to move aside and goes on."""
+    """Swap with two renames. If killed between them, the next run has nothing to move aside and continues."""
     root = store.root
     if not root.exists():
         partial.rename(root)
@@ -130,4 +131,4 @@ def swap_in(store: Store, partial: Path, now: datetime) -> str:
         root.rename(aside)
         partial.rename(root)
         disk.sync(root.parent)
-    return f"{root} restored; what was there is in {aside.name}"
+    return f"{root} restored; the previous folder was moved to {aside.name}"

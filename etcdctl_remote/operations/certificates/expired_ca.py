@@ -1,8 +1,8 @@
-"""Bring back a cluster whose CA has expired: no new connection can be made any more.
+"""Recover a cluster whose CA has expired, so that no new connection can be made.
 
-An expired CA cannot be trusted beside a new one, so the new CA is put everywhere and all members restart together.
-What still runs over old connections stops meanwhile: the operator has to give the cluster's name. `rotate` and
-`replace_ca` both lead here.
+An expired CA cannot be trusted next to a new one, so the new CA is installed everywhere and all members restart
+together. That interrupts the existing connections, so the operator has to confirm with the cluster's name.
+`rotate` and `replace_ca` both lead here.
 """
 
 from __future__ import annotations
@@ -31,11 +31,11 @@ from ..rollout.safety_checks import refuse_non_members
 from ..rollout.switch_certificates import running_with_other_cas
 from ..session import Session
 
-COST = "all members restart together: what still goes over old connections stops for some seconds"
+COST = "all members restart together: clients that are still connected lose service for some seconds"
 
 
 def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> Plan:
-    """Replace CAs that have expired, or finish that; return the plan that was carried out."""
+    """Replace expired CAs, or finish an interrupted replacement; return the plan that was carried out."""
     cluster, clock = session.cluster, datetime.now(UTC)
     if rotation.expired(held.authorities, clock):
         held = renewed(rotation.at_once(held, cluster, clock), cluster, clock)
@@ -54,7 +54,7 @@ def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> 
     apply.execute(session, want, now, todo)
     if left := plan(want, apply.observe(session, want)):
         steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
-        raise Failed("the CA was replaced, but not everything is as wanted", "run it again", steps)
+        raise Failed("the CA was replaced, but some steps are still left", "run the task again", steps)
     done = session.held()
     if done and done.rotation and not now.unreachable:
         session.save(rotation.advanced(done))
@@ -62,14 +62,14 @@ def replace_expired_ca(session: Session, consent: Consent, held: Generation) -> 
 
 
 def interrupted(want: DesiredState, now: ClusterState) -> bool:
-    """Whether such a replacement was cut off: only the new CA is wanted, and there is no quorum without it."""
+    """Whether such a replacement was interrupted: only the new CA is wanted, and there is no quorum without it."""
     under_way = want.generation.rotation
     last = under_way is not None and under_way.state is State.TRUST_NEW
     return last and not now.has_quorum and bool(running_with_other_cas(want, now))
 
 
 def plan(want: DesiredState, now: ClusterState) -> Plan:
-    """Write everything, then restart whoever runs with something else and start whoever is down."""
+    """Write all files, then restart members with an old configuration and start those that are down."""
     refuse_non_members(want, now)
     specs = {name: want.spec(want.cluster.node(name), host, formed=True) for name, host in now.hosts.items()}
     write = [step for name, spec in specs.items() for step in files(spec, now.hosts[name])]
@@ -104,4 +104,4 @@ def plan(want: DesiredState, now: ClusterState) -> Plan:
 
 
 def _left_out(name: str, why: str) -> str:
-    return f"{name} is left out: {why}; run it again when it is back"
+    return f"{name} is left out: {why}; run the task again when it is back"

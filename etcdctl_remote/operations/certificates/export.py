@@ -1,4 +1,4 @@
-"""Give out a client certificate of the register, with the CAs that members' certificates are signed by."""
+"""Export a client certificate from the register, with the CAs that sign the members' certificates."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ def export(cluster: ClusterSpec, asked: IssueOptions, now: datetime, keys: Keyri
     """Write the newest certificate of `asked.name` that members accept, into `asked.out`."""
     name, out = asked.name or OPERATOR, asked.out
     if not out:
-        raise UsageError("--out is missing: the folder for the files", "for example --out ./client")
+        raise UsageError("--out is missing: give the folder for the files", "for example --out ./client")
     held, root = load_existing(cluster, keys), Store.beside(cluster).root
     register = issued.issued(root)
     known = list(dict.fromkeys(one.name for one in register))
     if name != OPERATOR and name not in known:
         raise UsageError(
-            f"no certificate was issued to {name!r}; there are: {', '.join(known) or 'none'}",
-            "`certs.issue --name` makes one",
+            f"no certificate was issued to {name!r}; known names: {', '.join(known) or 'none'}",
+            "issue one with `certs.issue --name`",
         )
     clients = [one for one in issued.named(register, name) if "client" in one.leaf.usages]
     found = next((one for one in reversed(clients) if one.accepted(held, now)), None)
@@ -35,18 +35,22 @@ def export(cluster: ClusterSpec, asked: IssueOptions, now: datetime, keys: Keyri
         return issue(cluster, IssueOptions(OPERATOR, out=out), now, keys)
     if found is None:
         raise Refused(
-            f"no member accepts what was issued to {name}: expired, revoked, of a former CA, or for no client",
-            f"`{issued.named(register, name)[-1].reissue_command()}` makes a new one",
+            f"{name} has no certificate that members accept: each one is expired, revoked, "
+            "from a replaced CA, or not a client certificate",
+            f"issue a new one with `{issued.named(register, name)[-1].reissue_command()}`",
         )
     given = bundle(out, root, found, with_key=found.key_pem is not None)
     notes = [*deliver(Store.beside(cluster), given, found, held.ca_bundle)]
     anew = found.reissue_command(str(given.folder))
-    notes += [] if found.key_pem else ["its key is with its owner, and was not written"]
+    notes += [] if found.key_pem else ["no key was written: only the certificate's owner has it"]
     if old:
-        notes.append(f"{found.leaf.issuer!r} is being replaced: `{anew}` makes one of its successor")
+        notes.append(
+            f"the CA {found.leaf.issuer!r} is being replaced: `{anew}` issues a certificate from the new CA"
+        )
     if KINDS[found.kind].nameless and found.leaf.subject:
         notes.append(
-            f"it has the common name {found.leaf.subject!r}: once `auth enable` was given, etcd's JSON gateway refuses "
-            f"that; `{anew}` makes one without"
+            f"this certificate has the common name {found.leaf.subject!r}, "
+            "so etcd's JSON gateway refuses it after `auth enable`; "
+            f"`{anew}` issues one without a common name"
         )
     return Issuance(found, root / issued.FOLDER / found.number, given, tuple(notes))

@@ -1,12 +1,12 @@
-"""Take a cluster's certificates back from its hosts, where the folder is lost and there is no copy of it.
+"""Recover a cluster's certificates from its hosts, when the store is lost and there is no copy.
 
 Dangers, and what is done about them:
 
-- Another cluster's certificates come in the place of ours: hosts have to say the cluster's name, and one token.
-- What is there has something that the hosts do not: it is moved aside, never deleted.
-- The keys of the CAs are lost: what comes back works, and signs nothing; the way to new CAs is told.
-- A CA that one host alone trusts comes to be trusted by all: most of them decide, and what is left out is named.
-- Private keys are carried here: not where sudo keeps what commands print.
+- Another cluster's certificates replace ours: the hosts must report this cluster's name, and all the same token.
+- The existing store has something that the hosts lack: it is moved aside, never deleted.
+- The CA keys are lost: the restored store works but cannot sign; a note explains how to get new CAs.
+- A CA that only one host trusts becomes trusted by all: the majority decides, and dropped CAs are named.
+- Private keys are copied to this computer: refused on hosts where sudo logs the output of commands.
 """
 
 from __future__ import annotations
@@ -38,12 +38,12 @@ class Result:
     """What was done."""
 
     done: str = ""
-    """Empty: nothing was to do."""
+    """Empty: there was nothing to do."""
     notes: tuple[str, ...] = ()
 
 
 def restore_from_hosts(session: Session, now: datetime) -> Result:
-    """Write what the hosts hold as the certificates of this cluster; what was there is moved aside."""
+    """Rebuild the certificate store from the hosts' files; an existing store is moved aside."""
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
     cluster, store = session.cluster, session.store()
@@ -59,7 +59,7 @@ def restore_from_hosts(session: Session, now: datetime) -> Result:
         done = swap_in(store, restored.root, now)
     session.remember(generation, seen)
     return Result(
-        f"{done}, out of what {' '.join(files)} hold",
+        f"{done} (certificates read from {' '.join(files)})",
         tuple(_notes(cluster, generation, files, {**seen.unreachable, **without})),
     )
 
@@ -69,20 +69,21 @@ def _token(session: Session, hosts: Mapping[str, HostState]) -> str:
     tokens = {name: token for name, host in hosts.items() if (token := token_of(host))}
     if not tokens:
         raise Refused(
-            f"no host that answers has certificates of {session.cluster.name}; nothing was changed",
-            "`deploy` makes them for a new cluster",
+            f"no reachable host has certificates of {session.cluster.name}; nothing was changed",
+            "for a new cluster, `deploy` creates them",
         )
     if len(set(tokens.values())) > 1:
         raise Refused(
-            f"the hosts are of several clusters that are called {session.cluster.name}; nothing was changed",
-            "take those that are another one's out of the inventory, and run it again",
+            f"the hosts belong to different clusters that are all named {session.cluster.name}; "
+            "nothing was changed",
+            "remove the other cluster's hosts from the inventory, then run the task again",
             {name: f"its unit has the cluster token {token}" for name, token in sorted(tokens.items())},
         )
     return next(iter(tokens.values()))
 
 
 def _store_is_complete(session: Session, token: str) -> bool:
-    """Whether the certificates of this very cluster are here, and with what signs new ones."""
+    """Whether the store has this very cluster's certificates, and can sign new ones."""
     with suppress(UsageError):
         held = session.held()
         if held and held.token == token:
@@ -91,13 +92,14 @@ def _store_is_complete(session: Session, token: str) -> bool:
 
 
 def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str, Files], Mapping[str, str]]:
-    """Read what each host has; and say why of those that have nothing to give. An error if that is all of them."""
+    """Return each host's files, and the reason for each host that gave none. Raise if no host gave any."""
 
     def ask(host: Host) -> Files:
         kept = recording(host.run(LOOK).text.splitlines())
         if kept and kept.printed:
             raise Refused(
-                f"{host.name}: sudo records what commands print there: its log would keep the keys",
+                f"{host.name}: sudo logs the output of commands on this host, "
+                "so the private keys would end up in its log",
                 kept.way_out,
             )
         told = hosts[host.name].told
@@ -129,24 +131,28 @@ def _parsed(node: str, text: str) -> Files:
     try:
         lines = (line.partition("|") for line in text.splitlines())
         return {name: base64.b64decode(coded, validate=True) for name, _, coded in lines if name in NAMES}
-    except ValueError:  # its text would hold a key
-        raise Failed(f"{node}: read certificates: the answer was not understood", "run it again") from None
+    except ValueError:  # the error's text could contain a key
+        raise Failed(
+            f"{node}: read certificates: the output was not understood", "run the task again"
+        ) from None
 
 
 def _notes(
     cluster: ClusterSpec, held: Generation, files: Mapping[str, Files], without: Mapping[str, str]
 ) -> list[str]:
-    other = f"it does not say that it is of {cluster.name}"
+    other = f"it does not identify itself as a node of {cluster.name}"
     left = [node.name for node in cluster.nodes if node.name not in files]
     notes = [f"{name} was left out: {without.get(name, other)}" for name in left]
     notes += [
-        f"the CA {name!r} was left out: of {', '.join(files)} only {', '.join(holders)} trusts it, and the next `deploy` "
-        "ends that"
+        f"the CA {name!r} was left out: among {', '.join(files)}, "
+        f"it is trusted only by {', '.join(holders)}. "
+        "The next `deploy` removes it there"
         for name, holders in from_nodes.minority_cas(files).items()
     ]
     if not held.authorities.client.outside:
         notes += [
-            "all works as before, but nothing new can be signed, for the keys of the CAs are lost: "
-            f"{lost_certificates.NEW_KEYS}. Which applications there are is not known here any more"
+            "the existing certificates keep working, but the CA keys are lost, "
+            "so no new certificate can be signed. "
+            f"The register of applications is lost too. {lost_certificates.NEW_KEYS}"
         ]
     return notes

@@ -1,10 +1,10 @@
-"""Make the CAs of a cluster ahead of its deploy, or take in such as exist.
+"""Create a cluster's CAs before its first deploy, or import existing ones.
 
-No host is asked, but where the journal tells of a cluster that was deployed from here, and the certificates are gone: a new
-CA would be strange to its members.
+No host is contacted, with one exception: the journal shows a deploy from here, but the certificates are gone.
+The members of that cluster would not trust a new CA.
 
-Run again it does nothing, unless the inventory wants the CA keys kept otherwise than they are: then
-it seals them, or opens them for good.
+A second run does nothing, unless the inventory asks for another protection of the CA keys. Then it encrypts
+them, or decrypts them permanently.
 """
 
 from __future__ import annotations
@@ -31,12 +31,12 @@ from ..session import Session
 
 @dataclass(frozen=True)
 class Imports:
-    """The CAs to take in, each `CERT,KEY`; empty: made here."""
+    """The CAs to import, each `CERT,KEY`; empty: create it here."""
 
     client: str = ""
     peer: str = ""
     passphrase: Passphrase = field(default_factory=Passphrase)
-    """Of their keys, if those are encrypted."""
+    """For their keys, if those are encrypted."""
 
 
 @dataclass(frozen=True)
@@ -48,7 +48,7 @@ class Result:
     authorities: Authorities
 
     def document(self) -> dict[str, object]:
-        """The same for programs."""
+        """The result as JSON."""
         shown = {
             name: {"subject": ca.common_name, "not_after": ca.not_after.isoformat()}
             for name, ca in self.authorities.distinct.items()
@@ -57,24 +57,24 @@ class Result:
 
 
 def refuse_second(session: Session) -> None:
-    """Refuse to make a CA for a cluster whose members exist; hosts that cannot be asked are told."""
+    """Refuse to create a CA for a cluster that has members; warn about unreachable hosts."""
     cluster = session.cluster
     now = session.observe({node.name: (identity_path(cluster),) for node in cluster.nodes})
     if members := [name for name, host in now.hosts.items() if named(cluster, host) and host.marker]:
         raise Refused(
-            f"{', '.join(members)} {'is a member' if len(members) == 1 else 'are members'} of {cluster.name}, and no CA "
-            "that is made now is trusted there; nothing was changed",
+            f"{', '.join(members)} {'is a member' if len(members) == 1 else 'are members'} of {cluster.name} "
+            "and would not trust a new CA; nothing was changed",
             lost_certificates.advise_restore(cluster),
         )
     for name in now.unreachable:
         session.ui.tell(
-            f"{name} cannot be reached: if it is a member of {cluster.name}, it will not trust what is made now; "
-            f"{lost_certificates.FROM_HOSTS} once it is back"
+            f"{name} is unreachable. If it is a member of {cluster.name}, it will not trust the new CA; "
+            f"in that case, run {lost_certificates.FROM_HOSTS} when it is back"
         )
 
 
 def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run: bool) -> Result:
-    """Make or take in the CAs; of a store that has some, see that their keys lie as they should."""
+    """Create or import the CAs. If the store has CAs already, protect their keys as the inventory says."""
     _refuse_conflicting_flags(cluster, imports)
     now = datetime.now(UTC)
     wanted, warnings = _imported(cluster, imports, now)
@@ -94,20 +94,20 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
 def _refuse_conflicting_flags(cluster: ClusterSpec, imports: Imports) -> None:
     if cluster.pki.external and (imports.client or imports.peer):
         raise UsageError(
-            "with `pki.external` no CA key is on this computer: there is nothing to take in",
-            "leave out --import, or `pki.external`",
+            "a CA cannot be imported with `pki.external`, which keeps CA keys off this computer",
+            "leave out --import, or remove `pki.external`",
         )
     if imports.peer and cluster.pki.peer_ca == "same":
         raise UsageError(
             "--import-peer: clients and peers share one CA (`pki.peer_ca: same`)",
-            "leave it out, or say `peer_ca: separate`",
+            "leave it out, or set `peer_ca: separate`",
         )
 
 
 def _imported(
     cluster: ClusterSpec, imports: Imports, now: datetime
 ) -> tuple[dict[Port, Authority], tuple[str, ...]]:
-    """Read what is to be taken in; UsageError with everything that is wrong with all of it."""
+    """Read the CAs to import; UsageError lists all their problems."""
     given: dict[Port, tuple[str, str]] = {
         "client": (imports.client, "--import"),
         "peer": (imports.peer, "--import-peer"),
@@ -122,18 +122,21 @@ def _imported(
     wrong = [line for each in found.values() for line in each.wrong]
     keys = [each.authority.parsed.public_key() for each in found.values() if each.authority]
     if len(keys) == 2 and keys[0] == keys[1]:
-        wrong.append("both CAs have the same key: a client certificate could speak raft; say `peer_ca: same`")
+        wrong.append(
+            "both CAs have the same key, so a client certificate could be used as a peer certificate; "
+            "to share one CA, set `peer_ca: same`"
+        )
     if wrong:
         raise UsageError(
             "\n".join(("this CA cannot be used; nothing was changed:", *(f"  {line}" for line in wrong))),
-            "mend what is named, or have `certs.init` make a CA: leave out --import",
+            "fix these problems, or leave out --import so that `certs.init` creates a CA",
         )
     warnings = tuple(line for each in found.values() for line in each.warnings)
     return {name: each.authority for name, each in found.items() if each.authority}, warnings
 
 
 def _profiles(cluster: ClusterSpec, name: str) -> list[Profile]:
-    """Say what this CA will sign. An address that only its host knows is not asked for here."""
+    """List the profiles that this CA will sign. Addresses that only a host knows are left out."""
     shared = cluster.pki.peer_ca == "same"
     nodes = (node if node.address else replace(node, address="0.0.0.0") for node in cluster.nodes)  # noqa: S104
     return [
@@ -149,24 +152,24 @@ def _refuse_other(cluster: ClusterSpec, held: Generation, wanted: Mapping[Port, 
     other = [name for name, ca in wanted.items() if has[name].certificate != ca.certificate]
     if other:
         raise Refused(
-            f"certs/{cluster.name} has a CA already, {has[other[0]].common_name!r}; nothing was changed",
-            "a cluster's CA is replaced with `rotate-certs --ca`; another cluster needs another name",
+            f"certs/{cluster.name} already has the CA {has[other[0]].common_name!r}; nothing was changed",
+            "to replace the CA, run `rotate-certs --ca`; for a different cluster, use another name",
         )
 
 
 def _resealed(cluster: ClusterSpec, store: Store, *, dry_run: bool) -> list[str]:
-    """Bring the CA keys that lie otherwise than the inventory says to where they should be."""
+    """Encrypt or decrypt the CA keys that are not protected as the inventory says."""
     found = wrongly_protected(store)
     if found and not dry_run:
         reseal(store, found)
     how = PROTECTION[cluster.pki.ca_key.protect]
-    return [f"{path.relative_to(store.root)}: the key is {how} now; opened again for proof" for path in found]
+    return [f"{path.relative_to(store.root)}: the key is now {how}, and was checked" for path in found]
 
 
 def _line(cluster: ClusterSpec, name: str, ca: Authority, *, taken: bool) -> str:
-    verb = "taken in" if taken else ("trusted; its key is elsewhere" if ca.outside else "made here")
+    verb = "imported" if taken else ("external" if ca.outside else "created")
     whose = "clients and servers" if name == "client" else "peers"
     if cluster.pki.peer_ca == "same":
         whose = "clients, servers and peers"
     kept = "" if ca.outside else f"; its key is {PROTECTION[cluster.pki.ca_key.protect]}"
-    return f"CA {ca.common_name!r} for {whose} ({verb}, until {ca.not_after:%Y-%m-%d}{kept})"
+    return f"CA {ca.common_name!r} for {whose} ({verb}, valid until {ca.not_after:%Y-%m-%d}{kept})"

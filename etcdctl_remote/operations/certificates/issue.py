@@ -1,12 +1,12 @@
 """Issue a certificate for an application: a program that uses the cluster.
 
-It is signed by the CA for clients, here or where its key is, so no host is asked. Every one is kept
-in the register of the store, with its key if that was made here: who holds what is known when a CA
-is replaced or a certificate has to be revoked. Dangers, and what is done about them:
+The client CA signs it, here or externally, so no host is contacted. Every certificate is kept in the store's
+register, with its key if that was created here. So its holder is known when a CA is replaced or the certificate
+has to be revoked. Dangers, and what is done about them:
 
-- etcd takes the common name of a client for its user once `auth enable` was given: `root` is told.
-- A request says much about itself; only its key is taken (see `pki.incoming_csr`).
-- A file that is not ours is never written over; that is seen before anything is signed.
+- After `auth enable`, etcd uses a client's common name as its user name: a note warns about `root`.
+- A request can ask for anything: only its key is used (see `pki.incoming_csr`).
+- An unrelated file is overwritten: refused, before anything is signed.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from .application_files import deliver
 
 @dataclass(frozen=True)
 class Issuance:
-    """What was issued or given out, and what the operator should know."""
+    """The certificate that was issued or exported, and notes for the operator."""
 
     certificate: Issued
     kept: Path
@@ -67,7 +67,7 @@ def issue(cluster: ClusterSpec, asked: IssueOptions, now: datetime, keys: Keyrin
 def _signed(
     store: Store, cluster: ClusterSpec, wanted: Application, signer: Authority, now: datetime
 ) -> Credential:
-    """Sign with the CA's key, opened if it is sealed; or have it done where the key is."""
+    """Sign with the CA's key, decrypted if necessary, or have the external CA sign."""
     if not signer.outside:
         return signer.issue(wanted.profile, now)
     request = Request(wanted.name, "application", wanted.profile, signer)
@@ -76,20 +76,21 @@ def _signed(
 
 
 def _refuse_elsewhere(wanted: Application, signer: Authority, csr: str) -> None:
-    """Refuse somebody's request where a CA elsewhere signs: it would decide what stands in the certificate."""
+    """Refuse `--csr` with an external CA: the request would then decide the certificate's content."""
     raise Refused(
-        f"{csr} cannot be signed here: the key of {signer.common_name!r} is elsewhere (`pki.external`); "
+        f"{csr} cannot be signed here: {signer.common_name!r} is an external CA (`pki.external`); "
         "nothing was changed",
-        f"its owner gives it to that CA, for {describe_subject(wanted.profile.common_name)} and the usages "
-        f"{', '.join(f'{usage}Auth' for usage in wanted.profile.usages)}; members accept what it signs. Or leave "
-        "out --csr: then the key is made here, and the request goes to that CA",
+        "send the request directly to that CA, "
+        f"and ask for {describe_subject(wanted.profile.common_name)} and the usages "
+        f"{', '.join(f'{usage}Auth' for usage in wanted.profile.usages)}; members accept what that CA signs. "
+        "Or leave out --csr to create the key here and have that CA sign a new request",
     )
 
 
 def load_existing(cluster: ClusterSpec, keys: Keyring | None = None) -> Generation:
-    """Read the certificates beside the inventory: a CA is never made by the way."""
+    """Read the certificate store; never create a CA as a side effect."""
     held = lost_certificates.required(cluster, Store.beside(cluster, keys).load())
-    refuse_other_nodes(held, cluster, "if its hosts have other addresses by now, `readdress` first")
+    refuse_other_nodes(held, cluster, "if the addresses of the hosts have changed, run `readdress` first")
     return held
 
 
@@ -103,26 +104,28 @@ def _notes(wanted: Application, one: Issued, held: Generation, now: datetime) ->
     said, signer = [], held.authorities.client
     if held.rotation and held.rotation.state is State.TRUST_BOTH and "client" in rotation.under_way(held):
         said.append(
-            f"{signer.common_name!r} is being replaced and signs for now: once the last state of `rotate-certs --ca` "
-            "is reached, members refuse this certificate; issue it anew after the second one"
+            f"this certificate is from the CA {signer.common_name!r}, which is being replaced. "
+            "Members will refuse it "
+            "once `rotate-certs --ca` reaches its last state, so issue it again after state 2"
         )
     if wanted.profile.common_name == "root":
         said.append(
-            "etcd takes the common name for the user once `auth enable` was given: who holds this key is root there"
+            "after `auth enable`, etcd uses the common name as the user name, "
+            "so this key gives root access to etcd"
         )
     asked = now + timedelta(days=wanted.profile.days)
     if one.leaf.not_after >= signer.not_after and asked > signer.not_after:
-        said.append(f"cut to {one.leaf.not_after:%Y-%m-%d}, the end of its CA")
+        said.append(f"valid only until {one.leaf.not_after:%Y-%m-%d}, when its CA expires")
     elif signer.outside and one.leaf.not_after < asked - timedelta(days=1):
-        said.append(f"{one.leaf.issuer!r} gave it until {one.leaf.not_after:%Y-%m-%d} only")
+        said.append(f"{one.leaf.issuer!r} made it valid only until {one.leaf.not_after:%Y-%m-%d}")
     return tuple(said)
 
 
 def _read(path: str) -> bytes:
-    """Read a request; UsageError if it cannot be."""
+    """Read a signing request; UsageError if the file is unreadable."""
     try:
         return whole(Path(path).expanduser(), incoming_csr.LIMIT)
     except OSError as error:
         raise UsageError(
-            f"--csr {path}: {error.strerror}", "name a file with a request for a certificate"
+            f"--csr {path}: {error.strerror}", "give a file with a certificate signing request"
         ) from error

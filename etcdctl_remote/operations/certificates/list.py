@@ -17,9 +17,9 @@ from ..session import Session
 
 
 def certs(session: Session, within: timedelta | None = None) -> Report:
-    """Look at every place at once, and judge. Hosts that cannot be reached are in it, with the reason.
+    """Check all places at once, and judge. Unreachable hosts are included, with the reason.
 
-    `within`: what counts as expiring; None: when a third of a life is left.
+    `within`: what counts as expiring; None: the last third of a certificate's lifetime.
     """
     cluster, pki = session.cluster, session.cluster.pki
     held, damaged = _held(session)
@@ -51,7 +51,7 @@ def _applications(session: Session, held: Generation | None) -> tuple[tuple[Issu
 
 
 def _held(session: Session) -> tuple[Generation | None, str]:
-    """Read the laptop's certificates; a store that is damaged hides nothing of the nodes."""
+    """Read the store. A damaged one is returned as a reason, so that the nodes are still shown."""
     try:
         return session.held(), ""
     except Problem as problem:
@@ -61,7 +61,7 @@ def _held(session: Session) -> tuple[Generation | None, str]:
 def _seen(
     session: Session, held: Generation | None
 ) -> tuple[dict[str, NodeCertificates], dict[str, Problem]]:
-    """Look at all hosts at once; by node, and why some could not be looked at."""
+    """Check all hosts at once; return the results and the problems, by node."""
     answers = session.fleet.spread(session.fleet.hosts, lambda host: look(session.cluster, held, host))
     failures = {name: answer for name, answer in answers.items() if isinstance(answer, Exception)}
     if not all(isinstance(failure, Problem) for failure in failures.values()):
@@ -73,10 +73,10 @@ def _seen(
 
 def _notes(session: Session, held: Generation | None, damaged: str, unreadable: str) -> Iterator[str]:
     if damaged:
-        yield f"the certificates on this laptop cannot be read, so nothing is compared with them: {damaged}"
+        yield f"the certificate store cannot be read, so the nodes are not compared with it: {damaged}"
     elif held is None:
-        yield f"there is no certs/{session.cluster.name} beside the inventory, so nothing is compared with it"
+        yield f"there is no certs/{session.cluster.name} next to the inventory, so the nodes are not compared with it"
     else:
         yield from (*waits(held), *protection_warnings(session.store()))
     if unreadable:
-        yield f"the register cannot be read: {unreadable}"
+        yield f"the register of applications cannot be read: {unreadable}"

@@ -10,12 +10,12 @@ from .. import prometheus
 from ..prometheus import Sample
 
 _HELP = {
-    "certificate_not_after_timestamp_seconds": "When a certificate ends, as it was seen at one place.",
-    "certificate_ok": "1 if nothing but its age is wrong with a certificate at this place, else 0.",
-    "ca_not_after_timestamp_seconds": "When a CA ends, as it was seen at one place.",
-    "ca_ok": "1 if nothing but its age is wrong with what is trusted at this place, else 0.",
-    "certs_last_run_timestamp_seconds": "When the certificates were last looked at.",
-    "certs_unreachable_hosts": "Hosts that could not be looked at in that run.",
+    "certificate_not_after_timestamp_seconds": "When the certificate seen at this place expires.",
+    "certificate_ok": "1 if the certificate at this place has no problem other than a coming expiry, else 0.",
+    "ca_not_after_timestamp_seconds": "When the CA seen at this place expires.",
+    "ca_ok": "1 if the CAs trusted at this place have no problem other than a coming expiry, else 0.",
+    "certs_last_run_timestamp_seconds": "When the certificates were last checked.",
+    "certs_unreachable_hosts": "Hosts that could not be checked in that run.",
 }
 
 
@@ -25,7 +25,7 @@ def write(path: Path, report: Report) -> None:
 
 
 def exposition(report: Report) -> str:
-    """Render all of it."""
+    """Render the report in Prometheus' text format."""
     return prometheus.rendered(_HELP, report.cluster, _samples(report))
 
 

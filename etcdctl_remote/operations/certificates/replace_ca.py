@@ -1,4 +1,4 @@
-"""Replace CAs without an outage, in three states: trust both, leaves from the new, trust the new only.
+"""Replace CAs without an outage, in three states: trust both CAs, use new certificates, trust only the new CA.
 
 etcd reads its CAs only at its start, so the first and the last state take a rolling restart. Each state is applied
 by deploy's plan. Dangers, and what is done about them:
@@ -88,7 +88,7 @@ def replace_ca(session: Session, consent: Consent, task: Task) -> Plan:
 
 
 def _enter(session: Session, state: Generation, agreed: Plan) -> Generation:
-    """Bring the cluster to one state, by a fresh plan that risks no more than was agreed; return it as saved."""
+    """Bring the cluster to one state, with a fresh plan within the agreed risks; return the saved state."""
     want = apply.signed(session, DesiredState(session.cluster, state))
     now = apply.observe(session, want)
     _refuse(session, want, now)
@@ -100,25 +100,26 @@ def _enter(session: Session, state: Generation, agreed: Plan) -> Generation:
 
 
 def _refuse_which(cluster: ClusterSpec, held: Generation, which: Collection[Which]) -> None:
-    """Refuse a choice where there is none, or where another was made that is under way still."""
+    """Refuse `--ca-only` if there is only one CA, or if a replacement of other CAs is unfinished."""
     refuse_shared(cluster, which)
     begun = rotation.under_way(held)
     if begun and set(which) not in (rotation.BOTH, begun):
         raise Refused(
-            f"--ca-only {' '.join(sorted(which))}: a replacement of {' and '.join(sorted(begun))} CA is under way; "
+            f"--ca-only {' '.join(sorted(which))}: "
+            f"a replacement of the {' and '.join(sorted(begun))} CA is in progress; "
             "nothing was changed",
-            "`rotate-certs --ca` finishes that one first",
+            "finish it first with `rotate-certs --ca`",
         )
 
 
 def refuse_shared(cluster: ClusterSpec, which: Collection[Which]) -> None:
-    """Refuse to choose one of two CAs where there is one."""
+    """Refuse `--ca-only` if clients and peers share one CA."""
     if cluster.pki.peer_ca == "same" and set(which) != rotation.BOTH:
         raise UsageError("--ca-only: clients and peers share one CA (`pki.peer_ca: same`)", "leave it out")
 
 
 def _refuse(session: Session, want: DesiredState, now: ClusterState) -> None:
-    """Refuse a host without the release, all that deploy refuses, and a cluster without a quorum."""
+    """Refuse a host without the wanted etcd version, all that deploy refuses, and a cluster without a quorum."""
     cluster = want.cluster
     lacking = {
         name: f"etcd {cluster.version} is not installed there"
@@ -126,12 +127,14 @@ def _refuse(session: Session, want: DesiredState, now: ClusterState) -> None:
         if str(cluster.version) not in host.releases
     }
     if lacking:
-        raise Refused("a CA is replaced on hosts that are as the inventory says", "`deploy` first", lacking)
+        raise Refused(
+            "the hosts must match the inventory before a CA is replaced", "run `deploy` first", lacking
+        )
     apply.refuse(session, want, now)
     if not now.has_quorum:
         raise Refused(
-            f"{cluster.name} has no quorum: a CA is replaced under a cluster that serves",
-            "`health` and `logs` say why; where leaves have expired, `rotate-certs` comes first",
+            f"{cluster.name} has no quorum, so its CA cannot be replaced",
+            "`health` and `logs` show why; if node certificates have expired, run `rotate-certs` first",
         )
 
 
@@ -145,14 +148,15 @@ def _remaining(present: DesiredState, which: Collection[Which], clock: datetime)
 
 
 def _up_to(pause: Pause, states: tuple[Generation, ...]) -> tuple[Generation, ...]:
-    """Keep the states up to a pause; UsageError where that is past."""
+    """Keep the states up to a pause; UsageError if the replacement is already past it."""
     if not pause:
         return states
     for number, state in enumerate(states, 1):
         if PAUSES.get(rotation.of(state).state) == pause:
             return states[:number]
     raise UsageError(
-        f"--pause-{pause}: the replacement is past that, at {rotation.reached(states[0])}", "leave it out"
+        f"--pause-{pause}: the replacement is already past that point, in {rotation.reached(states[0])}",
+        "leave it out",
     )
 
 
@@ -161,11 +165,11 @@ def _plan(cluster: ClusterSpec, route: Route, now: ClusterState) -> Plan:
     stages: list[Stage] = []
     notes = [*cluster.warnings]
     for state in route.states:
-        want, named = DesiredState(cluster, state), rotation.reached(state).capitalize()
+        want, named = DesiredState(cluster, state), rotation.reached(state).replace("state", "State", 1)
         stages += (replace(each, title=f"{named}: {each.title}") for each in planner.plan(want, now).stages)
         notes += state.news
         now = planner.as_deployed(want, now)
-    notes.append("who leads, and so restarts last, is looked at anew in each state")
+    notes.append("the leader restarts last; which member is the leader is checked again in each state")
     last = route.states[-1]
     end = "" if rotation.of(last).state is State.TRUST_NEW else f", up to {rotation.reached(last)}"
     todo = Plan(f"replace the CA of {cluster.name}{end}", tuple(stages), tuple(notes))
@@ -174,14 +178,16 @@ def _plan(cluster: ClusterSpec, route: Route, now: ClusterState) -> Plan:
 
 
 def _confirm(consent: Consent, route: Route, todo: Plan) -> None:
-    """Ask. Where a restart alone takes --confirm, name a command that does not also cut off applications."""
+    """Ask for consent. If a restart alone needs --confirm, suggest a command that cuts off no application."""
     try:
         consent.insisting(*route.left_behind).given(todo)
     except UsageError as error:
         if not route.waits or not any(risk.named for risk in risks(todo)):
             raise
         line = f"`rotate-certs --ca --pause-before-leaves --confirm {consent.cluster}`"
-        raise UsageError(error.message, f"to agree, and then bring applications along: {line}") from error
+        raise UsageError(
+            error.message, f"to agree and then pause so that you can update the applications, run {line}"
+        ) from error
 
 
 def _verify(session: Session, want: DesiredState, agreed: Plan) -> None:
@@ -190,17 +196,19 @@ def _verify(session: Session, want: DesiredState, agreed: Plan) -> None:
     shown = session.observe(dials=tuple(session.fleet.hosts))
     wrong = {name: why for name in shown.hosts if (why := switch_certificates.not_shown(want, shown, name))}
     if wrong:
-        raise Failed("not every member shows what it was given", "`certs`; then run it again", wrong)
+        raise Failed(
+            "some members do not serve the expected certificates",
+            "check `certs`, then run the task again",
+            wrong,
+        )
 
 
 def _conclude(session: Session, applications: Applications, reached: Generation) -> None:
-    """Record the end of the replacement, or say how it goes on after a pause."""
+    """Record the end of the replacement, or say how to continue after a pause."""
     if rotation.of(reached).state is State.TRUST_NEW:
         session.save(rotation.advanced(reached))
-        session.ui.tell(
-            f"copy certs/{session.cluster.name} to a safe place again: older copies are of no use now"
-        )
+        session.ui.tell(f"back up certs/{session.cluster.name} again: older copies are of no use now")
     elif cutoff := applications.cutoff(reached):
         session.ui.tell(f"{cutoff.message(reached)}. {cutoff.hint}")
     else:
-        session.ui.tell(f"paused after {rotation.reached(reached)}: `rotate-certs --ca` goes on")
+        session.ui.tell(f"paused after {rotation.reached(reached)}: run `rotate-certs --ca` to continue")

@@ -1,4 +1,4 @@
-"""Find the certificates to revoke, and make the lists that refuse them. Asks no host."""
+"""Find the certificates to revoke, and create the revocation lists. Contacts no host."""
 
 from __future__ import annotations
 
@@ -22,16 +22,16 @@ from .revocation_lists import import_lists
 
 @dataclass(frozen=True)
 class RevokeOptions:
-    """What was asked for, as it was typed."""
+    """The flags of `certs.revoke`, as typed."""
 
     name: str = ""
     serial: str = ""
     crl: str = ""
-    """Lists that were not made here: by the owner of the CA, or copied from a node."""
+    """Lists to import: from the owner of the CA, or copied from a node."""
 
 
 def refuse_bad_input(source: Path, wanted: RevokeOptions) -> None:
-    """Say what the laptop alone can tell to be wrong, before any host is asked."""
+    """Refuse mistakes that can be found without contacting a host."""
     cluster = reader.load(source)
     held, now = load_existing(cluster), datetime.now(UTC)
     targets = found(Store.beside(cluster).root, held, wanted, now)
@@ -44,7 +44,7 @@ def refuse_bad_input(source: Path, wanted: RevokeOptions) -> None:
 def found(root: Path, held: Generation, wanted: RevokeOptions, now: datetime) -> tuple[Target, ...]:
     """Find what is to be revoked; UsageError if there is no such certificate, Refused if a node needs it."""
     if bool(wanted.name) == bool(wanted.serial):
-        raise UsageError("give one of --name and --serial", "`certs.list` shows both")
+        raise UsageError("give either --name or --serial", "`certs.list` shows names and serials")
     register = issued.issued(root)
     if wanted.serial:
         return (_by_serial(root, held, register, wanted, now),)
@@ -52,8 +52,9 @@ def found(root: Path, held: Generation, wanted: RevokeOptions, now: datetime) ->
     if not known:
         names = ", ".join(dict.fromkeys(one.name for one in register)) or "none"
         raise UsageError(
-            f"no certificate was issued to {wanted.name!r}; there are: {names}",
-            "what is not in the register is revoked by its --serial; a node's certificate is replaced by `rotate-certs`",
+            f"no certificate was issued to {wanted.name!r}; known names: {names}",
+            "use --serial for a certificate that is not in the register of applications; "
+            "to replace a node certificate, run `rotate-certs`",
         )
     valid = [one for one in known if one.valid(now)]
     if not valid:
@@ -69,9 +70,9 @@ def listed(
     *,
     planned: bool = False,
 ) -> Revocations:
-    """Add the targets to what is revoked: by a list of our own, or by the one that was given.
+    """Add the targets to the revocations, with a list that we sign or with the one that was given.
 
-    One that is only `planned` opens no key that is sealed: a stand-in signs it.
+    If only `planned`, no encrypted key is decrypted: a placeholder CA signs the list.
     """
     signers = held.authorities.by_port
     if wanted.crl:
@@ -90,7 +91,7 @@ def listed(
 def where_listed(
     held: Generation, targets: Sequence[Target], revocations: Revocations, wanted: RevokeOptions
 ) -> tuple[Target, ...]:
-    """Of what only the serial is known, the lists tell where it is refused; and one that was given knows it."""
+    """Fill in the ports of unknown serials from the lists. A serial in an imported list counts as known."""
     entries = {entry.serial: entry for entry in revocations.entries}
     return tuple(
         target
@@ -109,7 +110,7 @@ def _new(held: Generation, targets: Sequence[Target]) -> list[Revoked]:
 
 
 def _refuse_unsigned(held: Generation, new: Sequence[Revoked]) -> None:
-    """Refuse to revoke without a list where the key that would sign one is not here."""
+    """Refuse to revoke without `--crl` if the key that would sign a list is not here."""
     signers = held.authorities.by_port
     lacking = {port: signers[port] for one in new for port in one.ports if signers[port].key is None}
     if not lacking:
@@ -117,8 +118,10 @@ def _refuse_unsigned(held: Generation, new: Sequence[Revoked]) -> None:
     names = ", ".join(sorted({repr(signer.common_name) for signer in lacking.values()}))
     elsewhere = " (`pki.external`)" if any(signer.outside for signer in lacking.values()) else ""
     raise Refused(
-        f"the key of {names} is not here{elsewhere}: no list can be signed; nothing was changed",
-        f"have its owner revoke {', '.join(one.serial for one in new)}, and give the list by --crl FILE",
+        f"the key of {names} is not on this computer{elsewhere}, so no revocation list can be signed; "
+        "nothing was changed",
+        f"ask the owner of the CA to revoke {', '.join(one.serial for one in new)}, "
+        "then give the new list with --crl FILE",
     )
 
 
@@ -130,12 +133,16 @@ def _by_serial(
     if in_use:
         node, kind = in_use[0]
         raise Refused(
-            f"{serial} is the {kind.value} certificate that {node} uses: revoked, it would be cut off; "
+            f"{serial} is the {kind.value} certificate that {node} uses now, "
+            "and revoking it would lock that node out; "
             "nothing was changed",
-            f"replace it first: `rotate-certs --node {node} --force`; then revoke it",
+            f"replace it first with `rotate-certs --node {node} --force`, then revoke it",
         )
     if serial in {f"{ca.parsed.serial_number:x}" for ca in (held.authorities.client, held.authorities.peer)}:
-        raise Refused(f"{serial} is a CA; nothing was changed", "replace it: `rotate-certs --ca`")
+        raise Refused(
+            f"{serial} is a CA and cannot be revoked; nothing was changed",
+            "replace it with `rotate-certs --ca`",
+        )
     one = next((one for one in register if one.leaf.serial == serial), None)
     if one:
         if not (one.valid(now) or wanted.crl):
@@ -150,21 +157,21 @@ def _by_serial(
 
 
 def _issued(one: Issued, held: Generation, now: datetime) -> Target:
-    """What is no client's can dial nobody: a twin has to."""
+    """Build the target. A certificate without client usage cannot connect, so it is tested with a twin."""
     credential = one.credential if "client" in one.leaf.usages else None
     revoked = Revoked(one.leaf.serial, one.name, now, one.leaf.not_after, _ports(Kind.CLIENT, held))
     return Target(revoked, credential)
 
 
 def _ports(kind: Kind, held: Generation) -> tuple[Port, ...]:
-    """Where a certificate is accepted: with one CA for all, everywhere."""
+    """Return the ports that accept a certificate; with a shared CA, both."""
     if held.authorities.own_peer is None:
         return ("client", "peer")
     return ("peer",) if kind is Kind.PEER else ("client",)
 
 
 def _hex(text: str) -> str:
-    """Read a serial as openssl and browsers write it: hex, with colons or without, `serial=` before it."""
+    """Parse a serial as openssl and browsers write it: hex, with optional colons and `serial=` prefix."""
     digits = text.strip().lower().removeprefix("serial=").removeprefix("0x").replace(":", "")
     try:
         number = int(digits, 16) if digits.isalnum() else 0
@@ -172,14 +179,15 @@ def _hex(text: str) -> str:
         number = 0
     if not 0 < number < 1 << 160:
         raise UsageError(
-            f"--serial {text} is no serial of a certificate", "hex, as `openssl x509 -serial` shows it"
+            f"--serial {text} is not a certificate serial number",
+            "give it in hex, as `openssl x509 -serial` shows it",
         )
     return f"{number:x}"
 
 
 def _expired(one: Issued) -> UsageError:
     return UsageError(
-        f"the certificate of {one.name} (serial {one.leaf.serial}) ended on {one.leaf.not_after:%Y-%m-%d}: "
-        "every member refuses it already",
-        "nothing is to do",
+        f"the certificate of {one.name} (serial {one.leaf.serial}) expired on {one.leaf.not_after:%Y-%m-%d}, "
+        "so every member already refuses it",
+        "nothing to do",
     )

@@ -1,4 +1,4 @@
-"""Prove that every member refuses what is revoked, and takes what is not."""
+"""Verify that every member refuses the revoked certificates and accepts a valid one."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _WORDS: Mapping[Protocol, str] = {"h2": "gRPC", "http/1.1": "HTTP"}
 
 
 def prove(session: Session, held: Generation, targets: Sequence[Target]) -> None:
-    """Dial every member anew with each revoked certificate, then with a good one; Failed names who errs."""
+    """Connect to every member with each revoked certificate, then with a valid one; Failed names wrong results."""
     shown = {target.revoked.serial: _shown(session, held, target) for target in targets}
 
     def ask(host: Host) -> list[str]:
@@ -32,22 +32,26 @@ def prove(session: Session, held: Generation, targets: Sequence[Target]) -> None
         return wrong
 
     found = {
-        name: wrong for name, wrong in session.fleet.each(ask, doing="dial every member").items() if wrong
+        name: wrong
+        for name, wrong in session.fleet.each(ask, doing="connect to every member").items()
+        if wrong
     }
     if found:
         raise Failed(
-            "the list is on the nodes, but not every member does what it says",
-            "see `logs` there; run the task again once that is mended: it only proves then",
+            "the revocation list is on the nodes, but the connection test failed on some members",
+            "check `logs` on those nodes and fix the cause, then run the task again; "
+            "it will only repeat the test",
             {name: "; ".join(dict.fromkeys(wrong)) for name, wrong in sorted(found.items())},
         )
     names = ", ".join(node.name for node in session.cluster.nodes)
     session.ui.tell(
-        f"proven on {names}: new connections with it are refused, with a good certificate accepted"
+        f"verified on {names}: new connections are refused with the revoked certificate, "
+        "and accepted with a valid one"
     )
 
 
 def _wrong(session: Session, held: Generation, host: Host, port: Port, revoked: Credential) -> list[str]:
-    """Say what one port does wrong. The good one goes last: what it sees, the link can see."""
+    """Report what one port does wrong. The valid certificate goes last, to show that the link still worked."""
     cluster, node = session.running(host.name), session.cluster.node(host.name)
     number = cluster.ports.client if port == "client" else cluster.ports.peer
     good = held.credential(node.name, Kind.CLIENT if port == "client" else Kind.PEER)
@@ -58,12 +62,12 @@ def _wrong(session: Session, held: Generation, host: Host, port: Port, revoked: 
         if bad.accepted is not False:
             wrong.append(f"{where} {_said(bad)}")
         if fine.accepted is not True:
-            wrong.append(f"{where} does not accept a good certificate: {fine.seen}")
+            wrong.append(f"{where} does not accept a valid certificate: {fine.seen}")
     return wrong
 
 
 def _dialled(host: Host, address: str, port: int, own: Credential, protocol: Protocol) -> Acceptance:
-    """Dial until there is an answer or a refusal: a busy member gets a second chance, and a third."""
+    """Connect until the result is conclusive: a busy member gets up to `ATTEMPTS` tries."""
     answers = (probe(host, address, port, own, protocol) for _ in range(ATTEMPTS))
     answer = next(answers)
     while answer.accepted is None and (later := next(answers, None)):
@@ -72,22 +76,28 @@ def _dialled(host: Host, address: str, port: int, own: Credential, protocol: Pro
 
 
 def _said(bad: Acceptance) -> str:
-    return "accepts it" if bad.accepted else f"cannot be told to refuse it: {bad.seen}"
+    return (
+        "accepts the revoked certificate"
+        if bad.accepted
+        else f"may still accept the revoked certificate: {bad.seen}"
+    )
 
 
 def _shown(session: Session, held: Generation, target: Target) -> dict[Port, Credential]:
-    """What each port is dialled with: the certificate itself, or a twin."""
+    """Choose what to present to each port: the certificate itself, or a twin."""
     if target.credential:
         return dict.fromkeys(target.revoked.ports, target.credential)
     signers = held.authorities.by_port
     if any(signers[port].key is None for port in target.revoked.ports):
         raise Failed(
-            f"the list is on the nodes; that {target} is refused is not proven: neither its key nor the CA's is here",
-            "have its holder try: `etcdctl endpoint health` with it has to fail",
+            f"the revocation list is on the nodes, but it is not verified that members refuse {target}: "
+            "the test needs its key or the CA's key, and this computer has neither",
+            "ask its owner to run `etcdctl endpoint health` with that certificate; the command must fail",
         )
     session.ui.tell(
-        f"the key of {target} is not here: members are dialled with a twin of the same serial, signed by our CA, "
-        "whose key is thrown away"
+        f"the key of {target} is not on this computer, "
+        "so the test uses a temporary certificate with the same serial, "
+        "signed by this cluster's CA. Its key is discarded afterwards"
     )
     return {port: _twin(signers[port], target.revoked.serial) for port in target.revoked.ports}
 

@@ -1,4 +1,4 @@
-"""Take in lists of revoked certificates that were not made here: of the CA's owner, or copied from a node."""
+"""Import revocation lists: from the owner of the CA, or copied from a node."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ from ...pki.generation import Generation
 def import_lists(
     held: Generation, targets: Sequence[Target], paths: str, signers: Mapping[Port, Authority], now: datetime
 ) -> Revocations:
-    """Take in lists, their files separated by commas: whole, and with all that was revoked before.
+    """Import lists from comma-separated files. Each must also contain all earlier revocations.
 
-    Where a certificate is refused is what the lists say: of each CA its own.
+    The lists decide on which port a certificate is refused: each CA has its own list.
     """
     carried = {one for leaf in held.leaves.values() for one in leaf.carried}
     for target in targets:
@@ -31,7 +31,7 @@ def import_lists(
     holds = {port: crl.serials(der) for port, der in lists.items()}
     if wrong := list(_wrong(held, targets, holds, now)):
         raise UsageError(
-            f"{paths}: {'; '.join(wrong)}; nothing was changed", "have the owner of the CA mend it"
+            f"{paths}: {'; '.join(wrong)}; nothing was changed", "ask the owner of the CA for a complete list"
         )
     ports = {
         serial: tuple(port for port in crl.FILES if serial in holds.get(port, ()))
@@ -43,7 +43,7 @@ def import_lists(
     if used:
         raise Refused(
             f"{paths} revokes certificates that nodes use: {', '.join(used)}; nothing was changed",
-            "replace them first by `rotate-certs --force`",
+            "replace them first with `rotate-certs --force`",
         )
     files = {crl.FILES[port]: der for port, der in lists.items()}
     return Revocations(_entries(held.revocations, targets, ports, now), {**held.revocations.files, **files})
@@ -52,14 +52,14 @@ def import_lists(
 def _by_port(
     paths: str, signers: Mapping[Port, Authority], carried: Sequence[x509.Certificate]
 ) -> dict[Port, bytes]:
-    """Read each list, and tell by its signer which ports it is for."""
+    """Read each list; its signer decides which ports it is for."""
     found: dict[Port, bytes] = {}
     for path in paths.split(","):
         ports, der = crl.imported(_read(path), path, signers, carried)
         for port in ports:
             if port in found and crl.serials(found[port]) != crl.serials(der):
                 raise UsageError(
-                    f"--crl {paths}: two lists of one CA that say different things", "give the newer one"
+                    f"--crl {paths}: two different lists are from the same CA", "give only the newer one"
                 )
             found[port] = der
     return found
@@ -73,19 +73,19 @@ def _wrong(
         serial = target.revoked.serial
         lacking = [port for port in target.revoked.ports if serial not in holds.get(port, ())]
         if not any(serial in each for each in holds.values()):
-            yield f"{target} is not in it"
+            yield f"{target} is not in the list"
         elif target.revoked.name and lacking:
-            yield f"{target} would be accepted on the {' and '.join(lacking)} port all the same"
+            yield f"{target} would still be accepted on the {' and '.join(lacking)} port"
     for port, serials in holds.items():
         for serial in held.revocations.listed(port, now):
             if serial not in serials:
-                yield f"{serial} is revoked, and not in it"
+                yield f"{serial} was revoked earlier, but is not in the list"
 
 
 def _entries(
     before: Revocations, targets: Sequence[Target], ports: Mapping[str, tuple[Port, ...]], now: datetime
 ) -> tuple[Revoked, ...]:
-    """Add what is new; what was revoked before is refused wherever a list says so, too."""
+    """Add the new entries. Earlier ones also get every port whose list now contains them."""
     known = {target.revoked.serial: target.revoked for target in targets}
     old = tuple(
         replace(entry, ports=tuple(p for p in crl.FILES if p in (*entry.ports, *ports.get(entry.serial, ()))))
@@ -103,4 +103,6 @@ def _read(path: str) -> bytes:
     try:
         return whole(Path(path).expanduser())
     except OSError as error:
-        raise UsageError(f"--crl {path}: {error.strerror}", "name the file with the list") from error
+        raise UsageError(
+            f"--crl {path}: {error.strerror}", "give the file with the revocation list"
+        ) from error

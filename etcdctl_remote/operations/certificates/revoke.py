@@ -1,13 +1,13 @@
-"""Revoke certificates: every member refuses them from then on, which is seen before it is said.
+"""Revoke certificates, and verify that every member refuses them before reporting success.
 
-What is revoked stands in the generation, and the list goes to the nodes with the certificates. etcd
-learns at its start that there is a list, so the first one of a port restarts every member, one at a
-time; from then on it reads the list at each connection. Dangers, and what is done about them:
+Revocations are stored in the generation, and the list is uploaded with the certificates. etcd learns only at
+startup that there is a list, so the first list of a port restarts every member, one at a time. From then on
+etcd reads the list at each connection. Dangers, and what is done about them:
 
-- etcd refuses everybody while the list is missing or unreadable: it is read back before it is
-  shipped, it is there before the flag is, and nodes get it one by one.
+- etcd refuses every connection while the list is missing or unreadable: the list is parsed before it is
+  uploaded, it is installed before the flag, and nodes get it one by one.
 - A member whose own certificate is revoked is cut off: refused.
-- A connection that is open stays open: said.
+- An open connection stays open: the plan says so.
 """
 
 from __future__ import annotations
@@ -34,22 +34,25 @@ from .revocation import RevokeOptions, found, listed, where_listed
 from .revocation_check import prove
 
 OPEN = (
-    "a connection that is open already stays open until it breaks: stop the program that holds one, or restart "
-    "the members one by one"
+    "connections that are already open keep working: to close them, "
+    "stop the program that uses the certificate, or restart "
+    "the members one at a time"
 )
 RESTARTS = (
-    "etcd learns only at its start that a port has a list: for the first one every member restarts once, one at a "
-    "time; later ones need no restart"
+    "the first revocation list of a port restarts every member once, one at a time, "
+    "because etcd enables a list only at startup; "
+    "later lists need no restart"
 )
 UNKNOWN = (
-    "nobody here knows a certificate of this serial: compare it with `openssl x509 -noout -serial`; mistyped, the "
-    "one that was meant stays accepted, and there is no undo"
+    "no certificate with this serial is known: check it with `openssl x509 -noout -serial`. "
+    "If it is mistyped, "
+    "the certificate that you meant is still accepted. A revocation cannot be undone"
 )
-KNOWN_THERE = "every node has this list already: only the store here takes it in"
+KNOWN_THERE = "every node already has this list: it is only imported into the certificate store"
 
 
 def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
-    """Revoke, distribute, and prove it; the plan that was carried out (or would be)."""
+    """Revoke, distribute the list, and verify; return the plan that was carried out (or would be)."""
     cluster, held, clock = resolved(session.cluster), session.prepare(), datetime.now(UTC)
     targets = found(session.store().root, held, wanted, clock)
     revocations = listed(held, targets, wanted, clock, planned=True)
@@ -87,7 +90,7 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
 def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Sequence[Target]) -> Plan:
     """Plan as deploy does, one node after the other. `held` is the store before this revocation."""
     if not now.formed:
-        raise Refused(f"{want.cluster.name} does not run yet; nothing was changed", "`deploy` first")
+        raise Refused(f"{want.cluster.name} is not running yet; nothing was changed", "run `deploy` first")
     if not now.has_quorum:
         raise lost_quorum(want, now)
     drift = planner.plan(replace(want, generation=held), now)
@@ -95,9 +98,9 @@ def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Seque
     if drift and any(_refused_anew(want, now, serial) for serial in unaccounted):
         switch_certificates.refuse_lost_revocations(replace(want, generation=held), now)
         raise Refused(
-            "the nodes are not as the inventory says, and may still use a certificate that is not in the "
-            "register; nothing was changed",
-            "`deploy`, then revoke",
+            "the nodes do not match the inventory and may still use the certificate, "
+            "which is not in the register of applications; nothing was changed",
+            "run `deploy`, then run the task again",
         )
     title = f"revoke {', '.join(map(str, targets))} in {want.cluster.name}"
     todo = replace(planner.plan(want, now), title=title)
@@ -107,7 +110,11 @@ def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Seque
     notes = (*_unknown(want, now, targets), *todo.notes, RESTARTS, OPEN)
     if drift:
         return replace(
-            todo, notes=(*notes, "the hosts are not as the inventory says: what `deploy` would do goes along")
+            todo,
+            notes=(
+                *notes,
+                "the hosts do not match the inventory, so this plan also includes the changes of `deploy`",
+            ),
         )
     return replace(switch_certificates.titled_for_lists(todo), notes=notes)
 
@@ -125,7 +132,7 @@ def _unknown(want: DesiredState, now: ClusterState, targets: Sequence[Target]) -
 
 
 def _refused_anew(want: DesiredState, now: ClusterState, serial: str) -> bool:
-    """Whether some node accepts it until now where it will be refused."""
+    """Whether some node still accepts the serial on a port that will refuse it."""
     files = [file for file, der in want.generation.revocations.files.items() if serial in crl.serials(der)]
     return not files or any(
         serial not in switch_certificates.refused(want, host, file)
@@ -138,6 +145,4 @@ def _lines(held: Generation, revocations: Revocations) -> tuple[str, ...]:
     if revocations == held.revocations:
         return ()
     new = [entry for entry in revocations.entries if entry.serial not in held.revocations.serials]
-    return tuple(f"revoked: {entry.name} {entry.serial}" for entry in new) or (
-        "list of what is revoked (new)",
-    )
+    return tuple(f"revoked: {entry.name} {entry.serial}" for entry in new) or ("revocation list (new)",)

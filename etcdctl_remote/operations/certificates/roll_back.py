@@ -4,7 +4,7 @@ Leaves are switched as `rotate` does it. If the CAs differ too, every member res
 what is done about them:
 
 - A CA that was dropped, maybe because its key leaked, is trusted again: the plan names it.
-- Former leaves may have expired or been revoked, or be those of a destroyed cluster: refused.
+- The former leaves have expired, were revoked, or belong to a destroyed cluster: refused.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ def roll_back(session: Session, consent: Consent) -> Plan:
 
     restarts = bool(running_with_other_cas(want, now))
     todo = with_unsigned(planner.plan(want, now) if restarts else rotate.plan(want, now, clock), want)
-    title = f"go back to the former certificates of {cluster.name}"
+    title = f"roll back to the previous certificates of {cluster.name}"
     todo = replace(todo, title=title, notes=(*todo.notes, *_trust_changes(held, want.generation)))
     if not consent.dry_run:
         refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
@@ -62,15 +62,16 @@ def roll_back(session: Session, consent: Consent) -> Plan:
 
 
 def _trust_changes(held: Generation, former: Generation) -> Iterator[str]:
-    """Name the CAs that going back brings back (dropped for a reason, maybe), and those that it drops."""
+    """Name the CAs that a rollback trusts again (perhaps dropped for a reason), and those that it drops."""
     for now, then in ((held.ca_bundle, former.ca_bundle), (held.peer_ca_bundle, former.peer_ca_bundle)):
         for ca in set(chain.load(then)) - set(chain.load(now)):
             yield (
-                f"the CA {plain_name(ca.subject)!r}, which was dropped, is trusted again: every member restarts; "
-                "if its key may be in wrong hands, do not go back"
+                f"the removed CA {plain_name(ca.subject)!r} will be trusted again, "
+                "and every member restarts. "
+                "Do not roll back if its key may have leaked"
             )
         for ca in set(chain.load(now)) - set(chain.load(then)):
             yield (
-                f"the CA {plain_name(ca.subject)!r} is trusted no longer: every member restarts, and whoever shows a "
-                "certificate of it is refused from then on"
+                f"the CA {plain_name(ca.subject)!r} will no longer be trusted, and every member restarts. "
+                "Clients with a certificate from that CA will be refused"
             )

@@ -3,12 +3,12 @@
 Dangers, and what is done about them:
 
 - A wrong leaf shows only at the next handshake, maybe weeks later: each is tried against the running members before
-  it is installed, and both ports are dialled anew before the next member is touched.
+  it is installed, and both ports get a new connection before the next member is touched.
 - A wrong clock on this computer finds everything expired, or dates leaves that no member accepts: refused.
 - An older copy of the store brings back other CAs, or certificates that were revoked: refused.
-- A member that is sick for another reason leaves none to spare: no other member is touched.
+- A member that is unhealthy for another reason may leave none to spare: no other member is touched.
 
-Members that do not serve get their certificates first, all at once; those that crashed are started. An unreachable
+Unhealthy members get their certificates first, all at once; those that crashed are started. An unreachable
 host is left out, and the task ends as incomplete. An expired CA needs an outage: see `expired_ca`.
 """
 
@@ -63,7 +63,7 @@ def rotate(session: Session, consent: Consent, due: Due) -> Plan:
         refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
     if not todo or not consent.given(todo):
         return todo
-    if want.generation.pending:  # the CA's key is opened only now, so the real leaves are tried only now
+    if want.generation.pending:  # the real leaves exist only after consent, so test them now
         want = apply.signed(session, want)
         todo = replace(todo, stages=plan(want, now, clock).stages)
         refuse_rejected_leaves(session, want, now, tuple(todo.hosts))
@@ -80,12 +80,12 @@ def refuse_unknown(nodes: Collection[str], cluster: ClusterSpec) -> None:
     if unknown := sorted(set(nodes) - set(known)):
         raise UsageError(
             f"--node {', '.join(unknown)}: no such node in the inventory",
-            f"one of: {', '.join(known)}; for several, --node NAME once for each",
+            f"choose from: {', '.join(known)}; repeat --node NAME for several nodes",
         )
 
 
 def plan(want: DesiredState, now: ClusterState, clock: datetime) -> Plan:
-    """Compute who gets which certificates in which order, or refuse and say what was seen."""
+    """Plan which members get which certificates, in which order; or refuse and say what was seen."""
     refuse_non_members(want, now)
     switch_certificates.refuse_lost_revocations(want, now)
     if behind := switch_certificates.running_with_other_cas(want, now):
@@ -132,31 +132,31 @@ def _other_cas(want: DesiredState, behind: Collection[str]) -> Refused:
     names = ", ".join(behind)
     if want.generation.rotation:
         return Refused(
-            f"{names}: not restarted yet with the CAs of this store, or with settings that were edited since: "
-            "a replacement is under way or paused",
-            "`rotate-certs --ca` finishes it, and renews the leaves as well; to renew them and leave it where it stands, "
-            "`deploy` first: that restarts them",
+            f"{names}: not yet restarted with the current CAs or with edited settings; "
+            "a CA replacement is in progress or paused",
+            "run `rotate-certs --ca` to finish the replacement, which also renews the node certificates. "
+            "To renew them without continuing the replacement, run `deploy` first to restart these members",
         )
     folder = f"certs/{want.cluster.name}"
     return Refused(
-        f"{names}: they run with other CAs than those of {folder}; nothing was changed",
-        f"is {folder} an older copy? Then put the newer one here. If a run was cut off that went back by --back, "
-        "`deploy` finishes that",
+        f"{names}: running with other CAs than those in {folder}; nothing was changed",
+        f"if {folder} is an older copy, replace it with the newer one. If a run with --back was interrupted, "
+        "run `deploy` to finish it",
     )
 
 
 def _refuse_sick(want: DesiredState, now: ClusterState, others: list[str], todo: Collection[str]) -> None:
-    """Refuse to go from one member to the next while another is sick, and its certificates are not why.
+    """Refuse to touch members while another one is unhealthy for a reason other than its certificates.
 
-    Where some have expired they may be why, also of a member whose own are new.
+    Expired certificates anywhere may be the reason, even for a member whose own certificates are new.
     """
     expired = any(renewal.expired for renewal in want.generation.renewals)
     sick = {name: gates.silence(now, name) for name in others if now.hosts[name].unit.running}
     if sick and now.has_quorum and todo and not expired:
         raise Refused(
-            f"{', '.join(sick)} runs and does not serve, and its certificates are right: no other member is touched "
-            "before it does; nothing was changed",
-            "`health`, `certs` and `logs` say why; mend that first",
+            f"{', '.join(sick)}: running but unhealthy, although the certificates are correct. "
+            "No other member is touched until that is fixed; nothing was changed",
+            "find the cause with `health`, `certs` and `logs`, and fix it first",
             sick,
         )
 
@@ -164,14 +164,14 @@ def _refuse_sick(want: DesiredState, now: ClusterState, others: list[str], todo:
 def _repair(
     want: DesiredState, now: ClusterState, todo: Mapping[str, tuple[WriteFiles, ...]]
 ) -> tuple[Stage, ...]:
-    """Give members that do not serve their certificates, and start those that crashed."""
+    """Give unhealthy members their certificates, and start those that crashed."""
     awaited = [name for name in todo if not _stopped(now.hosts[name])]
     dead = [name for name in awaited if not now.hosts[name].unit.running]
     ready = gates.every(
         *(switch_certificates.shows(want, name) for name in awaited), gates.all_serve(awaited)
     )
     write = Stage(
-        "Put certificates where members do not serve",
+        "Install certificates on unhealthy members",
         tuple(step for steps in todo.values() for step in steps),
     )
     start = Stage(
@@ -188,19 +188,19 @@ def _repair(
 
 
 def _crashed(now: ClusterState, todo: Collection[str]) -> tuple[str, ...]:
-    """Name the members that crashed and whose certificates are right: a rescue was cut off before the start."""
+    """Name the crashed members whose certificates are correct: a rescue was interrupted before starting them."""
     return tuple(
         name for name, host in now.hosts.items() if not (host.unit.running or _stopped(host) or name in todo)
     )
 
 
 def _stopped(host: HostState) -> bool:
-    """Whether somebody stopped this member: it is given its certificates, and not started."""
+    """Whether this member was stopped on purpose. It gets its certificates but is not started."""
     return not host.unit.running and host.unit.active == "inactive" and host.unit.result in ("", "success")
 
 
 def _notes(want: DesiredState, now: ClusterState, broken: list[str], clock: datetime) -> Iterator[str]:
-    """Say why each certificate is renewed or put right, and what is done differently from usual."""
+    """Say why each certificate is renewed or repaired, and what differs from a normal run."""
     yield from want.generation.news
     back = any(isinstance(change, Reversal) for change in want.generation.issued)
     for name, host in now.hosts.items():
@@ -209,16 +209,19 @@ def _notes(want: DesiredState, now: ClusterState, broken: list[str], clock: date
         if bad := list(switch_certificates.damaged(want, spec, host)):
             yield f"{name}: {', '.join(bad)}"
         elif not issued and not switch_certificates.linked_to(want, spec, host):
-            yield f"{name} has other certificates than this store: an earlier run was cut off, or somebody changed them"
+            yield (
+                f"the certificates on {name} differ from the certificate store: "
+                "an earlier run was interrupted, or they were changed on the host"
+            )
     if broken:
         one = len(broken) == 1
         yield (
-            f"{', '.join(broken)} {'does not serve: it gets its' if one else 'do not serve: they get their'} "
-            "certificates at once, before the others"
+            f"{', '.join(broken)} {'is unhealthy and gets its' if one else 'are unhealthy and get their'} "
+            "certificates first, before the other members"
         )
     for name in broken:
         if _stopped(now.hosts[name]):
-            yield f"{name} was stopped: it gets its certificates and is not started"
+            yield f"{name} was stopped: it gets its certificates, but is not started"
     for name, why in now.unreachable.items():
         yield f"{name} is left out: {why}"
     yield from _ca_notes(want.generation, clock)
@@ -226,20 +229,21 @@ def _notes(want: DesiredState, now: ClusterState, broken: list[str], clock: date
 
 def _left_down(name: str) -> str:
     return (
-        f"{name} fell and is not started: its certificates are right; see `logs --node {name}`, then `start`"
+        f"{name} has crashed, and this task does not start it because its certificates are correct; "
+        f"check `logs --node {name}`, then run `start`"
     )
 
 
 def _ca_notes(generation: Generation, clock: datetime) -> Iterator[str]:
-    """Tell of CAs in the last third of their life, and of a replacement that waits to be finished."""
+    """Warn about CAs in the last third of their lifetime, and about an unfinished replacement."""
     if generation.rotation:
         state = rotation.title(generation.rotation.state)
-        yield f"a CA is being replaced ({state}): `rotate-certs --ca` finishes it"
+        yield f"a CA is being replaced ({state}): run `rotate-certs --ca` to finish"
         return
     for ca in dict.fromkeys((generation.authorities.client, generation.authorities.peer)):
         life = ca.not_after - ca.parsed.not_valid_before_utc
         if ca.not_after - clock < life / 3:
-            yield f"the CA {ca.common_name!r} ends on {ca.not_after:%Y-%m-%d}: `rotate-certs --ca` replaces it"
+            yield f"the CA {ca.common_name!r} expires on {ca.not_after:%Y-%m-%d}: replace it with `rotate-certs --ca`"
 
 
 def verify(session: Session, want: DesiredState, clock: datetime) -> None:
@@ -255,7 +259,7 @@ def verify(session: Session, want: DesiredState, clock: datetime) -> None:
     if left or wrong:
         steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
         raise Failed(
-            "certificates were renewed, but not everything is as wanted",
-            "run it again; it goes on from here",
+            "the certificates were renewed, but the final check found differences",
+            "run the task again; it continues from here",
             steps | wrong,
         )
