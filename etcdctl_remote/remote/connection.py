@@ -22,12 +22,12 @@ from .wire import CountingSocket, Timeouts
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
 SESSION_WAIT = 30.0
-"""Seconds to wait while a server has as many sessions open as it allows (MaxSessions)."""
+"""Seconds to wait while a server is at its limit of open sessions (MaxSessions)."""
 UNTOLD = "Unable to open channel."
-"""What paramiko says of a channel that was refused, where another thread has taken the reason: a
-transport keeps one at a time (`Transport.get_exception`). Trying again gives a reason of its own."""
+"""paramiko's message for a refused channel when another thread has taken the real reason: a transport keeps only one
+(`Transport.get_exception`). A retry gets its own reason."""
 UNREAD = 64 << 20
-"""Bytes that a server may have sent to our channels and nobody has read: by the protocol 2 MiB each."""
+"""The limit for unread bytes on all our channels. The protocol allows 2 MiB for each."""
 
 
 @dataclass
@@ -40,7 +40,7 @@ class Link:
     transport: paramiko.Transport
     pulse: CountingSocket
     held: object = None
-    """What has to last as long: paramiko closes a transport whose client is gone."""
+    """A reference that must stay alive: paramiko closes a transport whose client is gone."""
     lost: str = ""
     forwards: dict[int, Callable[[paramiko.Channel], None]] = field(default_factory=dict)
     _over: threading.Event = field(default_factory=threading.Event)
@@ -52,22 +52,22 @@ class Link:
 
     @property
     def by_ssh(self) -> bool:
-        """Whether the operator's own ssh has logged in: it passes on few requests."""
+        """Whether the operator's own ssh has logged in. It forwards only some kinds of request."""
         return isinstance(self.transport, Shared)
 
     @property
     def ending(self) -> str:
-        """Say why it ended, as far as anybody here noticed."""
+        """Say why the connection ended, as far as we know."""
         seen = getattr(self.transport, "saved_exception", None)
         if self.lost or seen is None:
             return self.lost or "it was closed"
         return "the host closed it" if isinstance(seen, EOFError) else f"{type(seen).__name__}: {seen}"
 
     def watch(self) -> None:
-        """Close the transport once the peer is silent: this unblocks whatever waits on it.
+        """Close the transport once the peer stops responding. That unblocks whatever waits on it.
 
-        paramiko's own keepalive never looks for an answer. Silence is summed up tick by tick,
-        so that a laptop that slept does not count its sleep against the peer.
+        paramiko's own keepalive never checks for an answer. Silence is added up tick by tick,
+        so that time in which this computer slept does not count against the peer.
         """
         tick = min(1.0, self.patience.ask_after / 3)
         silent, seen = 0.0, self.pulse.seen
@@ -76,10 +76,10 @@ class Link:
             heard = self.pulse.seen != seen
             silent, seen = (0.0 if heard else silent + tick), self.pulse.seen
             if silent >= self.patience.lost_after:
-                self.lost = f"no sign of life for {self.patience.lost_after:g} s"
+                self.lost = f"no response for {self.patience.lost_after:g} s"
                 self.transport.close()
             elif self.unread > UNREAD:
-                self.lost = "it sends more than was asked for"
+                self.lost = "the host sent more data than was requested"
                 self.transport.close()
             elif silent >= self.patience.ask_after and not (asking and asking.is_alive()):
                 asking = threading.Thread(target=self.ask, daemon=True, name=f"ssh-ask-{self.host}")
@@ -87,12 +87,12 @@ class Link:
 
     @property
     def unread(self) -> int:
-        """Count the bytes that have come and wait to be read: a server need not keep to the window that it was given."""
+        """Count the received bytes that are still unread. A server may ignore its window."""
         channels = self.transport._channels.values()  # type: ignore[attr-defined]
         return sum(len(each.in_buffer) + len(each.in_stderr_buffer) for each in channels)
 
     def ask(self) -> None:
-        """Send a request that every server must answer, if only with a refusal; ssh passes on no global ones."""
+        """Send a request that every server must answer, if only with a refusal. ssh forwards no global requests."""
         with suppress(OSError, EOFError, paramiko.SSHException):
             if self.by_ssh:
                 self.transport.open_session(timeout=self.patience.connect).close()
@@ -109,10 +109,10 @@ class Link:
         return self._begin(lambda channel: channel.exec_command(line))
 
     def _begin(self, begin: Callable[[paramiko.Channel], None]) -> paramiko.Channel:
-        """Open a session and begin something in it.
+        """Open a session and start something in it.
 
-        A server allows about ten sessions on a connection, and counts one that we closed until
-        it has noticed; so a refusal is waited out for a while.
+        A server allows about ten sessions on a connection, and may still count one that we have
+        just closed. So a refusal is retried for a while.
         """
         end = time.monotonic() + SESSION_WAIT
         while True:
@@ -123,8 +123,8 @@ class Link:
             except paramiko.ChannelException as error:
                 if time.monotonic() > end or error.code == 1:
                     raise Unreachable(
-                        f"{self.host}: {self.server} opens no more sessions: {error.text}",
-                        "see MaxSessions in its sshd_config",
+                        f"{self.host}: {self.server} refuses to open another session: {error.text}",
+                        "check MaxSessions in its sshd_config",
                     ) from error
             except (OSError, EOFError, paramiko.SSHException) as error:
                 if str(error) != UNTOLD or not self.alive or time.monotonic() > end:
@@ -133,7 +133,7 @@ class Link:
 
     @contextmanager
     def sftp(self) -> Iterator[Sftp]:
-        """Speak SFTP in a session of its own: an OSError is the server's word, ConnectionLost the link's end."""
+        """Open an SFTP session. An OSError comes from the server; ConnectionLost means that the link ended."""
         try:
             channel = self._begin(lambda channel: channel.invoke_subsystem("sftp"))
             client = paramiko.SFTPClient(channel)
@@ -141,7 +141,8 @@ class Link:
             if not self.alive:
                 raise self.broken(str(error)) from error
             raise Failed(
-                f"{self.host}: {self.server} speaks no SFTP", "see `Subsystem sftp` in its sshd_config"
+                f"{self.host}: {self.server} does not support SFTP",
+                "check `Subsystem sftp` in its sshd_config",
             ) from error
         try:
             yield Sftp(client, "OpenSSH" in self.transport.remote_version)
@@ -182,9 +183,9 @@ class Link:
             raise TimeoutError(errno.ETIMEDOUT, f"to {address} port {port}: {error}") from error
 
     def listen(self, address: str, handler: Callable[[paramiko.Channel], None]) -> int:
-        """Have the host listen for us; the port it chose."""
+        """Have the host listen for us, and return the port that it chose."""
         if self.by_ssh:
-            raise PermissionError(errno.EPERM, f"{self.host}: ssh does not pass on which port the host chose")
+            raise PermissionError(errno.EPERM, f"{self.host}: ssh does not report which port the host chose")
         try:
             answer = self.global_request("tcpip-forward", (address, 0))
         except (OSError, EOFError, paramiko.SSHException) as error:
@@ -215,11 +216,11 @@ class Link:
                 self.global_request("cancel-tcpip-forward", (address, port))
 
     def broken(self, seen: str) -> ConnectionLost:
-        """The error for whatever was under way."""
+        """Return the error for any operation that the lost connection interrupted."""
         reason = self.lost or seen.strip(" .") or "the connection was closed"
         return ConnectionLost(
             f"{self.host}: lost the SSH connection to {self.server}: {reason}",
-            "see that the host and the network are up, then run the same task again: it continues",
+            "check that the host and the network are up, then run the task again to continue",
         )
 
     def close(self) -> None:

@@ -16,15 +16,15 @@ from dataclasses import dataclass, field
 from typing import BinaryIO, Protocol
 
 LARGEST = 16 << 20
-"""Bytes that we hold of each output of a command: no answer has as many, and a host that has fallen may never end."""
+"""The most bytes kept of each output. No real answer is that long, and a compromised host may never stop sending."""
 PIECE = 1 << 18
 """Bytes given to the channel at a time: measured as fast as 1 MiB, and progress is smoother."""
 MOST = 1 << 20
-"""Bytes taken in one go from a command that does not stop to speak: whoever reads them as they come has a turn then."""
+"""The most bytes read at once from a command that never pauses, so that the consumer gets its turn."""
 INLINE = 1 << 18
 """Input up to this size is sent without a thread: it fits in the channel's window (2 MiB)."""
 TICK = 0.25
-"""Seconds between looks at deadlines and at processes that ended without closing their output."""
+"""Seconds between checks for deadlines, and for processes that exited without closing their output."""
 ENDING = 2.0
 """Seconds to wait for the sending thread once the channel is closed; it ends by itself."""
 LINGER = 1.0
@@ -55,12 +55,12 @@ class Channel(Protocol):
 
 @dataclass
 class ErrorTail:
-    """The end of what a command says beside its output: that tells why it failed."""
+    """The end of a command's standard error, which shows why it failed."""
 
     held: bytearray = field(default_factory=bytearray)
 
     def take(self, data: bytes) -> None:
-        """Take in what comes next, and forget what came long before."""
+        """Append new data, and drop the oldest."""
         self.held += data
         del self.held[:-INLINE]
 
@@ -70,7 +70,7 @@ class ErrorTail:
 
 @dataclass
 class Output:
-    """What a command has said so far."""
+    """A command's output so far."""
 
     stdout: bytearray = field(default_factory=bytearray)
     stderr: bytearray = field(default_factory=bytearray)
@@ -81,7 +81,7 @@ class Late(Exception):
 
 
 class Endless(Exception):
-    """More came than any answer has."""
+    """The output is longer than any real answer."""
 
 
 def pump(channel: Channel, output: Output, until: Callable[[], bool], deadline: float) -> bool:
@@ -119,8 +119,8 @@ def pump(channel: Channel, output: Output, until: Callable[[], bool], deadline: 
 def hang_up(channel: Channel) -> None:
     """Close a channel, and the pipe that `pump` waits on.
 
-    paramiko's own thread may be writing into that pipe for data that has just come: it takes the error for the end of the
-    whole connection. So the pipe is closed to it first, under the locks that it writes under.
+    paramiko's own thread may be writing into that pipe for data that has just arrived, and would treat the error as the
+    end of the whole connection. So the pipe is first marked as closed, under the locks that this thread writes under.
     """
     if pipe := getattr(channel, "_pipe", None):
         with channel.in_buffer._lock, channel.in_stderr_buffer._lock:  # type: ignore[attr-defined]
@@ -150,9 +150,9 @@ class Feed:
     error: OSError | None = None
     thread: threading.Thread | None = None
     piece: Callable[[bytes], bytes] = bytes
-    """What a piece looks like on its way."""
+    """Encodes a piece for sending."""
     last: bytes = b""
-    """What tells the end of the input; without it, closing the channel's input does."""
+    """The marker for the end of the input. Without one, the channel's input is closed instead."""
 
     def start(self) -> None:
         """Send from a thread of its own, so that outputs are read meanwhile."""
@@ -160,15 +160,15 @@ class Feed:
         self.thread.start()
 
     def end(self) -> None:
-        """Leave the input alone from now on: its owner may close it. The channel is closed already."""
+        """Stop using the input, so that its owner may close it. The channel is closed already."""
         if self.thread:
             self.thread.join(ENDING)
 
     def run(self) -> None:
         """Send piece by piece, then close the input.
 
-        A command that stops reading early tells why by its exit code, so a closed channel
-        is no error here.
+        A command that stops reading early reports why in its exit code, so a closed channel
+        is not an error here.
         """
         while piece := self.read():
             try:
@@ -182,7 +182,7 @@ class Feed:
                 self.channel.sendall(self.last) if self.last else self.channel.shutdown_write()
 
     def read(self) -> bytes:
-        """Read one piece; where that fails, end the command too: half an input is none."""
+        """Read one piece. If that fails, stop the command too: it must not act on half an input."""
         try:
             return self.stream.read(PIECE)
         except OSError as error:

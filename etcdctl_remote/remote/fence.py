@@ -1,14 +1,13 @@
-"""Every command that writes, under the lock of its run, for as long as it lives.
+"""Run every writing command under its run's lock, for as long as the command lives.
 
-The lock dies with the laptop; the command that was under way does not. It holds a file of its
-own, shared, which whoever takes the lock next waits for. It takes that file before it looks
-whose the lock is, and a new holder writes his name before he tries that file: so either he
-sees the command, or the command sees him.
+The lock ends when the laptop dies, but a running command does not. So the command holds a shared lock on a second file,
+and the next lock holder waits for that file. The command takes that file before it checks the lock's holder, and a new
+holder writes its name before it tries that file. So either the new holder sees the command, or the command sees it.
 
-A laptop that slept and woke sends what it was about to send. So each command looks on its host
-whether the lock is still held by this run; otherwise it does nothing.
+A laptop that wakes from sleep still sends what it was about to send. So each command checks on its host that this run
+still holds the lock, and otherwise does nothing.
 
-A check takes no lock; only its listeners hold that file, alone, and not while the lock is taken.
+`check` takes no lock. Only its listeners hold the second file: exclusively, and not while the lock is taken.
 """
 
 from __future__ import annotations
@@ -26,29 +25,29 @@ from ..errors import CommandFailed, ConnectionLost, Locked, Overdue, Problem, Re
 from .host import Command, Held, Host, Listener, Result, Tunnel
 
 TAKEN = 75
-"""Exit code of the far script when somebody else holds the lock (EX_TEMPFAIL)."""
+"""Exit code of the remote script when another run holds the lock (EX_TEMPFAIL)."""
 BUSY = 76
-"""Exit code of the far script when what another run began still goes on."""
+"""Exit code of the remote script when a command of another run is still running."""
 LATE = 79
-"""Exit code of the far script for a command that comes too late."""
+"""Exit code of the remote script for a command that arrives too late."""
 LOST = "lost"
-"""What it says if nobody has the lock, and this run did."""
+"""What the script prints if this run had the lock, and no run has it now."""
 
 _FIND = "`sudo sh -c 'ls -l /proc/[0-9]*/fd/* 2>&1 | grep run/etcdctl-remote'`"
 """Shows which process has the files open."""
 
 
 class Terms(Protocol):
-    """What a command needs before it begins."""
+    """The conditions that a command must meet before it starts."""
 
     def under(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
-        """The same command on these terms. `ends`: whether its host kills it once its time is up."""
+        """The same command with these conditions. `ends`: whether its host kills it once its time is up."""
         ...
 
 
 @dataclass(frozen=True)
 class Fence:
-    """What a command has to hold, and whose the lock has to be."""
+    """The files that a command must hold, and the run that must own the lock."""
 
     lock: str
     busy: str
@@ -65,14 +64,14 @@ class Fence:
 
 @dataclass(frozen=True)
 class Beside:
-    """For what is held open without the lock: nobody else may be at work, and whoever comes waits."""
+    """For commands that stay open without the lock: no other run may be active, and a new run waits for them."""
 
     lock: str
     busy: str
     whose: str
 
     def under(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
-        """The same command, alone; one that ends by itself, only reads or is not root stays as it is."""
+        """The same command, run exclusively. One that ends by itself, only reads or is not root stays as it is."""
         if ends or not (command.writes and command.root):
             return command
         own = (self.busy, self.lock, _told(f"{command.about} for {self.whose}", now))
@@ -81,16 +80,16 @@ class Beside:
 
 @dataclass
 class Due:
-    """The first command that writes begins by a certain uptime of its host, in seconds, or not at all.
+    """The first writing command must start by a given uptime of its host, in seconds, or it does not run.
 
-    A link may stall for seconds, and carry on: what was seen before may not be true any more.
+    A link may stall for seconds and then continue. By then, the observation that allowed the command may be out of date.
     """
 
     by: float
     begun: bool = False
 
     def under(self, command: Command, now: datetime, *, ends: bool = True) -> Command:
-        """The first command that writes as root, on these terms; all others stay as they are."""
+        """Add the deadline to the first command that writes as root. All others stay as they are."""
         if self.begun or not (command.writes and command.root):
             return command
         self.begun = True
@@ -108,7 +107,7 @@ def _told(about: str, now: datetime) -> str:
 
 @dataclass
 class Fenced:
-    """A host whose writing commands run on such terms; see `Host`."""
+    """A host whose writing commands run under such conditions; see `Host`."""
 
     name: str
     host: Host
@@ -122,7 +121,7 @@ class Fenced:
         check: bool = True,
         sent: Callable[[int], None] | None = None,
     ) -> Result:
-        """Run under the lock; Refused if it went to another run meanwhile."""
+        """Run under the lock; Refused if another run has taken it meanwhile."""
         under = self._under(command)
         with self._explained(under is not command):
             result = self.host.run(under, stdin, check=check, sent=sent)
@@ -162,7 +161,7 @@ class Fenced:
 
     @contextmanager
     def _explained(self, changed: bool) -> Iterator[None]:
-        """Say who is in the way of a command that is on our terms."""
+        """Turn a guard's exit code into an error that says what blocks the command."""
         try:
             yield
         except CommandFailed as error:
@@ -172,52 +171,56 @@ class Fenced:
 
 
 def refused(host: str, about: str, code: int, said: str) -> Problem | None:
-    """Say why a command did nothing that came on our terms; None where it was itself that ended with this code."""
+    """Say why a guard did not run its command; None if the exit code is the command's own."""
     if code == TAKEN:
         return taken(host, said)
     if code == BUSY:
         return still_busy(host, said)
     if code == LATE:
         return Overdue(
-            f"{host}: {about} came to its host too late: what had allowed it was old by then",
-            "the link stalls, or the host is overloaded: run the task again, it goes on from here",
+            f"{host}: {about}: not run: its safety check had expired",
+            "the connection stalled, or the host is overloaded; run the task again to continue",
             rerun=True,
         )
     return None
 
 
 def taken(host: str, text: str) -> Problem:
-    """Name the holder, if the lock file tells of him."""
+    """Name the lock's holder, if the lock file records one."""
     if text.strip().endswith(LOST):
         return ConnectionLost(
-            f"{host}: this run has lost the cluster's lock: nothing more is done there", "run the task again"
+            f"{host}: this run has lost the cluster's lock, and makes no more changes on this host",
+            "run the task again",
         )
     described, process, *_ = *text.strip().split("\n"), ""
-    free = f"`sudo kill {process}` on {host} frees the lock there, and the next run names the other hosts"
+    free = f"run `sudo kill {process}` on {host} to free the lock there; the next run names any other locked host"
     if not re.fullmatch(r"[0-9]{1,10}", process):
-        free = f"{_FIND} on {host} shows which process has the lock"
-    hint = f"wait for that run to end; if its laptop is gone, half a minute is enough. If it hangs, {free}"
+        free = f"run {_FIND} on {host} to see which process has the lock"
+    hint = (
+        "wait for that run to finish. If its computer is off or disconnected, the lock expires in 30 seconds. "
+        f"If the run hangs, {free}"
+    )
     try:
         holder = json.loads(described)
         who, task, since = (untrusted.line(holder[key], 200) for key in ("who", "task", "since"))
-        seen = f"{who} runs {task} since {since}"
+        seen = f"{who} has been running {task} since {since}"
     except (ValueError, KeyError, TypeError, RecursionError):
-        seen = "another run"
+        seen = "another run is active"
     return Locked(f"{host}: the cluster is locked: {seen}", hint)
 
 
 def still_busy(host: str, text: str) -> Problem:
-    """Name what another run began and did not see the end of."""
-    end = f"`sudo kill PROCESS` on {host} ends it"
+    """Name the command that another run started and left running."""
+    end = f"stop it with `sudo kill PROCESS` on {host}"
     if not text.strip():
-        end = f"{_FIND} on {host} shows its process"
+        end = f"run {_FIND} on {host} to find its process"
     return Refused(
-        f"{host}: what another run began there still goes on: {listed(text)}",
-        f"it ends by itself; run the task again then. If it hangs, {end}",
+        f"{host}: a command of another run is still running: {listed(text)}",
+        f"wait until it finishes, then run the task again. If it hangs, {end}",
     )
 
 
 def listed(text: str) -> str:
-    """Name what goes on at a host, by its own words."""
+    """Describe the commands that run on a host, as they recorded themselves."""
     said = "; ".join(text.strip().split("\n"))
-    return untrusted.line(said, 1000) or "a command that does not tell its name"
+    return untrusted.line(said, 1000) or "an unknown command"

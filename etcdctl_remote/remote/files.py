@@ -1,4 +1,4 @@
-"""The one way bytes get onto a host: beside their place, verified, then renamed.
+"""The only way that files get onto a host: written next to their destination, verified, then renamed.
 
 Nothing is ever half written: a reader sees the old file or the new one, with its final
 owner and mode. Contents travel on standard input only.
@@ -23,7 +23,7 @@ from .host import Command, Host
 NO_SPACE, BAD_SUM = 28, 65
 """Exit codes of the scripts that write: ENOSPC's number, and EX_DATAERR."""
 UPLOAD_TIMEOUT = 3600.0
-"""Seconds for a release over a slow line; a link that is dead is noticed long before."""
+"""Seconds to upload a release archive over a slow link. A dead link is noticed long before."""
 
 
 PLAINLY = Command(scripts.load("files/write"))
@@ -72,7 +72,7 @@ def written(
 def entries(
     files: Sequence[FileSpec], dirs: Sequence[DirSpec], links: Sequence[LinkSpec], aside: dict[str, str]
 ) -> Iterator[str]:
-    """Spell what is to be written as `scripts/lib/write.sh` takes it."""
+    """Yield the arguments that `scripts/lib/write.sh` takes."""
     for entry in dirs:  # five digits: with fewer chmod leaves a directory its setgid bit
         yield from (f"dir={entry.path}", f"dir={entry.mode:05o}", f"dir={entry.owner}:{entry.group}")
     for place, hidden in aside.items():
@@ -92,11 +92,11 @@ def entries(
 def refuse_odd(path: str) -> None:
     """Paths are absolute and hold no NUL; everything else is quoted."""
     if not path.startswith("/") or path.endswith("/") or "\0" in path:
-        raise UsageError(f"not an absolute path of a file: {path!r}")
+        raise UsageError(f"not an absolute file path: {path!r}")
 
 
 def temporary(path: str, aside: dict[str, str]) -> str:
-    """Where a file waits: the same name in a directory only root can enter, on the same file system."""
+    """Return a file's temporary path: the same name in a directory that only root can enter, on the same file system."""
     place, name = posixpath.split(path)
     return posixpath.join(aside[place], name)
 
@@ -121,7 +121,7 @@ def owner_of(file: FileSpec) -> str:
 
 
 def content_sum(files: Sequence[FileSpec]) -> str:
-    """One digest over all contents in order: sizes are fixed by tar, so it fixes each file."""
+    """One digest over all contents in order. tar fixes the sizes, so this verifies each file."""
     digest = hashlib.sha256()
     for file in files:
         digest.update(file.data)
@@ -129,7 +129,7 @@ def content_sum(files: Sequence[FileSpec]) -> str:
 
 
 def kib(size: int) -> str:
-    """Kibibytes, rounded up with some room for the file system's own."""
+    """Return kibibytes, with a margin for the file system's overhead."""
     return str(size // 1024 + 64)
 
 
@@ -171,7 +171,7 @@ def explained(error: CommandFailed) -> CommandFailed:
     """Add what to do about the failures that have a code of their own."""
     hints = {
         NO_SPACE: "free some space on that file system, then run the task again",
-        BAD_SUM: "run the task again; if it happens twice, look for a fault in the network or the disk",
+        BAD_SUM: "run the task again; if it happens again, check the network and the disk for faults",
     }
     hint = hints.get(error.exit_status, error.hint)
     return CommandFailed(error.host, error.about, error.exit_status, error.stderr, hint)

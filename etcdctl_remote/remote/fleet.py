@@ -1,4 +1,4 @@
-"""All hosts of a cluster, side by side: connect, do the same on each, end together.
+"""All hosts of a cluster in parallel: connect, do the same on each, close together.
 
 Every failure is kept: the second one is never lost. Threads are daemons, and closing the
 connections unblocks whatever waits on them, so an interrupt ends within a second.
@@ -34,20 +34,21 @@ T = TypeVar("T")
 U = TypeVar("U")
 
 WORKERS = 10
-"""Hosts at a time where each costs this computer work."""
+"""Hosts at a time for work that loads this computer."""
 HOSTS = 100
-"""Hosts at a time where this computer only waits for them: while connecting, or while each looks at itself."""
+"""Hosts at a time when this computer only waits: while connecting, or while observing."""
 LOGINS = 10
 """Connections at a time to one server: sshd starts to drop them at ten that have not logged in yet."""
 SOON = 3.0
-"""Seconds within which hosts that do not answer are told of in the end only, all at once."""
+"""Seconds in which hosts that do not respond are not reported one by one, but together at the end."""
 ENDING = 0.8
 """Seconds an interrupted run waits for its threads."""
 WAKE = 0.1
-"""Seconds the main thread sleeps at most: a signal that comes just before an endless wait is not seen in it."""
+"""The main thread's longest sleep, in seconds. An endless wait would miss a signal that arrives just before it."""
 UNCHECKED = (
-    "warning: whoever answers for {} is taken for it, and gets private keys: the ssh configuration keeps no host keys "
-    "(`UserKnownHostsFile /dev/null`); `ssh: {{known_hosts: ~/.ssh/known_hosts}}` in the inventory has them checked"
+    "warning: the identity of {} is not checked, so another machine could pose as the host and receive private keys. "
+    "The ssh configuration stores no host keys (`UserKnownHostsFile /dev/null`); to check them, set "
+    "`ssh: {{known_hosts: ~/.ssh/known_hosts}}` in the inventory"
 )
 INTERRUPTED = Failed("not done: the run is being interrupted")
 
@@ -75,8 +76,8 @@ class Fleet:
         """Connect to all nodes at once; the fleet, and why the others are not in it.
 
         With `require_all` one unreachable host is an error that names every one of them.
-        `password` is asked for sudo's password and for passphrases, at most once each, for
-        all hosts; without it nobody is asked. `patience` is for tests.
+        `password` is called for sudo's password and for passphrases, at most once each, for
+        all hosts; without it there are no prompts. `patience` is for tests.
         """
         tell(f"connecting to {len(cluster.nodes)} host{'s' if len(cluster.nodes) > 1 else ''}")
         way = _Way(cluster, read_only, password, patience, tell)
@@ -146,10 +147,10 @@ class Fleet:
 
     @contextmanager
     def _interruptible(self, threads: list[threading.Thread]) -> Iterator[None]:
-        """On Ctrl-C close every connection and go on as soon as the threads have noticed.
+        """On Ctrl-C close every connection, and continue as soon as the threads have noticed.
 
-        A second Ctrl-C ends the program at once. Either way the terminal is left as it was: a
-        thread that reads a password has switched its echo off, and never comes to switch it on.
+        A second Ctrl-C exits at once. Either way the terminal settings are restored: a thread that
+        reads a password has switched echo off, and never gets to switch it on again.
         """
         main = threading.current_thread() is threading.main_thread()
         restore = terminal_state() if main else lambda: None
@@ -179,7 +180,7 @@ def _leave(restore: Callable[[], None]) -> None:
 
 
 def terminal_state() -> Callable[[], None]:
-    """Remember how the terminal is set; the function returned sets it so again."""
+    """Save the terminal settings, and return a function that restores them."""
     try:
         descriptor = os.open("/dev/tty", os.O_RDWR | os.O_NOCTTY)
     except OSError:  # there is no terminal, so nothing to restore
@@ -204,13 +205,13 @@ def terminal_state() -> Callable[[], None]:
 
 
 def _attempt(do: Callable[[U], T], item: U) -> T | Exception:
-    """The thread's edge: whatever went wrong becomes a value for the caller to raise."""
+    """Catch any error in a thread, and return it for the caller to raise."""
     try:
         return do(item)
     except Exception as error:
         return error
     except BaseException as end:  # SystemExit in a thread would leave the caller waiting for ever
-        return Failed(f"ended by {type(end).__name__}")
+        return Failed(f"stopped by {type(end).__name__}")
 
 
 class _Way:
@@ -237,16 +238,16 @@ class _Way:
         self._seen: list[KnownKey] = []
 
     def connect(self, node: NodeSpec) -> Host:
-        """Connect to a node; where that took long, others are still waited for, and it is told that this one is not."""
+        """Connect to a node. If it times out slowly, report that now: the run may still wait for other nodes."""
         try:
             return self._connected(node)
         except Unanswered:
             if time.monotonic() - self._began > SOON and not self._closed:
-                self.tell(f"{node.name} does not answer")
+                self.tell(f"{node.name} is unreachable")
             raise
 
     def _connected(self, node: NodeSpec) -> Host:
-        """Resolve the way, then connect. fabric is imported here, while others already dial."""
+        """Resolve the route, then connect. fabric is imported here, while other threads already connect."""
         way = route(node.ssh, node.host)
         if any(each.unchecked for each in (*way.hops, way.target)):
             self.unchecked.add(node.name)
@@ -281,7 +282,7 @@ class _Way:
 
     def passphrase(self, path: Path) -> Secret:
         if self.ask is None:
-            raise Failed("nobody can be asked")
+            raise Failed("cannot ask for a passphrase")
         return self.ask(f"passphrase of {path}")
 
     def close(self) -> None:

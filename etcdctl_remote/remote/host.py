@@ -1,4 +1,4 @@
-"""A host as the floors above see it: run a command, stream one, open a tunnel.
+"""The interface of a host for the layers above: run a command, stream one, open a tunnel.
 
 `remote.ssh_host` implements this over SSH; tests implement it with fakes.
 """
@@ -32,7 +32,7 @@ class Command:
     secret: bool = False
     """Whether it is given keys or passwords: Refused where sudo would record them."""
     telling: bool = False
-    """Whether its script is to know if sudo records: see `sudo_log`."""
+    """Whether its script must be able to detect sudo's recording: see `sudo_log`."""
 
 
 @dataclass(frozen=True)
@@ -55,15 +55,15 @@ class Held(Protocol):
     first_line: str
 
     def ended(self) -> str:
-        """Say why it has ended, as far as we have heard; empty while it runs."""
+        """Say why it has ended, as far as we know; empty while it runs."""
         ...
 
     def beat(self) -> None:
-        """Send it an empty line: a sign of life. Harmless where it has ended."""
+        """Send it an empty line as a heartbeat. Harmless if it has ended."""
         ...
 
     def close(self, patience: float = 2.0) -> None:
-        """End it, and wait so many seconds at most until it is gone: its lock is then free."""
+        """Stop it, and wait at most `patience` seconds until it is gone. Its lock is then free."""
         ...
 
 
@@ -120,7 +120,7 @@ class Host(Protocol):
         out: Callable[[bytes], None],
         err: Callable[[bytes], None],
     ) -> int:
-        """Run without a deadline, handing on both outputs as they come; the exit code."""
+        """Run without a deadline, pass on both outputs as they arrive, and return the exit code."""
         ...
 
     def hold(self, command: Command, stdin: bytes = b"") -> Held:
@@ -132,9 +132,9 @@ class Host(Protocol):
         ...
 
     def relay(self, address: str, port: int) -> Tunnel:
-        """Open such a connection where its sshd forbids `dial`: by the host's own bash.
+        """Open such a connection through the host's bash, for when its sshd forbids `dial`.
 
-        A connection that fails is one that ends before its first byte.
+        If the connection fails, the tunnel ends before its first byte.
         """
         ...
 

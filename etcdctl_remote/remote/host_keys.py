@@ -44,7 +44,7 @@ def fingerprint(blob: bytes) -> str:
 
 
 def covers(key: KnownKey, name: str) -> bool:
-    """Whether a line speaks about `name`, by pattern or by hash."""
+    """Whether a line applies to `name`, by pattern or by hash."""
     if key.names.startswith("|1|"):
         return matches_hash(key.names, name)
     patterns = key.names.lower().split(",")
@@ -126,8 +126,8 @@ def verify(server: Endpoint, offered: OfferedKey, host: str) -> None:
     """
     if server.revocations:
         raise HostKeyRefused(
-            f"{host}: RevokedHostKeys is set for {server}, which only ssh can check, and ssh did not log in",
-            f"see what it says: `{server.by_hand}`",
+            f"{host}: RevokedHostKeys is set for {server}. Only ssh can check that file, and ssh could not log in",
+            f"run `{server.by_hand}` to see why",
         )
     with _appending:
         known = known_keys(server)
@@ -153,9 +153,9 @@ def refuse_revoked(known: Iterable[KnownKey], offered: OfferedKey, server: Endpo
     for key in known:
         if key.revoked and key.blob == offered.blob:
             raise HostKeyRefused(
-                f"{host}: {server} shows a host key marked as revoked, {offered.kind} {offered.fingerprint} "
+                f"{host}: {server} offers a host key that is marked as revoked: {offered.kind} {offered.fingerprint} "
                 f"({key.file}:{key.line})",
-                "do not connect: whoever holds this key may not be the host; give the host a new key",
+                "do not connect: another machine may be posing as the host. Give the host a new host key",
             )
 
 
@@ -177,8 +177,8 @@ def append(server: Endpoint, offered: OfferedKey, host: str) -> None:
         handle = os.open(file, os.O_RDWR | os.O_APPEND | os.O_CREAT, 0o600)
     except OSError as error:
         raise HostKeyRefused(
-            f"{host}: cannot note the new host key of {server} in {file}: {error.strerror}",
-            f"make {file} writable, or name another file with `ssh.known_hosts`",
+            f"{host}: cannot save the new host key of {server} in {file}: {error.strerror}",
+            f"make {file} writable, or set `ssh.known_hosts` to another file",
         ) from error
     with os.fdopen(handle, "ab") as stream:
         fcntl.flock(stream, fcntl.LOCK_EX)
@@ -193,7 +193,7 @@ def append(server: Endpoint, offered: OfferedKey, host: str) -> None:
 
 
 def line_for(file: Path, server: Endpoint, offered: OfferedKey) -> bytes:
-    """The line to add, after a newline where the last line lacks its own."""
+    """The line to add. It starts with a newline if the file does not end with one."""
     with file.open("rb") as stream:
         size = stream.seek(0, os.SEEK_END) if file.is_file() else 0
         stream.seek(max(0, size - 1))
@@ -208,22 +208,22 @@ def unknown(offered: OfferedKey, server: Endpoint, host: str) -> HostKeyRefused:
     folder = server.known_hosts[0].parent
     make = "" if folder.is_dir() else f"mkdir -p -m 700 {shlex.quote(str(folder))} && "
     scan = f"{make}ssh-keyscan -p {server.port} {server.host} >> {shlex.quote(str(server.known_hosts[0]))}"
-    elsewhere = server.alias or server.proxy_command  # it would note another name, or find nobody
+    elsewhere = server.alias or server.proxy_command  # ssh-keyscan would record another name, or not reach it
     return HostKeyRefused(
-        f"{host}: the host key of {server} is unknown: it offers {offered.kind} {offered.fingerprint}; "
+        f"{host}: the host key of {server} is unknown. The host offers {offered.kind} {offered.fingerprint}, and "
         f"{server.key_name} is not in {files}",
-        "compare it with `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the host's own console, then "
-        f"log in once with `{server.by_hand}`{'' if elsewhere else f', or without a jump host `{scan}`'}; "
-        "or let new keys be noted at first sight: `ssh: {host_keys: accept-new}`",
+        "run `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the host's console. If the fingerprint matches, "
+        f"log in once with `{server.by_hand}`{'' if elsewhere else f', or (without a jump host) run `{scan}`'}. "
+        "To trust new hosts automatically, set `ssh: {host_keys: accept-new}`",
     )
 
 
 def changed(known: list[KnownKey], offered: OfferedKey, server: Endpoint, host: str) -> HostKeyRefused:
-    """Show both fingerprints, the place of the old one, and the way out."""
+    """Show both fingerprints, where the old key is stored, and what to do."""
     old = next((key for key in known if key.kind == offered.kind), known[0])
     return HostKeyRefused(
-        f"{host}: the host key of {server} has changed: known is {old.kind} {fingerprint(old.blob)} "
-        f"({old.file}:{old.line}), offered is {offered.kind} {offered.fingerprint}",
-        "someone may be between you and the host. If it was reinstalled, compare the offered fingerprint on "
-        f"its own console, then `ssh-keygen -R '{server.key_name}' -f {old.file}` and run again",
+        f"{host}: the host key of {server} has changed: the known key is {old.kind} {fingerprint(old.blob)} "
+        f"({old.file}:{old.line}), but the host offers {offered.kind} {offered.fingerprint}",
+        "an attacker may be intercepting the connection. If the host was reinstalled, check the new fingerprint on its "
+        f"console, run `ssh-keygen -R '{server.key_name}' -f {old.file}`, then run the task again",
     )

@@ -1,4 +1,4 @@
-"""Jump hosts: each logged in to once, whatever the number of nodes behind it."""
+"""Jump hosts: one login for each, however many nodes are behind it."""
 
 from __future__ import annotations
 

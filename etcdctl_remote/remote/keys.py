@@ -12,7 +12,7 @@ MAGIC = b"openssh-key-v1\0"
 
 
 def there(path: Path) -> bool:
-    """Whether there is a file, as far as we may look: what else is wrong with it is said when it is read."""
+    """Whether the file may exist. Any other problem is reported when it is read."""
     try:
         return path.exists()
     except OSError:
@@ -25,9 +25,9 @@ def wants_touch(path: Path) -> bool:
 
 
 def public_blob(path: Path) -> bytes | None:
-    """The public half, from `<path>.pub` or from the file itself, which may be one; None if neither tells.
+    """Return the public key from `<path>.pub` or from the file itself, public or private; None if neither has it.
 
-    Lets us use the agent's copy of a key that is encrypted, or lies nowhere else.
+    This lets us use the agent's copy of a key that is encrypted, or that only the agent has.
     """
     if is_public(path):
         return _from_pub(path)

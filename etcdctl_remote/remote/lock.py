@@ -1,18 +1,17 @@
 """One run at a time on a cluster: a lock on every host, held as long as we are connected.
 
-The kernel keeps the lock (flock), for a process on the host that ends with our connection. So
-a killed laptop leaves no lock behind, and no file can lie about who holds it. Where a cut link is not
-noticed there (sshd may take two hours), the process ends because it has heard nothing from us for a while.
+The kernel keeps the lock (flock) for a process on the host, and that process exits with our connection. So a killed
+laptop leaves no lock behind, and no stale file can name a wrong holder. If the host does not notice a broken link (sshd
+may take two hours), the process exits because our heartbeats have stopped.
 
-A run that can do with a majority of the hosts takes as many locks as it gets. Two majorities
+A run that needs only a majority of the hosts takes as many locks as it can get. Two majorities
 share a host, so it is still one run at a time.
 
-Each run has a random name, which it writes into the lock. A command that writes does so only while the lock is
-held and has that name: a run that has lost the lock can do nothing more on that host.
+Each run has a random name, which it writes into the lock. A command writes only while the lock is held and has that
+name. So a run that has lost the lock can change nothing more on that host.
 
-What the dead laptop began may go on for a while: an unpack, a stop. So every command that
-writes holds a second file, shared, for as long as it lives; whoever takes the lock waits
-for that one too.
+A command that a dead laptop started may continue for a while, such as an unpack or a stop. So every writing command
+holds a shared lock on a second file for as long as it lives, and the next run waits for that file too.
 """
 
 from __future__ import annotations
@@ -35,15 +34,15 @@ from .host import Command, Held, Host
 
 PATH = "/run/etcdctl-remote.lock"
 PATIENCE = 30.0
-"""Seconds we wait for that: an unpack takes a few, and nothing but a sick disk takes longer."""
+"""Seconds to wait for another run's command. An unpack takes a few; only a failing disk takes longer."""
 RETURN = 2.0
-"""Seconds given to all hosts to free their locks at the end; one that is frozen does not answer."""
+"""Seconds given to all hosts to free their locks at the end. A frozen host does not respond."""
 HASTE = 0.3
 """The same after Ctrl-C: the connections are closed next, and that frees the locks too."""
 BEAT = 5.0
-"""Seconds between two signs of life to those that hold our locks."""
+"""Seconds between two heartbeats to the processes that hold our locks."""
 SILENCE = 30.0
-"""Seconds without one after which they end: a laptop that is busy, or stopped for a moment, is not gone."""
+"""Seconds without a heartbeat after which they exit. Long enough for a laptop that is busy, or paused for a moment."""
 
 
 @dataclass(frozen=True)
@@ -53,7 +52,7 @@ class Lock:
     fence: Fence
     held: dict[str, Held] = field(default_factory=dict)
     left_out: dict[str, Problem] = field(default_factory=dict)
-    """Why the others have none: nothing is written there."""
+    """Why the other hosts are not locked. Nothing is written there."""
 
     def fenced(self, fleet: Fleet) -> Fleet:
         """The hosts that are locked; every command that writes there does so under this lock."""
@@ -61,7 +60,7 @@ class Lock:
         return _on(locked, self.fence)
 
     def beat(self, over: threading.Event) -> None:
-        """Give every host a sign of life now and then, until it is over."""
+        """Send every host a regular heartbeat until `over` is set."""
         while not over.wait(BEAT):
             for held in list(self.held.values()):
                 held.beat()
@@ -71,7 +70,7 @@ class Lock:
         return not any(held.ended() for held in self.held.values())
 
     def require(self) -> None:
-        """Raise ConnectionLost naming the hosts whose lock is gone: others may be at work there."""
+        """Raise ConnectionLost naming the hosts whose lock is gone: another run may be active there."""
         lost = {name: f"the lock is gone: {why}" for name, held in self.held.items() if (why := held.ended())}
         if lost:
             raise ConnectionLost("the cluster's lock was lost", "run the task again", lost)
@@ -86,10 +85,10 @@ def hold(
     path: str = PATH,
     tell: Callable[[str], None] = lambda line: None,
 ) -> Iterator[Lock]:
-    """Take the lock on every host, or Refused: who has it, with which task, and since when.
+    """Take the lock on every host. Refused names the holder, its task, and when it started.
 
-    The first host by name is asked first and alone, so that of two runs that start together
-    one gets everything and the other nothing. `tell` hears what we wait for.
+    The first host by name is locked first and alone. So if two runs start together, one gets
+    every lock and the other none. `tell` is told what we wait for.
     """
     with _lock(fleet, who, task, now, path) as lock:
         names = sorted(fleet.hosts)
@@ -108,10 +107,10 @@ def hold_most(
     path: str = PATH,
     tell: Callable[[str], None] = lambda line: None,
 ) -> Iterator[Lock]:
-    """Take the lock on all hosts that give it, a majority of all nodes at least; the others are left out.
+    """Take the lock on as many hosts as possible, and at least on a majority of all nodes. The others are left out.
 
-    The hosts are asked one by one until one has given it, then the rest together. Somebody
-    else's lock on any of them is Refused, as ever.
+    The hosts are tried one by one until one is locked, then the rest together. Another
+    run's lock on any of them is still Refused.
     """
     with _lock(fleet, who, task, None, path) as lock:
         lock.left_out.update(unreachable)
@@ -127,7 +126,7 @@ def hold_most(
 
 @contextmanager
 def _lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str) -> Iterator[Lock]:
-    """A lock that no host has given yet; those that have at the end get it back."""
+    """Yield a lock that has no host yet. On exit, release it on every host that was locked."""
     since = (now or datetime.now(UTC)).isoformat(timespec="seconds")
     holder = json.dumps({"who": who, "task": task, "since": since, "run": secrets.token_hex(8)})
     lock = Lock(Fence(path, _busy(path), holder))
@@ -145,7 +144,7 @@ def _lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str) ->
 
 
 def beside(fleet: Fleet, whose: str, path: str = PATH) -> Fleet:
-    """The same hosts without a lock: what is held open there is so only while nobody else is at work."""
+    """Return the same hosts without a lock. A command can stay open there only while no other run is active."""
     return _on(fleet, Beside(path, _busy(path), whose))
 
 
@@ -158,7 +157,7 @@ def _busy(path: str) -> str:
 
 
 def _failures(lock: Lock, fleet: Fleet, hosts: list[str], tell: Callable[[str], None]) -> dict[str, Problem]:
-    """Take the lock on these hosts; why some did not give it, unless another run has it, or two are one host."""
+    """Lock these hosts, and return why some failed. Raises if another run has the lock, or two nodes are one host."""
     found = fleet.spread({name: fleet.hosts[name] for name in hosts}, partial(_take, lock, tell))
     failures = {name: error for name, error in found.items() if isinstance(error, Exception)}
     ends = {
@@ -175,11 +174,9 @@ def _too_few(left_out: Mapping[str, Problem], nodes: int) -> Problem:
     problem = gather(left_out, "take the lock")
     if len(left_out) == 1:
         return problem
-    seen = (
-        f"{len(left_out)} of {nodes} hosts cannot be locked: the others are no majority; nothing was changed"
-    )
+    seen = f"{len(left_out)} of {nodes} hosts cannot be locked, and the task needs a majority; nothing was changed"
     way = (
-        "; lost for good? `status` says how the cluster comes back"
+        "; if the hosts are lost for good, `status` shows how to recover the cluster"
         if isinstance(problem, Unreachable)
         else ""
     )
@@ -187,7 +184,7 @@ def _too_few(left_out: Mapping[str, Problem], nodes: int) -> Problem:
 
 
 def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
-    """Take one host's lock; wait for what a former run left under way there."""
+    """Take one host's lock, and wait for any command that an earlier run left running there."""
     fence, end, told = lock.fence, time.monotonic() + PATIENCE, False
     args = (fence.lock, fence.busy, fence.holder, f"{SILENCE:g}")
     command = Command(scripts.load("lock/hold"), args, about=f"take the lock {fence.lock}", timeout=20.0)
@@ -199,8 +196,8 @@ def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
             if error.exit_status == TAKEN:
                 if fence.holder in error.stderr:
                     raise UsageError(
-                        f"{host.name}: this run has its lock already: another node of the inventory is the same host",
-                        "give each node its own host: see `address` and `host`",
+                        f"{host.name}: this run has already locked this host: two nodes in the inventory are one host",
+                        "give each node its own host: check `address` and `host`",
                     ) from error
                 raise taken(host.name, error.stderr) from error
             if error.exit_status != BUSY:
@@ -208,5 +205,5 @@ def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
             if time.monotonic() > end:
                 raise still_busy(host.name, error.stderr) from error
             if not told:
-                tell(f"{host.name}: waiting for what another run began there: {listed(error.stderr)}")
+                tell(f"{host.name}: waiting for a command of another run: {listed(error.stderr)}")
             told = True

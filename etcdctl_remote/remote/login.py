@@ -36,9 +36,9 @@ from .ssh_config import Endpoint
 
 
 def no_passphrase(path: Path) -> Secret:
-    """Refuse to ask: there is nobody to answer."""
+    """Fail instead of asking: there is no way to prompt."""
     raise LoginFailed(
-        f"the key {path} has a passphrase and nobody can be asked",
+        f"the key {path} needs a passphrase, but this run cannot ask for it",
         f"add it to the agent: ssh-add {shlex.quote(str(path))}",
     )
 
@@ -55,13 +55,13 @@ class Keyring:
 
     @property
     def asks(self) -> bool:
-        """Whether somebody can be asked for a passphrase."""
+        """Whether we can prompt for a passphrase."""
         return self.passphrase is not no_passphrase
 
     def files(
         self, paths: Iterable[Path], refused: list[LoginFailed], *, ask: bool
     ) -> Iterator[paramiko.PKey]:
-        """Yield the keys of files; what cannot be used is passed over, as OpenSSH does, and noted."""
+        """Yield the keys of files. Unusable ones are skipped, as OpenSSH does, and added to `refused`."""
         for path in paths:
             try:
                 refuse_open_to_others(path)
@@ -99,7 +99,7 @@ class Keyring:
             return read_key(path, secret.reveal)
         except LoginFailed as problem:
             raise LoginFailed(
-                f"the passphrase does not open the key {path}", "run again and retype it"
+                f"wrong passphrase for the key {path}", "run the task again and retype the passphrase"
             ) from problem
 
     def candidates(
@@ -136,13 +136,13 @@ def refuse_open_to_others(path: Path) -> None:
         status = path.stat()
         if status.st_uid == os.getuid() and status.st_mode & 0o077 and not is_public(path):
             raise LoginFailed(
-                f"the key {path} is open to others, so it is not used (nor by ssh)",
+                f"the key {path} is accessible to other users, so it is not used (ssh also ignores it)",
                 f"chmod 600 {shlex.quote(str(path))}",
             )
 
 
 def has_passphrase(path: Path) -> bool:
-    """Whether a file is a private key that opens with a passphrase only."""
+    """Whether a file is a private key that needs a passphrase."""
     try:
         read_key(path, None)
     except TypeError:
@@ -163,12 +163,12 @@ def read_key(path: Path, password: bytes | None) -> paramiko.PKey:
             raise
         return paramiko.PKey.from_path(path, None)
     except OSError as error:
-        raise LoginFailed(f"the key {path} cannot be read: {error.strerror}", "mend `ssh.key`") from error
+        raise LoginFailed(f"the key {path} cannot be read: {error.strerror}", "fix `ssh.key`") from error
     except (ValueError, UnsupportedAlgorithm, paramiko.SSHException, paramiko.pkey.UnknownKeyType) as error:
         if is_public(path):
             raise _public_half(path) from error
         raise LoginFailed(
-            f"{path} is no private key we can read: {error}", "name another with `ssh.key`"
+            f"{path} is not a private key in a supported format: {error}", "set `ssh.key` to another key"
         ) from error
 
 
@@ -186,11 +186,11 @@ def read_pkcs8(path: Path, password: bytes | None) -> paramiko.PKey:
 
 
 def _public_half(path: Path) -> LoginFailed:
-    """Say that the other half is wanted, and which file that is."""
+    """Say that the private key is needed, and which file that is."""
     private = path.with_suffix("") if path.suffix == ".pub" else None
     return LoginFailed(
-        f"{path} is the public half of a key, and the private one is needed",
-        f"`ssh.key: {private}`" if private else "name the private key with `ssh.key`",
+        f"{path} is a public key, but the private key is needed",
+        f"set `ssh.key: {private}`" if private else "set `ssh.key` to the private key",
     )
 
 
@@ -252,7 +252,7 @@ class Login:
         except paramiko.BadAuthenticationType as error:
             raise self.wants(error.allowed_types) from error
         except paramiko.AuthenticationException as error:
-            if "timeout" in str(error):  # the host did not answer: this is no word about the key
+            if "timeout" in str(error):  # the host did not respond, which says nothing about the key
                 raise paramiko.SSHException(str(error)) from error
             if not transport.is_active():
                 raise self.refused(tried) from error
@@ -263,27 +263,27 @@ class Login:
 
     def wants(self, methods: list[str]) -> LoginFailed:
         return LoginFailed(
-            f"{self.host}: {self.server} wants {', '.join(methods)} to log in, and we have only keys",
-            "let a key alone log in there (`PubkeyAuthentication`, `AuthenticationMethods` in its sshd_config); or share "
-            "a login of yours: put `ControlMaster auto`, `ControlPath ~/.ssh/%C` and `ControlPersist 1h` under `Host *` "
-            f"in ~/.ssh/config, log in once with `{self.server.by_hand}`, and run again",
+            f"{self.host}: {self.server} requires {', '.join(methods)} to log in, but etcdctl-remote only uses keys",
+            "allow login with a key alone (`PubkeyAuthentication`, `AuthenticationMethods` in its sshd_config). Or share "
+            "your own login: put `ControlMaster auto`, `ControlPath ~/.ssh/%C` and `ControlPersist 1h` under `Host *` "
+            f"in ~/.ssh/config, log in once with `{self.server.by_hand}`, then run the task again",
         )
 
     def refused(self, tried: list[str], unusable: Sequence[LoginFailed] = ()) -> LoginFailed:
-        seen = f"refused {', '.join(tried)}" if tried else "could not be offered any key: there is none"
+        seen = f"refused {', '.join(tried)}" if tried else "needs a key, but no usable key was found"
         files = ", ".join(str(path) for path in self.server.identities) or "no key file"
         files += " and the agent" if self.server.agent else ""
         others = "".join(f"; {problem.message}" for problem in unusable)
         first = f"{unusable[0].hint}; or " if unusable and unusable[0].hint else ""
         return LoginFailed(
             f"{self.host}: {self.server} {seen} (from {files}){others}",
-            f"{first}try `{self.server.by_hand}`; name user and key with "
+            f"{first}try `{self.server.by_hand}`; set the user and key with "
             "`ssh: {user: …, key: …}`, or put the key on the host with ssh-copy-id",
         )
 
 
 def unlock(server: Endpoint, keyring: Keyring, host: str) -> None:
-    """Unlock the key the inventory names before dialling: sshd hangs up on slow typists."""
+    """Unlock the key that the inventory names before connecting: sshd hangs up on slow typists."""
     path = server.required
     if path is None:
         return

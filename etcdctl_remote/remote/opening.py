@@ -31,11 +31,11 @@ from .wire import CountingSocket, Timeouts, Unanswered, dial, endless, mute, not
 LONGEST_PAUSE = 1.0
 """Seconds between two tries to connect, at most, while sshd drops connections at random (MaxStartups)."""
 SSH_RUNS = 5
-"""How often ssh is started at most, while it is only dropped where we were greeted."""
+"""How often ssh is started at most, if its connection is dropped by a server that did greet us."""
 _AT_A_TIME = threading.Semaphore(10)
-"""Runs of ssh at a time: each logs in at the jump hosts anew, and sshd there drops connections from ten on."""
+"""Runs of ssh at a time. Each logs in at the jump hosts again, and sshd there drops connections from ten on."""
 PROXY_RUNS = 5
-"""How often a ProxyCommand is run at most: it may log in somewhere itself, or ask, or say why it cannot."""
+"""How often a ProxyCommand is run at most. Each run may log in somewhere, prompt, or print an error."""
 
 
 class Policy(paramiko.MissingHostKeyPolicy):
@@ -58,8 +58,8 @@ def open_link(
 ) -> Link:
     """Connect and log in; Unreachable, HostKeyRefused or LoginFailed say what was seen.
 
-    Whoever the operator's own ssh logs in, logs in: it is tried where we are refused, or do not know enough. Only then
-    we ask for passphrases, but for that of a key that the inventory names. `via` is the link to the last of `hops`.
+    Any login that works with the operator's own ssh works here: ssh is tried if we are refused or lack a feature. Only
+    after that do we ask for passphrases, except for the key that the inventory names. `via` is the link to the last hop.
     """
     login = Login(server, host, keyring)
     try:
@@ -73,7 +73,7 @@ def open_link(
         known = shared(server, patience) if isinstance(error, LoginFailed) else None
         greeted = isinstance(error, LoginFailed | HostKeyRefused | NothingInCommon)
         if known is None and any(map(wants_touch, server.identities)):
-            keyring.tell(f"{host}: ssh logs in; if your security key blinks, touch it")
+            keyring.tell(f"{host}: logging in with ssh; if your security key blinks, touch it")
         found = known or _by_ssh(server, hops, patience, SSH_RUNS if greeted else 1)
         if not isinstance(found, str):
             pulse = CountingSocket(found)
@@ -87,7 +87,7 @@ def open_link(
 
 
 def _by_ssh(server: Endpoint, hops: Sequence[Endpoint], patience: Timeouts, runs: int) -> socket.socket | str:
-    """Have ssh log in; again where the connection was only dropped, there or at a jump host."""
+    """Have ssh log in. Retry if the connection was only dropped, at the host or at a jump host."""
     with _AT_A_TIME:
         found = logged_in(server, hops, patience)
     if runs == 1 or not isinstance(found, str) or not DROPPED.search(found):
@@ -97,10 +97,10 @@ def _by_ssh(server: Endpoint, hops: Sequence[Endpoint], patience: Timeouts, runs
 
 
 def _by_ourselves(login: Login, patience: Timeouts, via: Link | None) -> Link:
-    """Try the connect phase alone again.
+    """Connect with paramiko, and retry only the connect phase.
 
-    sshd drops connections at random when many begin at once, and that must not fail a deploy. It may drop for as long
-    as another host may be silent.
+    sshd drops connections at random when many start at once, and that must not fail a deploy. Retries last as long as the
+    connect timeout.
     """
     server, host = login.server, login.host
     end = time.monotonic() + patience.connect
@@ -110,7 +110,9 @@ def _by_ourselves(login: Login, patience: Timeouts, via: Link | None) -> Link:
         except (ConnectionResetError, BrokenPipeError, EOFError) as error:
             seen: Exception = error
         except paramiko.AuthenticationException as error:
-            raise Unreachable(f"{host}: {server}: the login broke off: {error}", "run again") from error
+            raise Unreachable(
+                f"{host}: {server}: the login was interrupted: {error}", "run the task again"
+            ) from error
         except NothingInCommon:
             raise
         except paramiko.SSHException as error:
@@ -167,16 +169,16 @@ def _watched(link: Link) -> Link:
 
 
 def disagreed(error: NothingInCommon, said: str, server: Endpoint, host: str) -> Unreachable:
-    """Say what the server offers, why ssh did not do instead, and what to change."""
+    """Say what the server offers, why the fallback to ssh failed, and what to change."""
     if "Host key verification failed" in said:
         return HostKeyRefused(
             f"{host}: ssh does not trust the host key of {server}: it is unknown, or has changed",
-            f"see which by `{server.by_hand}`: if it has changed and the host was not reinstalled, do not connect; "
-            "else compare the fingerprint on the host's own console first",
+            f"run `{server.by_hand}` to see which. If the key has changed and the host was not reinstalled, do not "
+            "connect. Otherwise check the fingerprint on the host's console before you accept it",
         )
     return Unreachable(
-        f"{host}: no common {error.setting} with {server}: it offers {', '.join(error.theirs)}; "
-        f"and ssh did not log in instead: {said}",
-        f"make `{server.by_hand}` log in without a question; or add one of these to `{error.setting}` in the host's "
-        f"sshd_config, then `sshd -t && systemctl reload ssh`: {', '.join(error.ours)}",
+        f"{host}: no common {error.setting} with {server}, which offers {', '.join(error.theirs)}; "
+        f"logging in with ssh also failed: {said}",
+        f"make `{server.by_hand}` log in without a prompt. Or add a supported algorithm to `{error.setting}` in the "
+        f"host's sshd_config, then run `sshd -t && systemctl reload ssh` there. Supported: {', '.join(error.ours)}",
     )

@@ -1,8 +1,8 @@
-"""Log in by the operator's own ssh, where paramiko cannot, and speak through the connection that it shares.
+"""Log in with the operator's own ssh when paramiko cannot, and use the connection that ssh shares.
 
-ssh knows tokens, smart cards, certificates of hosts and users, algorithms and habits that no library does. So what
-`ssh HOST` can, we can. It shares its connection on a socket (`ControlMaster`); the packets of SSH's connection
-protocol go over that as they are: PROTOCOL.mux in OpenSSH's source, "proxy" mode, since OpenSSH 7.4.
+ssh supports tokens, smart cards, host and user certificates, algorithms and settings that no library does. This way, we
+can do whatever `ssh HOST` can. ssh shares its connection on a socket (`ControlMaster`), which carries the packets of
+SSH's connection protocol unchanged: see PROTOCOL.mux in OpenSSH's source, "proxy" mode, since OpenSSH 7.4.
 """
 
 from __future__ import annotations
@@ -32,16 +32,16 @@ QUIET = (
     "-o",
     "UpdateHostKeys=no",
 )
-"""Ask nobody, run nothing, write nothing; say why, which is no ERROR to ssh where both sides have nothing in common."""
+"""No prompts, no local commands, no writes. INFO is needed: ssh does not log "no common algorithm" as an ERROR."""
 HELLO, VERSION, PROXY, PROXIED, TERMINATE = 1, 4, 0x1000000F, 0x8000000F, 0x10000005
 SHORT = "/tmp"  # noqa: S108 (a directory of our own in it)
-"""Where the control socket lies: its path may have some 100 characters, and macOS has a TMPDIR of 50."""
+"""The directory of the control socket. Its path is limited to about 100 characters, and macOS's TMPDIR takes 50."""
 LINGERS = 5
-"""Seconds that ssh stays once nobody uses its connection: so it ends by itself, whatever became of us."""
+"""Seconds that ssh stays once its connection is unused. So it exits by itself, even if we were killed."""
 DROPPED = re.compile(
     "kex_exchange_identification|banner exchange|Connection (closed|reset) by|Disconnected from"
 )
-"""What ssh says of an end, and no cause: sshd drops connections while many log in at once (MaxStartups)."""
+"""ssh's messages for a dropped connection. They give no cause: sshd drops some while many log in (MaxStartups)."""
 LONGEST = 120.0
 """Seconds for a login: a person may have to touch a token; a server hangs up after that time."""
 
@@ -62,7 +62,7 @@ def logged_in(server: Endpoint, hops: Sequence[Endpoint], patience: Timeouts) ->
                 stdout=subprocess.DEVNULL,
                 stderr=said,
                 timeout=LONGEST,
-                start_new_session=True,  # no terminal: neither it nor its proxies ask anybody
+                start_new_session=True,  # no terminal, so neither ssh nor its proxies can prompt
             )
             found = _proxy(path, patience)
             found.ending = partial(_end, _greeted(path, patience))
@@ -75,9 +75,9 @@ def logged_in(server: Endpoint, hops: Sequence[Endpoint], patience: Timeouts) ->
 
 
 def shared(server: Endpoint, patience: Timeouts) -> socket.socket | None:
-    """Return a connection that the operator has opened by hand and shares (ControlMaster): he may have typed a code.
+    """Return a connection that the operator opened by hand and shares (ControlMaster), perhaps after typing a code.
 
-    A path that names no host is left alone: it would be any host's.
+    A path that does not name the host is ignored: it could lead to any host.
     """
     path = server.shared
     named = (server.host, server.by_name[-1]) if server.by_name else (server.host,)
@@ -90,7 +90,7 @@ def shared(server: Endpoint, patience: Timeouts) -> socket.socket | None:
 
 
 def through(hops: Sequence[Endpoint], folder: str) -> str:
-    """Return the ProxyCommand that goes through all hops, with the inventory's words for each."""
+    """Return the ProxyCommand that goes through all hops, with the inventory's settings for each."""
     *before, last = hops
     way = ("-o", f"ProxyCommand={through(before, folder)}") if before else ()
     words = ("ssh", *QUIET, *trust(last, folder), *way, "-W", "[HOST]:PORT", *last.by_name)
@@ -119,7 +119,7 @@ def _sharing(path: Path, server: Endpoint, patience: Timeouts) -> tuple[str, ...
 
 
 def trust(server: Endpoint, folder: str) -> tuple[str, ...]:
-    """Trust host keys as we do; a run that writes nothing has ssh note new ones in a file that goes at once."""
+    """Make ssh trust host keys as we do. In a read-only run, ssh records new keys in a temporary file."""
     if not server.accept_new:
         return ("-o", "StrictHostKeyChecking=yes")
     note = ("-o", "StrictHostKeyChecking=accept-new")
@@ -150,7 +150,7 @@ def _greeted(path: Path, patience: Timeouts) -> SocketWithCleanup:
         dialled.connect(str(path))
         dialled.sendall(struct.pack(">III", 8, HELLO, VERSION))
         if _answer(dialled) != HELLO:
-            raise ConnectionError("what listens there is no ssh")
+            raise ConnectionError("the program on the control socket is not ssh")
     except BaseException:
         dialled.close()
         raise
@@ -174,5 +174,5 @@ def _answer(dialled: socket.socket) -> int:
 def _exactly(dialled: socket.socket, size: int) -> bytes:
     data = dialled.recv(size, socket.MSG_WAITALL)
     if len(data) < size:
-        raise ConnectionError("ssh ended")
+        raise ConnectionError("ssh exited")
     return data

@@ -29,20 +29,20 @@ Mode = Literal["plain", "free", "password"]
 
 
 def mark(nonce: str) -> bytes:
-    """The line the far shell prints first, on both outputs: what comes before it is a login script's or sudo's."""
+    """The first line that the remote shell prints on both outputs. Anything before it is from a login script or sudo."""
     return f"READY-{nonce}\n".encode()
 
 
 def prompt(nonce: str) -> bytes:
-    """What sudo asks with; nobody else can know it beforehand."""
+    """The prompt for sudo. It is random, so that no other output can imitate it."""
     return f"PASSWORD-{nonce}:".encode()
 
 
 def line(mode: Mode, nonce: str, size: int, limit: float | None, *, telling: bool = False) -> str:
     """The command line: it reads `size` bytes of shell script from standard input and runs them.
 
-    `limit` is in seconds; the far end kills what lasts longer, even when we are gone.
-    With `telling` the script finds in $stdin and $stdout what these were before sudo, empty without one.
+    `limit` is in seconds; the host kills a command that takes longer, even when we are gone.
+    With `telling`, $stdin and $stdout tell the script what these were before sudo. They are empty without sudo.
     """
     sudo = {
         "plain": "",
@@ -72,8 +72,8 @@ def script(command: Command) -> bytes:
 def streaming(command: Command) -> bytes:
     """The script for a command that may run for ever: it ends when our end of its input closes.
 
-    Its own input is what `piece` makes of ours, up to `NO_MORE`. One that never reads it, and was given
-    more than a pipe holds (64 KiB), is not ended.
+    Its input is ours, encoded by `piece`, up to `NO_MORE`. It is not stopped if it never reads its
+    input and was given more than a pipe holds (64 KiB).
     """
     own = script(command).decode("utf-8", "surrogateescape")
     return script(Command(scripts.load("ssh/stream"), (str(KILL_AFTER), own)))
@@ -89,13 +89,15 @@ def piece(data: bytes) -> bytes:
 
 
 def no_password() -> Secret:
-    """Refuse to ask: there is nobody to answer."""
+    """Fail instead of asking: there is no way to prompt."""
     raise SudoFailed(
-        "sudo asks for a password and nobody can be asked", "allow NOPASSWD, or run in a terminal"
+        "sudo needs a password, but this run cannot ask for it", "allow NOPASSWD, or run in a terminal"
     )
 
 
-RETYPE = "run again and retype it; all hosts must share one sudo password, or use NOPASSWD"
+RETYPE = (
+    "run the task again and retype the password; all hosts must have the same sudo password, or use NOPASSWD"
+)
 
 
 @dataclass
@@ -124,9 +126,9 @@ class SudoPassword:
         self.accepted = True
 
     def reject(self, host: str, said: str) -> SudoFailed:
-        """Note that the password is wrong; it is not tried anywhere else, unless it worked before.
+        """Record that the password is wrong. It is not tried on other hosts, unless it has worked before.
 
-        `said` is what sudo did; the other hosts' errors say which host it was.
+        `said` is what sudo did. The other hosts' errors name the host that rejected it.
         """
         if not self.accepted:
             self.rejected = f"{said} on {host}, so it was not tried here"
@@ -134,14 +136,14 @@ class SudoPassword:
 
 
 def refused(host: str, user: str, seen: str, missing: bool) -> SudoFailed:
-    """Say why sudo did not run anything, and the two usual ways out."""
+    """Say why sudo did not run anything, and the two usual fixes."""
     if missing:
         return SudoFailed(
-            f"{host}: {user} is not root, and there is no sudo",
+            f"{host}: {user} is not root, and sudo is not installed",
             "install sudo on the host, or log in as root with `ssh: {user: root}`",
         )
     return SudoFailed(
-        f"{host}: sudo does not let {user} run commands as root: {seen or 'it said nothing'}",
-        f"on the host: echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/{user} "
-        f"(and `Defaults:{user} !requiretty` if it wants a terminal), or `ssh: {{user: root}}`",
+        f"{host}: sudo does not let {user} run commands as root: {seen or 'no message'}",
+        f"as root on the host, run: echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/{user} "
+        f"(add `Defaults:{user} !requiretty` if sudo requires a terminal). Or log in as root with `ssh: {{user: root}}`",
     )

@@ -1,4 +1,4 @@
-"""One command under way: what it has said so far, and when its own script began to speak."""
+"""One running command: its output so far, and where the output of our own script starts."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from .privilege import mark, prompt
 
 @dataclass
 class RunningCommand:
-    """A command under way."""
+    """A running command."""
 
     host: str
     command: Command
@@ -25,7 +25,7 @@ class RunningCommand:
 
     @property
     def ready(self) -> bool:
-        """Whether the far shell has started our script; drops what a login script, or sudo, said before."""
+        """Whether the remote shell has started our script. Drops earlier output from a login script or sudo."""
         if not self.started:
             outputs = (self.output.stdout, self.output.stderr)
             ends = [output.find(mark(self.nonce)) for output in outputs]
@@ -42,7 +42,7 @@ class RunningCommand:
 
     @property
     def stderr(self) -> bytes:
-        """The script's own messages; where it did not start, why: without sudo's prompt and lecture.
+        """The script's standard error or, if it did not start, the reason. Without sudo's prompt and lecture.
 
         sudo-rs puts the prompt into one of its own: `[sudo: PROMPT] Password: `.
         """
@@ -54,18 +54,18 @@ class RunningCommand:
 
     @property
     def said(self) -> str:
-        """The end of what was said on standard error, or else on standard output, as text."""
+        """The end of standard error, or else of standard output, as text."""
         said = self.stderr.strip() or bytes(self.output.stdout[-2000:]).strip()
         return said[-2000:].decode("utf-8", "replace")
 
     def until(self, condition: Callable[[], bool]) -> bool:
-        """Read until the condition holds; False if the command ended first. Failed if it says more than any answer has."""
+        """Read until the condition holds; False if the command ended first. Failed if its output is too long."""
         try:
             return not pump(self.channel, self.output, condition, self.deadline) or condition()
         except Endless as endless:
             raise Failed(
-                f"{self.host}: {self.command.about or 'a command'}: it said more than {LARGEST >> 20} MiB, and was ended",
-                "no answer is as long: look at that host, somebody else may have it",
+                f"{self.host}: {self.command.about or 'a command'}: stopped after more than {LARGEST >> 20} MiB of output",
+                "no normal response is that long: check the host, it may be compromised",
             ) from endless
 
     def take_lines(self, ended: bool) -> Iterator[str]:
@@ -78,7 +78,7 @@ class RunningCommand:
             yield text.decode("utf-8", "replace")
 
     def hand_on(self, out: Callable[[bytes], None], err: Callable[[bytes], None]) -> None:
-        """Give away what both outputs have brought so far."""
+        """Pass on what has arrived on both outputs so far."""
         said, complained = bytes(self.output.stdout), self.stderr
         self.output.stdout.clear()
         self.output.stderr.clear()

@@ -1,7 +1,6 @@
-"""Files of a host by SFTP: for a store of backups, whose server may run no commands.
+"""Files over SFTP, for a backup store whose server may not run commands.
 
-paramiko's client does it, in its own words: what is here keeps many requests under way at a time, and their number
-bounded.
+This wraps paramiko's client to keep many requests in flight, up to a limit.
 """
 
 from __future__ import annotations
@@ -14,11 +13,11 @@ from stat import S_ISREG
 from typing import Any
 
 WRITE, READ = 255 << 10, 64 << 10
-"""Bytes that every OpenSSH takes and gives in one request; each costs this computer as much, whatever its size."""
+"""Bytes that every OpenSSH accepts and returns in one request. A request costs us the same whatever its size."""
 ANYBODY = 32 << 10
 """The same for any other server."""
 WINDOW = 16 << 20
-"""Bytes that are asked for before the first of them are there."""
+"""Bytes that are requested before the first of them arrive."""
 _EXTENDED = 200
 """A request that only some servers know (draft-ietf-secsh-filexfer-02, 8)."""
 
@@ -34,7 +33,7 @@ class Entry:
 
 @dataclass(frozen=True)
 class Sftp:
-    """One session. An OSError is the server's word; without an `errno` it said no more than that it failed."""
+    """One session. An OSError comes from the server; without an `errno`, the server gave no reason."""
 
     client: Any
     """A `paramiko.SFTPClient`."""
@@ -69,7 +68,7 @@ class Sftp:
         self.client.rename(old, new)
 
     def write(self, path: str, start: int, piece: Callable[[int], bytes]) -> None:
-        """Write pieces until there is none: from the start to a new file, for its owner only, else into it."""
+        """Write pieces until one is empty. If `start` is 0, create a private file; otherwise write into the existing one."""
         with self.client.open(path, "r+b" if start else "wb") as file:
             file.MAX_REQUEST_SIZE = WRITE if self.openssh else ANYBODY
             self.client.chmod(path, 0o600)
@@ -79,7 +78,7 @@ class Sftp:
             while data := piece(file.MAX_REQUEST_SIZE):
                 file.write(data)
                 last = data[-1:]
-            # A pipelined write is not answered for; the first that is not hears of all before it.
+            # Pipelined writes are not checked. The first ordinary write reports the errors of all before it.
             file.set_pipelined(False)
             file.seek(file.tell() - len(last))
             file.write(last)
@@ -87,7 +86,7 @@ class Sftp:
                 self.client._request(_EXTENDED, "fsync@openssh.com", file.handle)
 
     def read(self, path: str, start: int, take: Callable[[bytes], object]) -> None:
-        """Hand on a file from a position to its end."""
+        """Pass on a file from `start` to its end."""
         with self.client.open(path, "rb") as file:
             size = file.stat().st_size or 0
             file.MAX_REQUEST_SIZE = READ if self.openssh else ANYBODY
@@ -96,12 +95,12 @@ class Sftp:
                 self._ask(file, begin, min(size, begin + WINDOW))
                 while (left := min(size, begin + WINDOW) - file.tell()) > 0:
                     if not (data := file.read(min(left, file.MAX_REQUEST_SIZE))):
-                        file.stat()  # a cut looks like the end of a file; this tells one from the other
-                        raise OSError(errno.EIO, "it has become shorter meanwhile")
+                        file.stat()  # a lost connection looks like the end of the file; this raises in that case
+                        raise OSError(errno.EIO, "the file became shorter during the transfer")
                     take(data)
 
     def _ask(self, file: Any, begin: int, end: int) -> None:
-        """Ask for all of a range: as `prefetch` does, but here, and not in a thread that dies loudly with the link."""
+        """Request a whole range, like `prefetch`, but without its thread: that prints a traceback if the link dies."""
         each = file.MAX_REQUEST_SIZE
         file._prefetching, file._prefetch_done = True, False
         file._prefetch_thread([(at, min(each, end - at)) for at in range(begin, end, each)], None)

@@ -25,7 +25,7 @@ DEFAULT_IDENTITIES = ("id_rsa", "id_ecdsa", "id_ecdsa_sk", "id_ed25519", "id_ed2
 DEFAULT_KNOWN_HOSTS = (Path("~/.ssh/known_hosts"), Path("/etc/ssh/ssh_known_hosts"))
 TOKEN = re.compile(r"%(.)|\$\{(\w+)\}")
 NOWHERE = Path(os.devnull)
-"""The known_hosts file of one who wants none."""
+"""The known_hosts file of a configuration that keeps no keys."""
 DEPTH = 8
 """More hops than that is a loop in the configuration."""
 
@@ -47,7 +47,7 @@ class Endpoint:
     """One SSH server on the way to a host, and how we log in to it."""
 
     host: str
-    """What is dialled."""
+    """The name or address that we connect to."""
     port: int
     user: str
     identities: tuple[Path, ...] = ()
@@ -62,20 +62,20 @@ class Endpoint:
     known_hosts: tuple[Path, ...] = DEFAULT_KNOWN_HOSTS
     accept_new: bool = False
     remembered: list[KnownKey] | None = field(default=None, compare=False, repr=False)
-    """Where new keys are noted instead of in a file, by a run that writes nothing."""
+    """Where a read-only run records new keys, instead of in a file."""
     alias: str | None = None
     """OpenSSH's HostKeyAlias: the name the host key is filed under."""
     proxy_command: str | None = None
     source: str | None = None
-    """OpenSSH's BindAddress: the address of this computer that is dialled from."""
+    """OpenSSH's BindAddress: the local address to connect from."""
     revocations: bool = False
     """Whether RevokedHostKeys names a file: only ssh can read each of its forms."""
     shared: Path | None = None
-    """OpenSSH's ControlPath: where a connection may wait that the operator has opened already."""
+    """OpenSSH's ControlPath: the socket of a connection that the operator may have opened already."""
     options: tuple[str, ...] = field(default=(), compare=False)
-    """What the inventory says of the way there, in the words of ssh's command line."""
+    """The inventory's connection settings, as ssh options."""
     by_name: tuple[str, ...] = field(default=(), compare=False)
-    """What ssh is called with to log in here: the inventory's words and the name; the rest is OpenSSH's configuration."""
+    """ssh's arguments for this server: the inventory's settings and the name. OpenSSH's configuration adds the rest."""
 
     @property
     def key_name(self) -> str:
@@ -85,12 +85,12 @@ class Endpoint:
 
     @property
     def unchecked(self) -> bool:
-        """Whether any host key is taken, each time: none is kept to compare it with."""
+        """Whether every host key is accepted, because none is stored to compare it with."""
         return self.accept_new and self.known_hosts[0] == NOWHERE
 
     @property
     def by_hand(self) -> str:
-        """The command line that goes the same way."""
+        """The ssh command line that uses the same route."""
         alias = ("-o", f"HostKeyAlias={self.alias}") if self.alias else ()
         name = self.by_name[-1] if self.by_name else self.host
         words = ("ssh", "-p", str(self.port), *self.options, *alias, f"{self.user}@{name}")
@@ -103,13 +103,13 @@ class Endpoint:
 
 @dataclass(frozen=True)
 class Route:
-    """The way to a host: the hops in the order they are dialled, then the host."""
+    """The route to a host: the hops in the order we connect to them, then the host."""
 
     target: Endpoint
     hops: tuple[Endpoint, ...] = ()
 
     def remembering(self, keys: list[KnownKey]) -> Route:
-        """The same way, with new host keys noted in memory only."""
+        """The same route, with new host keys recorded in memory only."""
         hops = tuple(replace(hop, remembered=keys) for hop in self.hops)
         return Route(replace(self.target, remembered=keys), hops)
 
@@ -134,7 +134,7 @@ def hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Endpoint, 
     if not jump:
         return ()
     if depth >= DEPTH:
-        raise UsageError(f"ProxyJump goes in a circle at {jump[0]}", "mend ~/.ssh/config")
+        raise UsageError(f"ProxyJump forms a loop at {jump[0]}", "fix ~/.ssh/config")
     found: list[Endpoint] = []
     for number, text in enumerate(jump):
         user, host, port = parse_hop(text)
@@ -147,7 +147,7 @@ def hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Endpoint, 
 
 
 def endpoint(spec: SshSpec, name: str, asked: Mapping[str, Sequence[str]]) -> Endpoint:
-    """Merge the inventory's words with OpenSSH's answer for one server."""
+    """Merge the inventory's settings with OpenSSH's answer for one server."""
     host = first(asked, "hostname") or name
     port = spec.port or int(first(asked, "port") or 22)
     user = spec.user or first(asked, "user") or getpass.getuser()
@@ -186,7 +186,7 @@ def endpoint(spec: SshSpec, name: str, asked: Mapping[str, Sequence[str]]) -> En
 
 
 def accepts_new(spec: SshSpec, asked: Mapping[str, Sequence[str]]) -> bool:
-    """Whether a key that nobody knows yet is noted; one that has changed never is."""
+    """Whether an unknown host key is accepted and recorded. A changed key never is."""
     if spec.host_keys is not None:
         return spec.host_keys == "accept-new"
     return first(asked, "stricthostkeychecking") in ("accept-new", "no", "off", "false")
@@ -214,7 +214,7 @@ def tokens(name: str, host: str, port: int, user: str, jump: str) -> dict[str, s
 
 
 def expanded(value: str, known: Mapping[str, str], *, environment: bool = True) -> str:
-    """Put in what tokens and variables stand for; what nobody knows stays as it is."""
+    """Expand tokens and variables. Unknown ones stay as they are."""
 
     def meant(found: re.Match[str]) -> str:
         letter, variable = found.groups()
@@ -226,13 +226,13 @@ def expanded(value: str, known: Mapping[str, str], *, environment: bool = True) 
 
 
 def paths(asked: Mapping[str, Sequence[str]], keyword: str, known: Mapping[str, str]) -> tuple[Path, ...]:
-    """Return the files that a keyword names, each where it really lies."""
+    """Return the files that a keyword names, with their paths expanded."""
     values = (value for value in asked.get(keyword, ()) if value not in ("none", ""))
     return tuple(home(expanded(value, known)) for value in values)
 
 
 def home(path: str) -> Path:
-    """Put in what `~` stands for; a user that nobody knows has none."""
+    """Expand `~`. The path stays as it is if the user is unknown."""
     try:
         return Path(path).expanduser()
     except RuntimeError:
@@ -263,7 +263,7 @@ def ask_openssh(host: str, user: str | None, port: int | None, *options: str) ->
     if done.returncode:
         seen = done.stderr.decode("utf-8", "replace").strip()
         raise UsageError(
-            f"{host}: ssh -G could not read the OpenSSH configuration: {seen}", "mend ~/.ssh/config"
+            f"{host}: ssh -G could not read the OpenSSH configuration: {seen}", "fix ~/.ssh/config"
         )
     return parse_answer(done.stdout.decode("utf-8", "replace"))
 
@@ -301,7 +301,7 @@ def parse_hop(text: str) -> tuple[str | None, str, int | None]:
     elif address.count(":") == 1:
         host, _, port = address.partition(":")
     if not host or host.startswith("-") or (port and not port.isdigit()):
-        raise UsageError(f"not a jump host: {text!r}", "write [user@]host[:port]")
+        raise UsageError(f"not a valid jump host: {text!r}", "write it as [user@]host[:port]")
     return user or None, host, int(port) if port else None
 
 

@@ -24,9 +24,9 @@ if TYPE_CHECKING:
     from .connection import Link
 
 GRACE = 3.0
-"""Seconds given to the far end to report that it killed a command over its time."""
+"""Seconds for the host to report that it killed a command that timed out."""
 KILLED = 128 + 9
-"""The exit code where the far shell itself was killed and cannot say by which signal."""
+"""The exit code if the remote shell itself was killed, and cannot report the signal."""
 FOREVER = 10 * 365 * 86400.0
 
 
@@ -42,7 +42,7 @@ class SshHost:
     """Whether root needs sudo here; False for a login as root."""
     _mode: Mode | None = None
     _unrecorded: bool = False
-    """Whether sudo was seen to keep nothing of what it is given."""
+    """Whether sudo was seen not to record its input."""
 
     def run(
         self,
@@ -59,7 +59,7 @@ class SshHost:
         try:
             running.until(lambda: False)
             if feeding.error:
-                raise Failed(f"{self.name}: {command.about}: cannot read what to send: {feeding.error}")
+                raise Failed(f"{self.name}: {command.about}: cannot read the data to send: {feeding.error}")
             return self._finish(running, check, time.monotonic() - began)
         except Late as late:
             raise self._late(running) from late
@@ -89,9 +89,9 @@ class SshHost:
         out: Callable[[bytes], None],
         err: Callable[[bytes], None],
     ) -> int:
-        """Hand on both outputs as they come; see `Host.stream`.
+        """Pass on both outputs as they arrive; see `Host.stream`.
 
-        The far end is killed when we go, and when a cut connection is noticed there.
+        The remote command is killed when we exit, or when the host notices a lost connection.
         """
         running = self._begin(command, streaming(command), None)
         try:
@@ -119,7 +119,9 @@ class SshHost:
                 first, _, _ = bytes(running.output.stdout).partition(b"\n")
                 return SshHeld(first.decode("utf-8", "replace"), running.channel, self.link)
             self._finish(running, True, 0.0)
-            raise CommandFailed(self.name, command.about, 0, "it ended instead of staying")
+            raise CommandFailed(
+                self.name, command.about, 0, "the command exited, but should have kept running"
+            )
         except Late as late:
             hang_up(running.channel)
             raise self._late(running) from late
@@ -144,11 +146,11 @@ class SshHost:
         self.link.close()
 
     def _begin(self, command: Command, text: bytes, limit: float | None) -> RunningCommand:
-        """Start a command, as root if it wants that; learn by the way how this host's sudo works."""
+        """Start a command, as root if it needs that. The first one also finds out how this host's sudo works."""
         if self.read_only and command.writes:
             raise Refused(
-                f"{self.name}: {command.about or command.script}: not on a connection that only reads",
-                "this is a mistake in the program: a dry run tried to write",
+                f"{self.name}: {command.about or command.script}: not allowed on a read-only connection",
+                "this is a bug in etcdctl-remote: a dry run tried to write",
             )
         if not command.root or not self.sudo:
             return self._start(command, text, "plain", limit)
@@ -160,7 +162,7 @@ class SshHost:
         return running or self._with_password(command, text, limit)
 
     def _refuse_recorded(self) -> None:
-        """Send no secret through a sudo that keeps it; looked at once, before the first."""
+        """Refuse to send a secret through a sudo that records it. Checked once, before the first secret."""
         if self._unrecorded:
             return
         kept = recording(self.run(LOOK).text.splitlines())
@@ -191,7 +193,7 @@ class SshHost:
         return None
 
     def _has_sudo(self) -> bool:
-        """Whether there is a sudo; an exit of 127 may also be that of what it was to run."""
+        """Whether sudo is installed. Exit code 127 may also come from the command that it was to run."""
         look = Command(scripts.load("ssh/has_sudo"), about="look for sudo", root=False, writes=False)
         return self.run(look, check=False).exit == 0
 
@@ -234,7 +236,7 @@ class SshHost:
             self.password.accept()
             return
         user = self.link.server.user
-        wrong = self.password.reject(self.name, f"sudo does not take the password of {user}")
+        wrong = self.password.reject(self.name, f"sudo rejected the password of {user}")
         if running.asked == 1:
             self._status(running)
             raise refused(self.name, user, running.said, missing=False)
@@ -250,12 +252,12 @@ class SshHost:
             raise
 
     def _finish(self, running: RunningCommand, check: bool, took: float) -> Result:
-        """Turn the end of a command into a result or into the error that it is."""
+        """Turn a finished command into a result, or raise the matching error."""
         status = self._status(running)
         if not running.ready:
             raise LoginFailed(
-                f"{self.name}: {self.link.server.user} logs in but runs nothing: exit {status}: {running.said}",
-                "see the user's login shell and ForceCommand in sshd_config",
+                f"{self.name}: {self.link.server.user} can log in, but cannot run commands: exit {status}: {running.said}",
+                "check the user's login shell, and ForceCommand in sshd_config",
             )
         if status in (124, KILLED) and took >= running.command.timeout:
             raise self._late(running)
@@ -286,15 +288,15 @@ class SshHost:
     def _late(self, running: RunningCommand) -> TimedOut:
         said = running.stderr.decode("utf-8", "replace").strip()
         return TimedOut(
-            f"{self.name}: {running.command.about or 'a command'}: not done after {running.command.timeout:g} s"
+            f"{self.name}: {running.command.about or 'a command'}: timed out after {running.command.timeout:g} s"
             + (f": {said[-500:]}" if said else ""),
-            "see what the host is busy with: `uptime`, `dmesg`; then run the task again",
+            "check the host with `uptime` and `dmesg`, then run the task again",
         )
 
 
 @dataclass
 class SshHeld:
-    """A command that stays; see `Held`."""
+    """A command that keeps running; see `Held`."""
 
     first_line: str
     channel: Channel
@@ -310,11 +312,11 @@ class SshHeld:
             if self.channel.recv_stderr_ready():
                 self.said += self.channel.recv_stderr(500).decode("utf-8", "replace")
             told = f": {self.said.strip()}" if self.said else ""
-            return f"what held it ended with {self.channel.recv_exit_status()}{told}"
+            return f"the process that held it exited with {self.channel.recv_exit_status()}{told}"
         return "its session was closed" if self.channel.closed else ""
 
     def beat(self) -> None:
-        """Send it a sign of life; see `Held.beat`."""
+        """Send it a heartbeat; see `Held.beat`."""
         with suppress(Exception):  # `ended` tells what has become of it
             self.channel.sendall(b"\n")
 

@@ -1,7 +1,7 @@
-"""Does sudo keep what passes through it? Keys must never lie in its log.
+"""Detect whether sudo records input and output. Keys must never end up in its log.
 
-sudoers turns its recording on for everybody, a user, a host or a command, by `log_input`, `log_stdin`, a tag of a
-rule or a plugin. All of them put a pipe of sudo's between us and the command: so that is what is looked for.
+sudoers can turn recording on for all users, or for one user, host or command: by `log_input`, `log_stdin`, a rule's tag
+or a plugin. In every case sudo puts its own pipe between us and the command, so we look for that pipe.
 """
 
 from __future__ import annotations
@@ -13,38 +13,43 @@ from dataclasses import dataclass
 from .. import scripts
 from .host import Command
 
-LOOK = Command(scripts.load("ssh/recorded"), about="see whether sudo records", writes=False, telling=True)
-HARMLESS = Command(
-    scripts.load("ssh/nothing"), about="see whether keys may be sent", writes=False, secret=True
+LOOK = Command(
+    scripts.load("ssh/recorded"),
+    about="check whether sudo records input and output",
+    writes=False,
+    telling=True,
 )
-"""Does nothing, and is refused where keys are."""
+HARMLESS = Command(
+    scripts.load("ssh/nothing"), about="check whether keys can be sent safely", writes=False, secret=True
+)
+"""Does nothing, but is refused wherever sending keys would be."""
 
 _FILE = "/etc/sudoers.d/zz-etcdctl-remote"
 
 
 @dataclass(frozen=True)
 class Recording:
-    """What sudo keeps of what passes through it."""
+    """What sudo records."""
 
     given: bool = False
-    """What we send: keys, too."""
+    """The input, which includes keys."""
     printed: bool = False
-    """What commands print: a backup's whole data."""
+    """The output, which includes all data of a backup."""
     rule: str = ""
-    """The line for sudoers that ends it for us alone: the last rule that fits wins, and its tags over all `Defaults`."""
+    """The sudoers line that stops recording for us only. The last matching rule wins, and its tags override `Defaults`."""
 
     def __str__(self) -> str:
         if self.given:
-            return "sudo records what it is given there: its log would keep the private keys and passwords that we send"
-        return "sudo records what commands print there: its log would keep each backup's data"
+            return "sudo records the input of commands on this host, so its log would contain private keys and passwords"
+        return "sudo records the output of commands on this host, so its log would contain the data of every backup"
 
     @property
     def way_out(self) -> str:
-        return f"on the host: `sudo sh -c 'echo \"{self.rule}\" >>{_FILE}'`"
+        return f"on the host, run `sudo sh -c 'echo \"{self.rule}\" >>{_FILE}'`"
 
 
 def recording(lines: Iterable[str]) -> Recording | None:
-    """Read what `recorded` says; None where sudo keeps nothing."""
+    """Parse the output of `recorded`; None if sudo records nothing."""
     found = [line.split(" ", 2) for line in lines if line.count(" ") >= 2]
     if not found:
         return None

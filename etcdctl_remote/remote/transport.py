@@ -1,4 +1,4 @@
-"""SSH's connection protocol as paramiko speaks it, made safe: on a login of our own, or on that of the operator's ssh."""
+"""paramiko's SSH transport with safety limits, on our own login or on the operator's ssh."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .ssh_config import Endpoint
 from .wire import Endless, Timeouts
 
 CURVE = "curve25519-sha256"
-"""RFC 8731 calls so what paramiko knows as `curve25519-sha256@libssh.org` only. Hardened servers may offer no other."""
+"""RFC 8731's name for what paramiko knows only as `curve25519-sha256@libssh.org`. Hardened servers may offer no other."""
 KEX_FIRST = (CURVE, f"{CURVE}@libssh.org", "ecdh-sha2-nistp256")
 CIPHERS_FIRST = ("aes256-gcm@openssh.com", "aes128-gcm@openssh.com")
 """Authenticated, and with AES-NI the cheapest in CPU of all that OpenSSH offers by default."""
@@ -26,7 +26,7 @@ PACKET = 1 << 20
 GREETING = 64 << 10
 """Bytes before the first packet at most: a server may say a few lines there (RFC 4253, 4.2)."""
 LATE = frozenset({93, 94, 95, 96, 98, 99, 100})
-"""What is said to an open channel only (RFC 4254, 9): window, data, extended data, end, request, success, failure."""
+"""Messages that need an open channel (RFC 4254, 9): window, data, extended data, end, request, success, failure."""
 
 
 AGREED = {
@@ -35,11 +35,11 @@ AGREED = {
     "Ciphers": ("server_encrypt_algo_list", "preferred_ciphers"),
     "MACs": ("server_mac_algo_list", "preferred_macs"),
 }
-"""What both sides need one of in common, by sshd's name for it."""
+"""The settings for which both sides need a common algorithm, by sshd's name for each."""
 
 
 class NothingInCommon(paramiko.SSHException):
-    """The server offers nothing of a kind that we know."""
+    """For one setting, the server offers no algorithm that we support."""
 
     def __init__(self, setting: str, theirs: Sequence[str], ours: Sequence[str]) -> None:
         super().__init__(f"no common {setting}")
@@ -47,10 +47,10 @@ class NothingInCommon(paramiko.SSHException):
 
 
 class Orderly(paramiko.Transport):
-    """A transport that says nothing more to a channel once it has closed it.
+    """A transport that sends nothing more to a channel once it has closed it.
 
-    paramiko makes its messages under a channel's lock and sends them outside of it. So on a busy computer the end of
-    our input, say, goes out after the answer to the host's own close, and OpenSSH ends the whole connection for that:
+    paramiko builds its messages under a channel's lock, but sends them outside of it. So on a busy computer our EOF, for
+    example, can go out after our answer to the host's close. OpenSSH then ends the whole connection:
     "ieof packet referred to nonexistent channel" (paramiko #1115 and #1705).
     """
 
@@ -59,7 +59,7 @@ class Orderly(paramiko.Transport):
         _kex_info: ClassVar = {**paramiko.Transport._kex_info, CURVE: KexCurve25519}  # type: ignore[attr-defined]
 
     def _parse_kex_init(self, m: paramiko.Message) -> None:
-        """Take what the server offers; paramiko does not say what that was if none of it will do."""
+        """Check the server's offer ourselves: paramiko's error does not say what was offered."""
         offer = self._really_parse_kex_init(paramiko.Message(m.asbytes()))  # type: ignore[attr-defined]
         for setting, (theirs, ours) in AGREED.items():
             if not set(offer[theirs]) & set(getattr(self, ours)):
@@ -67,7 +67,7 @@ class Orderly(paramiko.Transport):
         super()._parse_kex_init(m)  # type: ignore[misc]
 
     def _send_message(self, data: paramiko.Message) -> None:
-        """Send one message; paramiko holds a lock on that, so a close is sent before or after it, not meanwhile."""
+        """Send one message. paramiko holds a lock here, so a close is sent before or after it, never in between."""
         said = data.asbytes()
         if said[0] not in LATE or self._open(int.from_bytes(said[1:5], "big")):
             super()._send_message(data)  # type: ignore[misc]
@@ -79,18 +79,18 @@ class Orderly(paramiko.Transport):
 
 
 class Bounded(Packetizer):
-    """Reads what a server sends, and no more than a server has to say at once."""
+    """Reads from a server, with limits on the size of a packet and of the greeting."""
 
     _greeting = 0
 
     def read_all(self, n: int, check_rekey: bool = False) -> bytes:
-        """Read so many bytes; paramiko believes a packet that says it has 4 GiB."""
+        """Read `n` bytes, up to a limit: paramiko would trust a packet that claims to have 4 GiB."""
         if n > PACKET:
-            raise paramiko.SSHException(f"it announces a packet of {n} bytes")
+            raise paramiko.SSHException(f"the server announced an oversized packet of {n} bytes")
         return super().read_all(n, check_rekey)
 
     def _read_timeout(self, timeout: float) -> bytes:
-        """Read a piece of what comes before the first packet, which has a line's end soon."""
+        """Read a piece of the greeting. A real greeting is short."""
         data: bytes = super()._read_timeout(timeout)  # type: ignore[misc]
         self._greeting += len(data)
         if self._greeting > GREETING:
@@ -99,7 +99,7 @@ class Bounded(Packetizer):
 
 
 class Plain(Bounded):
-    """Packets as an ssh that shares its connection takes and gives them: no cipher, no padding, no MAC."""
+    """Packets as ssh's shared connection carries them: no cipher, no padding, no MAC."""
 
     def __init__(self, sock: Any) -> None:
         super().__init__(sock)
@@ -121,7 +121,7 @@ class Plain(Bounded):
 
 
 class Shared(Orderly):
-    """A transport on the connection of another program that has logged in already: only channels are left to do."""
+    """A transport on a connection that another program has logged in. It only handles channels."""
 
     def __init__(self, sock: Any) -> None:
         super().__init__(sock, packetizer_class=Plain)
@@ -137,7 +137,7 @@ class Shared(Orderly):
         try:
             while self.active:
                 self._take(*self.packetizer.read_message())
-        except Exception as error:  # whatever came: nobody reads on, and all who wait have to know
+        except Exception as error:  # after any error reading stops, so every waiting thread must be told
             self.saved_exception = error
         self._over()
 

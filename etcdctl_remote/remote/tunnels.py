@@ -14,13 +14,13 @@ if TYPE_CHECKING:
 
 
 RELAY_SECONDS = 30
-"""A relay ends by itself after this time, whatever became of us."""
+"""A relay exits after this time, even if we were killed."""
 
 
 def relaying(address: str, port: int) -> tuple[str, ...]:
     """Return the program that carries a TCP connection over its standard input and output.
 
-    For hosts whose sshd forbids forwarding: whoever may run commands there may connect from there.
+    This is for hosts whose sshd forbids forwarding: a user who may run commands there can also connect from there.
     """
     return (
         "timeout",
@@ -76,11 +76,11 @@ class SshListener:
             return SshTunnel(self._arrived.get(timeout=timeout))
         except queue.Empty as empty:
             raise TimeoutError(
-                f"{self._link.host}: nobody connected to port {self.port} in {timeout:g} s"
+                f"{self._link.host}: no connection arrived on port {self.port} within {timeout:g} s"
             ) from empty
 
     def close(self) -> None:
-        """Stop listening and drop what nobody accepted."""
+        """Stop listening, and close the connections that were not accepted."""
         self._link.unlisten(self._address, self.port)
         while not self._arrived.empty():
             self._arrived.get_nowait().close()

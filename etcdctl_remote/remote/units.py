@@ -11,10 +11,10 @@ UNIT = "etcd.service"
 
 
 MISFIT = 78
-"""Exit code of the far scripts for a unit that systemd complains of (EX_CONFIG)."""
+"""Exit code of the remote scripts for a unit that systemd complains about (EX_CONFIG)."""
 WITHOUT = "without "
-"""Begins what `lint` prints of a line that systemd ignores, and may."""
-MEND = "mend it under `service` in the inventory (or in the drop-in, where systemd names one)"
+"""The prefix with which `lint` prints a line that systemd ignores, and is allowed to ignore."""
+MEND = "fix it under `service` in the inventory (or in the drop-in file, if systemd names one)"
 
 
 def start(unit: str = UNIT) -> Command:
@@ -23,12 +23,12 @@ def start(unit: str = UNIT) -> Command:
 
 
 def ready(unit: str = UNIT) -> Command:
-    """Wait three seconds at most for a start that is under way. Whether it succeeded is for a gate to see."""
+    """Wait up to three seconds for a start to finish. A gate checks whether it succeeded."""
     return Command(scripts.load("systemd/await_start"), (unit,), about=f"wait for {unit}")
 
 
 def restart(unit: str = UNIT) -> Command:
-    """Restart, and wait a moment, three seconds or so: not until it is ready, for the same reason."""
+    """Restart, and wait about three seconds. As with `start`, do not wait until the member is ready."""
     return Command(scripts.load("systemd/restart"), (unit,), about=f"restart {unit}")
 
 
@@ -50,10 +50,10 @@ def load_unit(unit: str = UNIT) -> Command:
 def replace_unit(may_be_ignored: Sequence[str] = (), unit: str = UNIT, *, lint: bool = True) -> Command:
     """For `files.write` of a unit: lint it before it takes its place, load it afterwards.
 
-    It is linted as it lies beside its place, under its own name: systemd then finds the
-    operator's drop-ins for it where they are. To systemd a line that it ignores (an unknown
-    key, a bad value) is no error. To whoever wrote it, it is: only lines that an older
-    systemd `may_be_ignored` for are let pass.
+    It is linted in its temporary directory under its real name, so that systemd finds the
+    operator's drop-ins. systemd does not treat a line that it ignores (an unknown key, a bad
+    value) as an error, but we do. The only exceptions are the lines in `may_be_ignored`, which
+    an older systemd may not know.
     """
     return Command(scripts.load("systemd/write_unit"), ("lint" * lint, "\n".join(may_be_ignored), unit))
 
@@ -64,10 +64,10 @@ def replace_timer(timer: str, may_be_ignored: Sequence[str] = ()) -> Command:
 
 
 def lint(program: str, may_be_ignored: Sequence[str] = (), unit: str = UNIT) -> Command:
-    """Lint a unit, given on standard input, as its write would; its `program` need not be there yet.
+    """Lint a unit from standard input, as writing it would. Its `program` need not be installed yet.
 
-    What systemd ignores and may is told on standard output: lines `WITHOUT` which it runs, and what it
-    says of a drop-in, which is the operator's.
+    Standard output has the harmless findings: lines that systemd may ignore (prefixed with `WITHOUT`), and its
+    remarks about the operator's own drop-ins.
     """
     args = (program, "\n".join(may_be_ignored), unit)
     return Command(scripts.load("systemd/lint"), args, about=f"lint {unit}", timeout=30)

@@ -1,4 +1,4 @@
-"""The bytes below SSH: how a server is dialled, how long we wait, how we know that it lives."""
+"""The byte stream below SSH: connecting, timeouts, and detecting a dead server."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ class Timeouts:
     connect: float = 10.0
     """For the TCP connection, the banner, the key exchange and the login, each."""
     ask_after: float = 3.0
-    """Silence after which the peer is asked whether it lives."""
+    """Silence after which the peer is sent a keepalive."""
     lost_after: float = 15.0
-    """Silence after which it counts as lost, whatever it was doing: an overloaded host, or a virtual machine that
-    moves, may say nothing for ten. Half of what frees our lock (`lock.SILENCE`)."""
+    """Silence after which the peer counts as lost. An overloaded host or a migrating virtual machine may be silent for
+    ten seconds. This is half the time that frees our lock (`lock.SILENCE`)."""
 
 
 class Unanswered(Unreachable):
-    """Nobody there speaks SSH with us: nor would he with another program."""
+    """No SSH server responds there, so trying the operator's ssh would not help."""
 
 
 class Endless(Exception):
@@ -66,12 +66,12 @@ class CountingSocket:
 
 
 class SocketWithCleanup(socket.socket):
-    """A socket with something that ends when it is closed."""
+    """A socket with a cleanup function that runs when it is closed."""
 
     ending: Callable[[], object] | None = None
 
     def close(self) -> None:
-        """Close it; what is tied to it ends once."""
+        """Close it, and run the cleanup once."""
         ending, self.ending = self.ending, None
         super().close()
         if ending:
@@ -100,37 +100,45 @@ def proxied(server: Endpoint) -> socket.socket:
 
 
 def mute(server: Endpoint, host: str, patience: Timeouts, *, greeted: bool) -> Unreachable:
-    """Say that somebody accepts the connection, and how far it came."""
-    seen = "sshd greets, then says nothing" if greeted else "TCP is accepted, and then nothing is said"
+    """Say that the connection was accepted and then stalled, and how far it got."""
+    seen = (
+        "sshd sent its banner, then did not respond"
+        if greeted
+        else "the port is open, but there was no response"
+    )
     kind = Unreachable if server.proxy_command and not greeted else Unanswered  # a proxy may be slow
     return kind(
         f"{host}: cannot connect to {server}: {seen} for {patience.connect:g} s",
-        "the host is frozen or overloaded (look at its console), or no sshd listens on that port (`ssh.port`); "
-        "`ssh.timeout` gives it longer",
+        "the host is frozen or overloaded (check its console), or the port is not sshd's (check `ssh.port`); "
+        "raise `ssh.timeout` to wait longer",
     )
 
 
 def not_connected(error: Exception, server: Endpoint, host: str) -> Unreachable:
     """Say what was tried and seen, and what usually helps."""
     hints = {
-        ConnectionRefusedError: "nothing listens there: see that sshd runs, and `ssh.port`",
-        TimeoutError: "the host is down, or a firewall drops packets; `ssh.timeout` gives it longer",
-        socket.gaierror: "the name does not resolve: mend the address or `host` in the inventory",
-        PermissionError: "the jump host does not forward: see AllowTcpForwarding there",
+        ConnectionRefusedError: "nothing listens on that port: check that sshd is running, and check `ssh.port`",
+        TimeoutError: "the host is down, or a firewall drops packets; raise `ssh.timeout` to wait longer",
+        socket.gaierror: "the name does not resolve: fix the address or `host` in the inventory",
+        PermissionError: "the jump host does not allow forwarding: check AllowTcpForwarding there",
     }
-    hint = next((text for kind, text in hints.items() if isinstance(error, kind)), "see that the host is up")
+    hint = next(
+        (text for kind, text in hints.items() if isinstance(error, kind)), "check that the host is up"
+    )
     said = (error.strerror if isinstance(error, OSError) else None) or str(error) or type(error).__name__
     if server.proxy_command:
         ended = isinstance(error, EOFError | ConnectionError) or "protocol banner" in said
-        said = f"ProxyCommand gave no connection ({'it ended before sshd greets' if ended else said})"
-        hint = f"see what it says: `{server.by_hand}`"
+        said = f"ProxyCommand did not connect ({'it exited before sshd sent its banner' if ended else said})"
+        hint = f"run `{server.by_hand}` to see why"
     elif "protocol banner" in said or isinstance(error, (EOFError, ConnectionResetError)):
-        said = "TCP is accepted, and then closed before sshd greets"
-        hint = "see `journalctl -u ssh -u sshd` there (MaxStartups, PerSourcePenalties), and `ssh.port`"
+        said = "the connection was accepted, then closed before sshd sent its banner"
+        hint = (
+            "check `journalctl -u ssh -u sshd` on the host (MaxStartups, PerSourcePenalties), and `ssh.port`"
+        )
     if endless(error):
-        said = "it greets without an end"
+        said = "the server sends an endless banner"
     if endless(error) or "protocol version" in said:
-        hint = "what listens there is no sshd: see `ssh.port`"
+        hint = "the program on that port is not sshd: check `ssh.port`"
     silent = isinstance(error, OSError | EOFError) or "banner" in str(error) or endless(error)
     kind = Unanswered if silent and not server.proxy_command else Unreachable
     return kind(f"{host}: cannot connect to {server}: {said}", hint)
