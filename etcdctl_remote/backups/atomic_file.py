@@ -1,4 +1,4 @@
-"""A file that is there whole or not at all: written beside, brought to the disk, then given its name."""
+"""Write a file completely or not at all: under a temporary name, synced to disk, then given its final name."""
 
 from __future__ import annotations
 
@@ -19,22 +19,22 @@ PIECE = 1 << 20
 """Bytes that are read and written at a time."""
 PART = ".part"
 ABANDONED = 86400.0
-"""Seconds after which no run writes any more to a half file that has not changed."""
+"""Seconds after which an unchanged partial file counts as abandoned."""
 FORBIDDEN = (errno.EACCES, errno.EPERM, errno.EROFS)
 _HALF = re.compile(r"\..+-[0-9]{8}T[0-9]{6}Z\.db.*\.part")
-"""What a half written backup is called, or its manifest: nothing else that ends so is ours."""
+"""The name of a partial backup or manifest. Other `.part` files are not ours."""
 
 
 def is_abandoned(name: str, changed: float) -> bool:
-    """Whether a file is the half of a backup that a killed run left; `changed` is in seconds since 1970."""
+    """Whether a file is a partial backup that a killed run left; `changed` is in seconds since 1970."""
     return _HALF.fullmatch(name) is not None and changed < time.time() - ABANDONED
 
 
 @contextmanager
 def writing(path: Path) -> Iterator[BufferedRandom]:
-    """Open a new file for its owner only; it gets its name when the block ends well, and never another's.
+    """Open a new private file. It gets its name when the block succeeds, and never replaces another file.
 
-    Refused if something has that name; Failed if the disk does not take it: then nothing has.
+    Refused if the name is taken. Failed if the write fails: then no file has that name.
     """
     try:
         number, name = tempfile.mkstemp(PART, f".{path.name}.", path.parent)
@@ -56,7 +56,7 @@ def writing(path: Path) -> Iterator[BufferedRandom]:
 
 @contextmanager
 def explain_errors(what: str, way: str = "") -> Iterator[None]:
-    """Say of a place that gives an error what was tried there; Refused where it does not allow it."""
+    """Turn an OSError into a message that says what was tried; Refused if permission is denied."""
     try:
         yield
     except OSError as error:
@@ -65,7 +65,7 @@ def explain_errors(what: str, way: str = "") -> Iterator[None]:
 
 
 def piece_writer(file: BufferedRandom, path: Path, sent: Callable[[int], None]) -> Callable[[bytes], None]:
-    """Return what writes a piece; an error of this disk is told as one, wherever the piece comes from."""
+    """Return a function that writes one piece. It reports a local disk error as such, not as an error of the source."""
 
     def take(piece: bytes) -> None:
         try:
@@ -79,15 +79,15 @@ def piece_writer(file: BufferedRandom, path: Path, sent: Callable[[int], None]) 
 
 def failed(path: Path, error: OSError) -> Failed:
     """Say why a file could not be written."""
-    way = f"see that {path.parent} is there, and yours"
+    way = f"check that {path.parent} exists and that you can write to it"
     if error.errno in (errno.ENOSPC, errno.EDQUOT):
-        way = "make room there, then run it again"
-    return Failed(f"{path}: cannot be written: {error.strerror or error}; nothing has that name", way)
+        way = "free some space there, then run the task again"
+    return Failed(f"{path} cannot be written: {error.strerror or error}; the file was not created", way)
 
 
 def taken(where: str, name: str) -> Refused:
-    """Say that a name stands for something else."""
-    return Refused(f"{where}: {name} is there already, and is another file; it was left as it is")
+    """Say that a different file already has this name."""
+    return Refused(f"{where}: a different file named {name} already exists; it was not overwritten")
 
 
 def sweep(folder: Path) -> None:
@@ -104,7 +104,7 @@ def _name(part: Path, path: Path) -> None:
         os.link(part, path)
     except FileExistsError:
         raise
-    except OSError:  # no hard links there, as on a USB stick: look, then rename
+    except OSError:  # no hard links there, as on a USB stick: check, then rename
         if os.path.lexists(path):
             raise FileExistsError(errno.EEXIST, "File exists", str(path)) from None
         part.rename(path)

@@ -22,18 +22,18 @@ class Certificates:
 
     @property
     def way(self) -> str:
-        """Spell the commands that put them in place."""
+        """The commands that import them."""
         if is_address(self.url):
             return f"`{copying(self.url, self.name)}`, then `certs.restore --from {self.name}`"
         return f"`certs.restore --from {shlex.quote(f'{self.url}/{self.name}')}`"
 
 
 def certificates(stores: Iterable[Store], cluster: str) -> Certificates | None:
-    """Find the newest certificates in any store; one that does not answer is passed over."""
+    """Find the newest certificates in any store. A store that does not respond is skipped."""
     found: list[Certificates] = []
     for store in stores:
         with suppress(Problem):
             if name := newest_pki(store.sizes(), cluster):
                 found.append(Certificates(store.url, name))
-    # Of the same ones those in a folder: they need not be copied first.
+    # Among equal names prefer a local folder: its file need not be copied first.
     return max(found, key=lambda each: (each.name, not is_address(each.url)), default=None)

@@ -1,7 +1,7 @@
-"""Backups in an object store: Amazon S3 and what speaks like it, Google Cloud Storage, Azure Blob Storage.
+"""Backups in an object store: Amazon S3 and compatible services, Google Cloud Storage, Azure Blob Storage.
 
-An upload in parts becomes an object with its last part: nobody ever sees half of one. A run that is killed leaves
-parts behind that no list shows; a lifecycle rule of the bucket ("incomplete multipart uploads") deletes them.
+A multipart upload becomes an object only with its last part, so a partial object is never visible. A killed run leaves
+parts behind that no listing shows; a lifecycle rule of the bucket ("incomplete multipart uploads") deletes them.
 """
 
 from __future__ import annotations
@@ -33,17 +33,17 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 PART = 8 << 20
-"""Bytes of a part, and of a file that goes in one request; more where there would be more parts than `PARTS`."""
+"""The size of a part, and of the largest file sent in one request. Parts grow if there would be more than `PARTS`."""
 PARTS = 9000
-"""S3 takes ten thousand."""
+"""S3 allows ten thousand."""
 AT_A_TIME = 4
-"""Parts under way."""
+"""Parts uploaded in parallel."""
 PIECE = 16 << 20
 """Bytes that are fetched in one request."""
 WORD, LOAD = timedelta(seconds=20), timedelta(minutes=5)
-"""How long a request may take that carries nothing, and one that carries a part: at 1 Mbit/s four take as long."""
+"""Timeouts for a request without data, and for one with a part. Four parts take that long at 1 Mbit/s."""
 PATIENCE = timedelta(seconds=30)
-"""How long a request is tried again after a cut; one that carries nothing a third of that."""
+"""How long a request is retried after a lost connection. A request without data gets a third of that."""
 BACKOFF = {"init_backoff": timedelta(milliseconds=200), "max_backoff": timedelta(seconds=5), "base": 2}
 
 
@@ -56,7 +56,7 @@ class Bucket:
     patience: timedelta = PATIENCE
     made: bool = field(default=False, init=False)
     summing: bool = field(default=False, init=False)
-    """Whether uploads carry the SHA-256 of each part: only where the store has asked for it, as others refuse that."""
+    """Whether uploads carry the SHA-256 of each part. Only set if the store asks for it, because others refuse it."""
 
     def __post_init__(self) -> None:
         """Find the library and the credentials now: UsageError before anything else is done."""
@@ -92,13 +92,15 @@ class Bucket:
         if not ours:
             raise taken(self.url, name)
         self.remove(name)
-        raise Failed(f"{self.url}: what the store has of {name} is not what was sent", "run it again")
+        raise Failed(
+            f"{self.url}: the stored copy of {name} differs from the uploaded file", "run the task again"
+        )
 
     def get(self, name: str, into: Path, sent: Sent) -> None:
         """Fetch an object; see `Store.get`."""
         found = self._head(name)
         if found is None:
-            raise Failed(f"{self.url}: {name} is not there")
+            raise Failed(f"{self.url}: {name} was not found")
         with writing(into) as file:
             self._read(name, found["size"], piece_writer(file, into, sent))
 
@@ -110,7 +112,7 @@ class Bucket:
             self._asked(f"{name} cannot be deleted", lambda: obstore.delete(self._quick, name))
 
     def _sent(self, name: str, upload: Upload) -> bool:
-        """Upload a file; False if something has its name now all the same: the answer may have been lost, not the object."""
+        """Upload a file. False if that failed but the name exists now: maybe only the response was lost."""
         fleet = Fleet({})
         upload.over = fleet.stopping
         try:
@@ -122,7 +124,7 @@ class Bucket:
         return True
 
     def _upload(self, name: str, upload: Upload) -> None:
-        """Upload a file; anew with sums where the store wants them."""
+        """Upload a file; again with checksums if the store requires them."""
         from obstore.exceptions import BaseError
 
         try:
@@ -151,15 +153,16 @@ class Bucket:
             raise
         except (
             BaseError
-        ) as error:  # some stores know no such condition, Backblaze's say; it was looked before
+        ) as error:  # some stores, such as Backblaze, lack conditional writes; the name was checked before
             if wants_sums(error):
                 raise
             obstore.put(self._slow, name, content, mode=None if "NotImplemented" in str(error) else "create")
 
     def _holds(self, name: str, upload: Upload, *, ours: bool) -> bool:
-        """Whether the store has what we have. S3 names its sum, if no key of the cloud's encrypts it; else it is read back.
+        """Whether the stored object equals our file.
 
-        Google and Azure name none: of what was just sent over TLS the size has to do.
+        S3 reports a checksum unless a cloud key encrypts the object; then it is read back. Google and Azure report none:
+        for a file that was just sent over TLS, the size has to be enough.
         """
         enough = ours and not self._plain and self.place.kind != "s3"
         found = self._head(name)
@@ -181,7 +184,7 @@ class Bucket:
             return None
 
     def _read(self, name: str, size: int, take: Callable[[bytes], object]) -> None:
-        """Hand on an object piece by piece: each is a request of its own, which can be made again."""
+        """Read an object in pieces. Each piece is a separate request, so it can be retried."""
         import obstore
 
         for start in range(0, size, PIECE):
@@ -190,7 +193,7 @@ class Bucket:
             take(bytes(self._asked(f"{name} cannot be fetched", piece)))
 
     def _asked(self, what: str, ask: Callable[[], T], fleet: Fleet | None = None) -> T:
-        """Ask the store, in a thread: the library does not hear Ctrl-C."""
+        """Send a request from a thread, because the library ignores Ctrl-C."""
         from obstore.exceptions import BaseError
 
         found = (fleet or Fleet({})).spread({"": ask}, lambda each: each())[""]
@@ -205,7 +208,7 @@ class Bucket:
         return self._store(LOAD, self.patience)
 
     def _store(self, answer: timedelta, patience: timedelta) -> Any:
-        """Make the library's store; it keeps its connections, and tries again what is cut."""
+        """Create the library's store. It keeps its connections open, and retries interrupted requests."""
         from obstore import store
 
         kinds = {"s3": store.S3Store, "gs": store.GCSStore, "az": store.AzureStore}
@@ -226,16 +229,16 @@ class Bucket:
 
 @dataclass
 class Upload:
-    """A file on its way; notes the sums of its parts, of which S3 makes that of an object."""
+    """A file being uploaded. Records the checksums of its parts, from which S3 derives the object's."""
 
     file: BinaryIO
     sent: Sent
     size: int
     sums: list[bytes] = field(default_factory=list)
     furthest: int = 0
-    """How many bytes were told of."""
+    """How many bytes were reported as progress."""
     over: threading.Event = field(default_factory=threading.Event)
-    """Set once the run is being interrupted: then it has no next part."""
+    """Set when the run is interrupted: then no further part is read."""
 
     @property
     def part(self) -> int:
@@ -256,12 +259,12 @@ class Upload:
         return piece
 
     def again(self) -> None:
-        """Begin anew; of what went before nothing is told twice."""
+        """Start again, without reporting the same progress twice."""
         self.file.seek(0)
         self.sums.clear()
 
     def tag(self) -> str:
-        """Return what S3 calls the object; reads what was not read yet."""
+        """Return the ETag that S3 gives the object. Reads the rest of the file."""
         while self.read(self.part):
             pass
         if self.size > PART:
@@ -276,7 +279,7 @@ def _bundle() -> dict[str, Any]:
         return {"root_certificate": whole(Path(name).expanduser())} if name else {}
     except OSError as error:
         raise UsageError(
-            f"AWS_CA_BUNDLE: {name} cannot be read: {error.strerror}", "name another file"
+            f"AWS_CA_BUNDLE: {name} cannot be read: {error.strerror}", "set it to a readable file"
         ) from error
 
 

@@ -1,4 +1,4 @@
-"""What an object store says where it does not do what it is asked, or the library on the way there: in a sentence."""
+"""Turn the errors of an object store, or of its client library, into one sentence."""
 
 from __future__ import annotations
 
@@ -6,14 +6,16 @@ import re
 
 from ..errors import Failed, Problem, Refused, Unreachable, UsageError
 
-CREDENTIALS = "see the credentials in the environment, or in the files of the cloud's own tool"
+CREDENTIALS = (
+    "check the credentials in the environment, or in the configuration files of the cloud provider's tool"
+)
 _WHO = ["InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken", "AuthenticationFailed"]
-"""What a store answers where it does not believe who we are."""
+"""The error codes of a store that rejects the credentials."""
 _SUMS = re.compile(r"Content-MD5|x-amz-(?:sdk-)?checksum-", re.I)
 _CERTIFICATE = re.compile(r"InvalidCertificate\(\s*(?:Other\(\s*OtherError\(\s*)?(\w+)")
 _ACCEPTED = (
-    "the store needs a server's certificate of version 3 that is valid now, with CA:FALSE, and with its host in "
-    "subjectAltName; for s3://, `export AWS_CA_BUNDLE=FILE` names its CA, or itself if it is self-signed"
+    "the server needs a version 3 certificate that is valid now, has CA:FALSE, and has the host in subjectAltName. For "
+    "s3://, run `export AWS_CA_BUNDLE=FILE` with the CA certificate, or with the server's own if it is self-signed"
 )
 """What the library asks of a certificate: its rules are stricter than those of OpenSSL and curl."""
 
@@ -23,12 +25,12 @@ class Missing(Failed):
 
 
 def wants_sums(error: Exception) -> bool:
-    """Whether a store takes no upload without a sum of each part: Amazon, where the bucket locks what it gets."""
+    """Whether a store requires a checksum of each part, as Amazon does for a bucket with Object Lock."""
     return _SUMS.search(str(error)) is not None
 
 
 def describe(what: str, error: Exception) -> Problem:
-    """Put into a sentence what the library says in a page."""
+    """Shorten the library's page-long error to one sentence."""
     from obstore.exceptions import PermissionDeniedError, UnauthenticatedError
 
     page = str(error)
@@ -42,10 +44,10 @@ def describe(what: str, error: Exception) -> Problem:
         return UsageError(said, CREDENTIALS)
     if isinstance(error, PermissionDeniedError) or "403 Forbidden" in page:
         return Refused(
-            said, "see what these credentials may do there, and whether the store locks its objects"
+            said, "check the permissions of these credentials, and whether the bucket locks its objects"
         )
     if "HTTP error" in page:
-        return Unreachable(said, "see the address, and that it can be reached from here")
+        return Unreachable(said, "check the address, and that it is reachable from this computer")
     return Failed(said)
 
 

@@ -1,7 +1,7 @@
-"""Who we are to an object store: told by the environment, or by the files of the cloud's own tools; never by us.
+"""Credentials for an object store. They come from the environment or from the cloud tools' files, never from us.
 
-The library would ask the metadata server of a cloud in the end, for minutes where there is none. So what it will
-find is looked for first, and a machine's own role takes a line that says so.
+As a last resort the library asks the cloud's metadata server, and waits for minutes if there is none. So we look for
+credentials first, and a machine's own role is used only if the operator asks for it.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ _AZURE = (
     "AZURE_USE_AZURE_CLI",
 )
 _ELSEWHERE = {"gs": ("base_url", "GOOGLE_BASE_URL"), "az": ("endpoint", "AZURE_STORAGE_ENDPOINT")}
-"""How the library calls the address of a store that is not the cloud's own, and which variable has it."""
+"""The library's option for a custom endpoint, and the environment variable that holds it."""
 _GOOGLE_FILE = ".config/gcloud/application_default_credentials.json"
 
 
@@ -49,21 +49,25 @@ def options(place: StoreAddress, environ: Mapping[str, str] = os.environ) -> dic
         return _amazon(place, environ, home)
     if place.kind == "gs" and not _any(_GOOGLE, environ) and not (home / _GOOGLE_FILE).is_file():
         raise _nobody(
-            place, "`gcloud auth application-default login`, or GOOGLE_APPLICATION_CREDENTIALS=FILE.json"
+            place,
+            "run `gcloud auth application-default login`, or export GOOGLE_APPLICATION_CREDENTIALS=FILE.json",
         )
     if place.kind == "az" and not environ.get("AZURE_STORAGE_ACCOUNT_NAME"):
-        raise UsageError(f"az://{place.host}: of which storage account?", "export AZURE_STORAGE_ACCOUNT_NAME")
+        raise UsageError(
+            f"az://{place.host}: the storage account is not set", "export AZURE_STORAGE_ACCOUNT_NAME"
+        )
     if place.kind == "az" and not _any(_AZURE, environ):
         raise _nobody(
             place,
-            "export AZURE_STORAGE_ACCOUNT_KEY or AZURE_STORAGE_SAS_TOKEN; after `az login` AZURE_USE_AZURE_CLI=true",
+            "export AZURE_STORAGE_ACCOUNT_KEY or AZURE_STORAGE_SAS_TOKEN; or run `az login` and export "
+            "AZURE_USE_AZURE_CLI=true",
         )
     name, variable = _ELSEWHERE[place.kind]
     return {name: environ[variable]} if environ.get(variable) else {}
 
 
 def _amazon(place: StoreAddress, environ: Mapping[str, str], home: Path) -> dict[str, str]:
-    """Read the profile of `aws configure`; what the environment says, and then the address, wins over it."""
+    """Read the profile of `aws configure`. The environment overrides it, and the address overrides both."""
     profile = environ.get("AWS_PROFILE") or "default"
     section = profile if profile == "default" else f"profile {profile}"
     said = _section(Path(environ.get("AWS_CONFIG_FILE") or home / ".aws/config").expanduser(), section)
@@ -84,8 +88,8 @@ def _amazon(place: StoreAddress, environ: Mapping[str, str], home: Path) -> dict
         if not {"aws_access_key_id", "aws_secret_access_key"} <= set(keys):
             raise _nobody(
                 place,
-                "export AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or `aws configure`; with SSO or a role "
-                '`eval "$(aws configure export-credentials --format env)"` first',
+                "export AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or run `aws configure`; with SSO or a role, first run "
+                '`eval "$(aws configure export-credentials --format env)"`',
             )
         names = ("access_key_id", "secret_access_key", "session_token")
         found |= {name: keys[f"aws_{name}"] for name in names if f"aws_{name}" in keys}
@@ -93,13 +97,13 @@ def _amazon(place: StoreAddress, environ: Mapping[str, str], home: Path) -> dict
 
 
 def _section(file: Path, name: str) -> dict[str, str]:
-    """Read one section of such a file; one that is not there says nothing."""
+    """Read one section of such a file. A missing file or section is empty."""
     parser = configparser.RawConfigParser()
     try:
         parser.read(file, "utf-8")
     except (configparser.Error, UnicodeDecodeError) as error:
         raise UsageError(
-            f"{file} cannot be read: {str(error).splitlines()[0]}", "mend it, or `aws configure`"
+            f"{file} cannot be read: {str(error).splitlines()[0]}", "fix the file, or run `aws configure`"
         ) from error
     return dict(parser[name]) if parser.has_section(name) else {}
 
@@ -109,4 +113,4 @@ def _any(names: Iterable[str], environ: Mapping[str, str]) -> bool:
 
 
 def _nobody(place: StoreAddress, way: str) -> UsageError:
-    return UsageError(f"{place.kind}://{place.host}: there are no credentials for it", way)
+    return UsageError(f"{place.kind}://{place.host}: no credentials were found", way)

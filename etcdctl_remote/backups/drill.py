@@ -1,8 +1,8 @@
-"""Restore a snapshot into a member of its own, ask it what it holds, and throw it away.
+"""Restore a snapshot into a temporary member, ask that member what it holds, and delete it.
 
-The same shell script does it on this computer and on a node. The member listens on sockets in its own directory: no
-port is taken, and nobody else can reach it. Its certificates are a node's, so that etcd's auth, if the snapshot has
-it switched on, knows us as it did there.
+The same shell script does this on this computer and on a node. The member listens on sockets in its own directory, so it
+uses no port and no other user can reach it. It uses a node's certificates: if the snapshot has etcd's auth enabled, we
+are the same user as in the cluster.
 """
 
 from __future__ import annotations
@@ -30,17 +30,17 @@ from ..untrusted import SIGNED
 from .manifest import Content
 
 ROOM = 160 << 20
-"""Bytes that a member takes beside its database: two pieces of its log, and what it writes."""
+"""Bytes that a member needs besides its database: two log segments, and its own writes."""
 PATIENCE = 3600.0
 """Seconds for a member to say what it holds."""
 FORMER = "/var/tmp/etcdctl-remote"  # noqa: S108 (nothing is put there)
-"""Where the first release did this on nodes. Anybody may make it there: only what is root's is swept."""
+"""Where the first release ran drills on nodes. Any user can create this path, so only root's files are cleaned up."""
 BAD, NO_ROOM = 65, 28
-"""Exit codes of the script: what was given is no snapshot that can be restored; it would not fit."""
+"""Exit codes of the script: the snapshot cannot be restored; there is not enough free space."""
 
 
 class Unrestorable(Failed):
-    """etcd does not take it."""
+    """etcd cannot restore the snapshot."""
 
 
 class Compacted(CommandFailed):
@@ -50,7 +50,7 @@ class Compacted(CommandFailed):
 
 
 class NoRoom(Failed):
-    """It would not fit there; elsewhere it may."""
+    """There is not enough free space here. Another place may have enough."""
 
 
 @dataclass(frozen=True)
@@ -59,9 +59,9 @@ class Restored:
 
     content: Content
     alarms: tuple[str, ...]
-    """That came along, as `alarm list` writes them."""
+    """The alarms in the snapshot, as `alarm list` prints them."""
     auth: bool
-    """Whether etcd's own auth is switched on in it; 3.4 does not tell, which counts as no."""
+    """Whether etcd's auth is enabled in it. 3.4 does not report this, which counts as no."""
     where: str
     """`laptop`, or the node it was done on."""
     seconds: float
@@ -81,7 +81,7 @@ def drill_locally(
 
 
 def _run(words: Sequence[str]) -> tuple[int, str, str]:
-    """Run a command; whoever interrupts us ends all that it has started, and waits until it has cleared up."""
+    """Run a command. On an interrupt, stop all its processes and wait until it has cleaned up."""
     pipe, nothing = subprocess.PIPE, subprocess.DEVNULL
     run = subprocess.Popen(words, stdin=nothing, stdout=pipe, stderr=pipe, start_new_session=True)  # noqa: S603
     try:
@@ -101,7 +101,7 @@ def drill_on_node(
     compact: int = 0,
     sent: Callable[[int], None] | None = None,
 ) -> Restored:
-    """Restore on a node: gently, and only where it has room for that, and for what its member writes."""
+    """Restore on a node at low priority, and only if that leaves free space for the node's own member."""
     need = _need(snapshot) + snapshot.stat().st_size + MARGIN
     values = (programs, pki, "-", str(need), OWN, str(compact), FORMER)
     began = time.monotonic()
@@ -109,7 +109,7 @@ def drill_on_node(
         command = Command(
             scripts.load("backups/drill"),
             values,
-            about="restore the snapshot in a place of its own",
+            about="run a test restore of the snapshot",
             timeout=restore_timeout(need),
         )
         try:
@@ -125,7 +125,7 @@ def _need(snapshot: Path) -> int:
 
 @contextmanager
 def _written(files: Mapping[str, bytes | Secret], place: Path) -> Iterator[Path]:
-    """Have certificates and keys in files of our own, as long as it takes."""
+    """Write certificates and keys to private files for the duration of the block."""
     with tempfile.TemporaryDirectory(prefix="drill-pki.", dir=place) as folder:
         for name, content in files.items():
             path = Path(folder) / name
@@ -135,26 +135,27 @@ def _written(files: Mapping[str, bytes | Secret], place: Path) -> Iterator[Path]
 
 
 def _explained(where: str, snapshot: Path, code: int, stderr: str) -> Failed:
-    """Say whether it is the snapshot or the place."""
+    """Say whether the snapshot or the place is at fault."""
     if code == BAD:
         return Unrestorable(
             f"{snapshot.name} cannot be restored ({where}): {said(stderr)}",
-            "take another backup: `backup.list`",
+            "choose another backup from `backup.list`",
         )
     if code == NO_ROOM:
-        return NoRoom(f"{where}: {said(stderr)} to restore {snapshot.name}", "make room there")
+        return NoRoom(f"{where}: {said(stderr)} to restore {snapshot.name}", "free some space there")
     return Failed(
-        f"{where}: {snapshot.name} could not be restored: {said(stderr)}", "`health`; then run it again"
+        f"{where}: {snapshot.name} could not be restored: {said(stderr)}",
+        "see `health`, then run the task again",
     )
 
 
 def content_at(host: Host, etcdctl: tuple[str, ...], revision: int, *, hashed: bool) -> Content:
-    """Ask a member what it holds at a revision; its hash is 0 where none is wanted: it takes no write meanwhile.
+    """Ask a member what it holds at a revision. Without `hashed` the hash is 0: hashing blocks the member's writes.
 
-    Compacted where it has compacted that revision; CommandFailed where it has not reached it.
+    Raises Compacted if it has compacted that revision, and CommandFailed if it has not reached it.
     """
     values = (str(revision), "yes" if hashed else "", *etcdctl)
-    about = f"ask what it holds at revision {revision}"
+    about = f"count the keys at revision {revision}"
     command = Command(scripts.load("etcdctl/key_count"), values, about=about, writes=False, timeout=PATIENCE)
     try:
         text = host.run(command).text
@@ -167,9 +168,9 @@ def content_at(host: Host, etcdctl: tuple[str, ...], revision: int, *, hashed: b
 
 
 def _read(text: str, where: str, seconds: float) -> Restored:
-    """Take what the script wrote: the revision, two JSON lines, an alarm a line, and whether there is auth.
+    """Parse the script's output: the revision, two JSON lines, one line per alarm, and whether auth is enabled.
 
-    The member may be at a later revision by then: leases run out in it, too.
+    The member may be at a later revision by then, because its leases expire, too.
     """
     with _strict(text, where):
         revision, hashed, keys, *more = text.splitlines()
@@ -179,7 +180,7 @@ def _read(text: str, where: str, seconds: float) -> Restored:
 
 
 def _content(lines: Sequence[str]) -> Content:
-    """Make it of what `holds` wrote: the answer to `hashkv`, if it was asked, and that to `get`, at its newest revision."""
+    """Parse the output of `holds`: the answer to `hashkv`, if it was asked, and to `get` at the newest revision."""
     *hashed, keys = lines
     _, compacted, hash = etcdctl.hashed(hashed[0]) if hashed else (0, 0, 0)
     answer = json.loads(keys)
@@ -189,13 +190,14 @@ def _content(lines: Sequence[str]) -> Content:
 
 @contextmanager
 def _strict(text: str, where: str) -> Iterator[None]:
-    """Have one error for all that can be wrong with what a member says it holds."""
+    """Turn any malformed answer about a member's data into one error."""
     try:
         yield
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError) as error:
-        said = untrusted.line(text, 200) or "nothing"
+        said = untrusted.line(text, 200) or "no output"
         raise Failed(
-            f"{where}: etcd was asked what it holds, and said: {said}", "`health`; then run it again"
+            f"{where}: unexpected response from etcd when counting its keys: {said}",
+            "see `health`, then run the task again",
         ) from error
 
 

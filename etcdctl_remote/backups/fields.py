@@ -1,4 +1,4 @@
-"""What a value in a manifest may be: each function returns it, or raises ValueError or TypeError. Pure."""
+"""Validate the values of a manifest. Each function returns the value, or raises ValueError or TypeError. Pure."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from ..untrusted import matching
 T = TypeVar("T", str, bool)
 
 YEARS = range(2000, 9000)
-"""Times that can be reckoned with: one at the end of the calendar has no hour after it."""
+"""Years that are safe for date arithmetic: adding an hour at the end of the calendar would overflow."""
 LONGEST = 1e9
-"""Seconds that something may have taken."""
+"""The longest plausible duration, in seconds."""
 
 
 def text(key: str, value: object, pattern: re.Pattern[str], *, empty: bool = False) -> str:
-    """Return a text of which all fits a pattern."""
+    """Return a text that matches a pattern in full."""
     found = matching(pattern, value)
     if not found and not (empty and value == ""):
         raise ValueError(f"its {key} cannot be {value!r}")
@@ -25,7 +25,7 @@ def text(key: str, value: object, pattern: re.Pattern[str], *, empty: bool = Fal
 
 
 def hex(key: str, value: object, digits: int) -> int:
-    """Read a number of so many digits at most, as etcdctl writes ids."""
+    """Read a hex number of at most `digits` digits, as etcdctl writes ids."""
     return int(text(key, value, re.compile(f"[0-9a-f]{{1,{digits}}}")), 16)
 
 
@@ -34,30 +34,30 @@ def either(value: object, *may: T) -> T:
     for each in may:
         if type(value) is type(each) and value == each:
             return each
-    raise ValueError(f"{value!r} is none of {', '.join(map(repr, may))}")
+    raise ValueError(f"{value!r} is not one of {', '.join(map(repr, may))}")
 
 
 def several(value: object) -> list[Any]:
     """Return a list."""
     if not isinstance(value, list):
-        raise TypeError(f"{value!r} is no list")
+        raise TypeError(f"{value!r} is not a list")
     return value
 
 
 def seconds(value: object) -> float:
     """Return how long something took."""
     if isinstance(value, bool) or not isinstance(value, int | float) or not 0 <= value <= LONGEST:
-        raise ValueError(f"{value!r} is no time that something takes")
+        raise ValueError(f"{value!r} is not a valid duration")
     return float(value)
 
 
 def time(value: object) -> datetime:
-    """Read an instant; without a zone it is none."""
+    """Read a time. It must have a time zone."""
     found = datetime.fromisoformat(value) if isinstance(value, str) else None
     if found is None or found.tzinfo is None:
-        raise ValueError(f"{value!r} is no time with a zone")
+        raise ValueError(f"{value!r} is not a time with a time zone")
     if found.year not in YEARS:
-        raise ValueError(f"{value!r} is no time of a backup")
+        raise ValueError(f"{value!r} is not a plausible time for a backup")
     return found.astimezone(UTC)
 
 

@@ -14,12 +14,12 @@ from .atomic_file import PIECE, explain_errors, failed, piece_writer, sweep, tak
 from .store import Sent, listed
 
 _READING = os.O_RDONLY | os.O_CLOEXEC | os.O_NOFOLLOW | os.O_NONBLOCK
-"""What was listed as a file may be a link by now, or a pipe: neither leads us elsewhere, nor has us wait."""
+"""A listed file may have become a link or a pipe since. Do not follow the link, and do not block on the pipe."""
 
 
 @dataclass
 class Folder:
-    """A folder; see `Store`. One that is missing is made, but not what it lies in: a disk may not be mounted."""
+    """A folder; see `Store`. A missing folder is created, but not its parent: a disk may not be mounted."""
 
     path: Path
     url: str = field(init=False)
@@ -29,10 +29,14 @@ class Folder:
         self.url = str(self.path)
 
     def sizes(self) -> dict[str, int]:
-        """List the files; where there is no folder yet, there are none. What it lies in has to be there."""
+        """List the files. A missing folder counts as empty, but its parent must exist."""
         if not self.path.parent.is_dir():
-            raise Failed(f"{self.url}: {self.path.parent} is not there", "is it a disk that is not mounted?")
-        with explain_errors(f"{self.url}: cannot be listed", "see that it is a folder, and yours"):
+            raise Failed(
+                f"{self.url}: {self.path.parent} does not exist", "if it is on a disk or a share, mount it"
+            )
+        with explain_errors(
+            f"{self.url}: cannot be listed", "check that it is a folder and that you can read it"
+        ):
             entries = list(os.scandir(self.path)) if self.path.exists() else []
             regular = [each for each in entries if each.is_file(follow_symlinks=False)]
             return listed({each.name: each.stat(follow_symlinks=False).st_size for each in regular})
@@ -53,7 +57,8 @@ class Folder:
                     sent(len(piece))
                 if _sum_on_disk(file) != total.digest():
                     raise Failed(
-                        f"{place}: the disk gives back something else than was written", "replace it"
+                        f"{place}: the data read back from the disk differs from what was written",
+                        "replace the disk",
                     )
         except OSError as error:
             raise failed(place, error) from error
@@ -68,12 +73,14 @@ class Folder:
 
     def remove(self, name: str) -> None:
         """Delete a file; see `Store.remove`."""
-        with explain_errors(f"{self.url}: {name} cannot be deleted", "see whose the folder is"):
+        with explain_errors(
+            f"{self.url}: {name} cannot be deleted", "check the owner and permissions of the folder"
+        ):
             (self.path / name).unlink(missing_ok=True)
             disk.sync(self.path)
 
     def _make(self) -> None:
-        """Make the folder for its owner only; inside a repository git is told to leave it alone."""
+        """Create a private folder. Inside a git repository, add a .gitignore to it."""
         if self.path.is_dir():
             return
         self.path.mkdir(mode=0o700)
@@ -83,14 +90,14 @@ class Folder:
         disk.sync(self.path.parent)
 
     def _refuse_another(self, place: Path, source: Path) -> None:
-        """Refuse unless the file that is there is the one that comes."""
+        """Refuse unless the existing file is identical to the new one."""
         with place.open("rb") as there, source.open("rb") as here:
             if hashlib.file_digest(there, "sha256").digest() != hashlib.file_digest(here, "sha256").digest():
                 raise taken(self.url, place.name)
 
 
 def _sum_on_disk(file: BufferedRandom) -> bytes:
-    """Read a file anew: from the disk, where the system can be told to forget what it keeps of it in memory."""
+    """Read a file back. Where the system allows it, drop the cache first, so that the bytes come from the disk."""
     file.flush()
     os.fsync(file.fileno())
     if hasattr(os, "posix_fadvise"):

@@ -1,8 +1,8 @@
 """List the backups of one cluster in a store, with their manifests.
 
-A manifest is never changed: after another drill a new one lies beside it as `NAME.2.json`, and the highest number
-counts. So a store may refuse to overwrite, and a run may die at any time. A proven manifest (`provenance`) counts before
-all others, whatever their numbers.
+A manifest is never changed. After another drill a new one is stored as `NAME.2.json`, and the highest number counts. So a
+store may refuse to overwrite, and a run may die at any time. A proven manifest (`provenance`) is preferred to all others,
+whatever their numbers.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from .provenance import Provenance
 from .store import Store, at_most
 
 TRIED = 10
-"""How many manifests of one backup are read to find one that is ours: anybody may lay any number of them there."""
+"""How many manifests of one backup are read to find a proven one. A store can hold any number of forged ones."""
 _MANIFEST = r"(?:\.[0-9]{1,9})?\.json"
 _BACKUP = r"{}-[0-9]{{8}}T[0-9]{{6}}Z\.db(?:\.age)?"
 
@@ -32,17 +32,17 @@ class Listing:
     """The backups of one cluster in one store."""
 
     manifests: tuple[Manifest, ...] = ()
-    """Of backups that are there, the newest first."""
+    """The manifests of the backups that exist, newest first."""
     manifest_files: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """The files with manifests, by the backup that they are about, in the order of their numbers."""
+    """The manifest files of each backup, in the order of their numbers."""
     unknown: Mapping[str, str] = field(default_factory=dict)
-    """Files that are named like backups, and why they do not count as ones."""
+    """Files that are named like backups, and why they do not count."""
     doubts: Mapping[str, str] = field(default_factory=dict)
-    """Why nothing proves who made a backup, for each of which that is so."""
+    """The backups whose origin is not proven, and why."""
 
 
 def look(store: Store, cluster: str, by: Provenance | None = None) -> Listing:
-    """Read what a store holds of a cluster; Failed or Unreachable if it does not answer."""
+    """List a store's backups of a cluster; Failed or Unreachable if it does not respond."""
     by = by or Provenance()
     files = _by_backup(store.sizes(), cluster)
     backups = {name: name for name in files}
@@ -62,18 +62,18 @@ def look(store: Store, cluster: str, by: Provenance | None = None) -> Listing:
 
 
 def _other(found: Manifest, backup: str, cluster: str) -> str:
-    """Say why a manifest is not that of a backup of ours; by a wrong date it would be pruned, or be the latest."""
+    """Say why a manifest does not belong to this backup. A wrong date could get it pruned, or make it the latest."""
     if found.name != backup:
-        return f"its manifest is that of {found.name}"
+        return f"its manifest belongs to {found.name}"
     if found.cluster != cluster:
-        return f"its manifest is that of a backup of {found.cluster}"
+        return f"its manifest belongs to a backup of {found.cluster}"
     if name_of(cluster, found.taken_at) != backup.removesuffix(".age"):
         return f"its manifest says that it was taken at {found.taken_at:{STAMP}}"
     return ""
 
 
 def _refuse_mute(answers: Collection[Manifest | Exception | None]) -> None:
-    """Raise where a store does not answer: it is no store of damaged backups. One file that it does not give is told."""
+    """Raise if the store does not respond, so that its backups do not look damaged. One unreadable file is only listed."""
     lost = [each for each in answers if isinstance(each, Exception) and not isinstance(each, NoManifest)]
     grave = [each for each in lost if isinstance(each, Unreachable) or not isinstance(each, Problem)]
     if grave or (lost and len(lost) == len(answers)):
@@ -98,9 +98,9 @@ def known(store: Store, backup: str, names: Sequence[str], by: Provenance) -> Ma
 
 
 def _tried(backup: str, names: Sequence[str], by: Provenance) -> Sequence[str]:
-    """Name the manifests that are read, the last first: only that one where nothing here could speak for another.
+    """Return the manifests to read, the last first. Only the last one if there is no key or journal to prove another.
 
-    The very first comes besides: where a store lets nobody delete it stays, whatever others lay there later.
+    The very first is always included: in a store that forbids deletion it survives, whatever is added later.
     """
     if not (by.able or by.noted):
         return names[-1:]
@@ -109,12 +109,15 @@ def _tried(backup: str, names: Sequence[str], by: Provenance) -> Sequence[str]:
 
 
 def note(store: Store, manifest: Manifest) -> None:
-    """Lay a manifest beside its backup. Those that were there go once the new one stands, if the store lets it."""
+    """Store a new manifest next to its backup. Then delete the older ones, if the store allows it."""
     before = manifest_files(store.sizes(), manifest.name)
     number = _number(before[-1]) + 1 if before else 1
     name = f"{manifest.name}{f'.{number}' if number > 1 else ''}{SUFFIX}"
     if not manifest_files([name], manifest.name):
-        raise Refused(f"{store.url}: no number comes after that of {before[-1]}", "see who made that file")
+        raise Refused(
+            f"{store.url}: {before[-1]} already has the highest possible manifest number",
+            "find out where that file came from",
+        )
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / name
         file.write_bytes(manifest.encode())
@@ -153,11 +156,11 @@ def newest_pki(sizes: Collection[str], cluster: str) -> str:
 
 
 def read(store: Store, name: str) -> Manifest:
-    """Fetch a manifest, if it is no larger than one can be; `NoManifest` if it is none."""
+    """Fetch a manifest, up to the size limit; `NoManifest` if the file is not a manifest."""
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / name
         try:
             store.get(name, file, at_most(LARGEST, name, lambda count: None))
         except Damaged as error:
-            raise NoManifest(f"{name}: is no manifest of a backup: it is too large") from error
+            raise NoManifest(f"{name} is not a backup manifest: it is too large") from error
         return Manifest.decode(file.read_bytes(), name)

@@ -1,10 +1,9 @@
-"""What is known of a backup: one JSON document beside it, written last. Pure.
+"""The manifest of a backup: one JSON document that is stored next to it, and written last. Pure.
 
-A file without its manifest is a snapshot, not yet a backup: nobody says whose it is, or that it
-was ever restored.
+A file without its manifest is a snapshot, not yet a backup: its cluster is unknown, and so is whether it can be restored.
 
-Whoever may write into a store can lay a manifest there. So each value is held to what it may be, and format 2 is
-format 1 with a signature (`provenance`). Format 1 is read for ever, and written where nothing signs.
+Any user with write access to a store can put a manifest there. So each value is validated, and format 2 is format 1 with
+a signature (`provenance`). Format 1 will always be readable, and is written when there is no signing key.
 """
 
 from __future__ import annotations
@@ -28,29 +27,29 @@ PLAIN, FORMAT = 1, 2
 LARGEST = 1 << 20
 """Bytes; a manifest has about one thousand."""
 SUFFIX = ".json"
-"""What a manifest is called behind the name of its backup."""
+"""Added to the name of a backup to name its manifest."""
 PKI = ".pki.age"
-"""What the encrypted certificates are called that go with a backup."""
+"""The suffix of the encrypted certificates that go with a backup."""
 STAMP = "%Y%m%dT%H%M%SZ"
 APART = timedelta(minutes=5)
 """By how much the clocks of two computers that take backups may differ."""
 DRILLS = 100
-"""How many are known of a backup: the last ones."""
+"""How many drills a manifest keeps: the most recent ones."""
 SAID = 500
-"""Characters that are kept of what a drill said: with so many drills a manifest stays below its largest size."""
+"""Characters kept of a drill's message, so that a manifest with `DRILLS` drills stays below `LARGEST`."""
 
 _KEPT = (
     *("name", "cluster", "cluster_id", "node", "member_id", "version", "taken_at", "size", "sha256"),
     *("stored_size", "stored_sha256", "content", "drills"),
 )
-"""What every manifest says, whatever release has written it."""
+"""The keys that every manifest has, whichever release wrote it."""
 _FILE = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,199}")
 _SIGNATURE = re.compile(r"[0-9a-f]{128}")
 
 
 @dataclass(frozen=True)
 class Drill:
-    """What came out when a backup was restored into a member of its own, and thrown away again."""
+    """The result of one test restore into a temporary member."""
 
     at: datetime
     where: str
@@ -58,12 +57,12 @@ class Drill:
     ok: bool
     seconds: float
     said: str = ""
-    """What differed, or could not be compared; empty if all was as in the cluster."""
+    """What differed, or could not be compared; empty if everything matched the cluster."""
 
 
 @dataclass(frozen=True)
 class Content:
-    """What a snapshot holds, as a member says that was restored from it. `hash` is etcd's HashKV at `revision`."""
+    """What a snapshot holds, as reported by a member restored from it. `hash` is etcd's HashKV at `revision`."""
 
     revision: int
     compacted: int
@@ -76,57 +75,57 @@ class Manifest:
     """One backup. Sizes in bytes; sums are SHA-256 in hex."""
 
     name: str
-    """Of the file beside which it lies: `CLUSTER-STAMP.db`, with `.age` behind it where it is encrypted."""
+    """The backup's file name: `CLUSTER-STAMP.db`, plus `.age` if it is encrypted."""
     cluster: str
     cluster_id: int
     node: str
-    """Who gave it, and which member that was."""
+    """The node that the snapshot came from. `member_id` is its member."""
     member_id: int
     version: str
-    """The release that member ran; former releases of this program kept what a distributor adds to it."""
+    """That member's etcd version. Earlier releases of this program kept a distributor's suffix."""
     taken_at: datetime
     size: int
     sha256: str
     """Of the snapshot itself, its trailer included."""
     stored_size: int
     stored_sha256: str
-    """Of the file as it is stored: another one where it is encrypted."""
+    """Of the stored file. It differs from `sha256` if the file is encrypted."""
     content: Content | None = None
-    """None: nobody has opened it yet."""
+    """None if it was never restored."""
     drills: tuple[Drill, ...] = field(default=())
     """Oldest first."""
     seconds: float = 0.0
-    """How long it took to get it."""
+    """How long saving the snapshot took."""
     pki: str = ""
     """The encrypted file beside it that has the certificates and keys of the cluster; empty if there is none."""
     pki_sha256: str = ""
-    """Of that file; told only where it is signed."""
+    """Of that file. Only written in a signed manifest."""
     signature: str = ""
-    """Ed25519's, of `text`, in hex; empty: it has none."""
+    """The Ed25519 signature of `text`, in hex; empty if it is unsigned."""
 
     @property
     def drilled(self) -> bool:
-        """Whether it was restored when that was last tried."""
+        """Whether its last drill passed."""
         return bool(self.drills) and self.drills[-1].ok
 
     def ahead(self, now: datetime) -> str:
-        """Say that it claims to be taken in the future; empty if it does not. Nobody knows how old such a one is."""
+        """Say that the backup is dated in the future, so that its age is unknown; empty if it is not."""
         if self.taken_at - now <= APART:
             return ""
         return (
-            f"it says that it was taken at {self.taken_at.astimezone(UTC):%Y-%m-%d %H:%M} UTC, and it is "
-            f"{now.astimezone(UTC):%Y-%m-%d %H:%M} UTC here: one clock was wrong, or this one is"
+            f"it is dated {self.taken_at.astimezone(UTC):%Y-%m-%d %H:%M} UTC, but the time on this computer is "
+            f"{now.astimezone(UTC):%Y-%m-%d %H:%M} UTC, so one of the clocks is or was wrong"
         )
 
     def after(self, drill: Drill) -> Manifest:
-        """The same backup, tried once more."""
+        """The same backup, with one more drill."""
         return replace(self, drills=(*self.drills, drill)[-DRILLS:])
 
     @property
     def text(self) -> bytes:
-        """All that it says but the signature, which is made of this.
+        """The bytes that are signed: everything except the signature.
 
-        The same for the same values, by every release: what format 2 does not have cannot come in here.
+        Every release must produce the same bytes for the same values, so never add a field that format 2 lacks.
         """
         document = {"format": FORMAT, **_document(self)}
         del document["signature"]
@@ -134,7 +133,7 @@ class Manifest:
 
     @property
     def sum(self) -> str:
-        """The SHA-256 of all that it says, in hex."""
+        """The SHA-256 of `text`, in hex."""
         return hashlib.sha256(self.text).hexdigest()
 
     def encode(self) -> bytes:
@@ -147,41 +146,43 @@ class Manifest:
 
     @classmethod
     def decode(cls, text: bytes, where: str) -> Manifest:
-        """Read what `encode` wrote; `NoManifest` says that `where` holds none of ours, or a damaged one."""
+        """Read what `encode` wrote. Raises `NoManifest` if `where` is damaged or not one of our manifests."""
         try:
             if len(text) > LARGEST:
                 raise ValueError("it is too large")
             found = _parsed(text)
             if not isinstance(found, dict):
-                raise ValueError("it is no JSON object")
+                raise ValueError("it is not a JSON object")
             if missing := [key for key in ("format", *_KEPT) if key not in found]:
                 raise ValueError(f"it has no {' and no '.join(missing)}")
             if number(found.pop("format")) > FORMAT:
-                raise NoManifest(f"{where}: was written by a newer release of this program", "use that one")
+                raise NoManifest(
+                    f"{where} was written by a newer version of etcdctl-remote", "use that version"
+                )
             if strange := found.keys() - {each.name for each in dataclasses.fields(cls)}:
-                raise ValueError(f"nobody knows its {', '.join(sorted(strange))}")
+                raise ValueError(f"it has unknown fields: {', '.join(sorted(strange))}")
             return _read(found)
         except (ValueError, LookupError, TypeError, AttributeError) as error:
             why = line(error, 200)
-            raise NoManifest(f"{where}: is no manifest of a backup: {why}", "see what lies there") from error
+            raise NoManifest(f"{where} is not a backup manifest: {why}", "check that file") from error
 
 
 def _parsed(text: bytes) -> object:
-    """Read JSON; ValueError says in plain words that it is none."""
+    """Read JSON; ValueError with a plain message if it is not JSON."""
     if not text.strip():
         raise ValueError("it is empty")
     try:
         return json.loads(text)
     except (ValueError, RecursionError) as error:
-        raise ValueError("it is no JSON") from error
+        raise ValueError("it is not JSON") from error
 
 
 class NoManifest(Failed):
-    """A file is named like a manifest, and is none that can be read."""
+    """A file is named like a manifest, but cannot be read as one."""
 
 
 def _document(found: Manifest) -> dict[str, Any]:
-    """Turn it into what JSON has; whoever reads that finds the same again."""
+    """Convert it to JSON values that read back unchanged."""
     content = found.content and {**asdict(found.content), "hash": f"{found.content.hash:08x}"}
     drills = [
         {
@@ -204,7 +205,7 @@ def _document(found: Manifest) -> dict[str, Any]:
 
 
 def _read(found: Mapping[str, Any]) -> Manifest:
-    """Hold each value to what it may be; ValueError, TypeError or LookupError where one is not."""
+    """Validate each value; ValueError, TypeError or LookupError if one is invalid."""
     name, content = fields.text("name", found["name"], _FILE), found["content"]
     read = {
         "name": name,

@@ -1,6 +1,6 @@
 """What the schedule on the nodes has done so far: one round trip each, reading only.
 
-What a node says is data: what cannot be is left out and counted, and hides nothing of the other nodes.
+A node's answer is untrusted. Invalid parts are left out and counted, and do not hide the other nodes.
 """
 
 from __future__ import annotations
@@ -27,13 +27,13 @@ LATEST = 253402300799
 
 @dataclass(frozen=True)
 class OnNode:
-    """What one node tells of its schedule."""
+    """What one node reports about its schedule."""
 
     node: str
     schedule: Schedule | None = None
     """None: it has none."""
     waits: bool = False
-    """Whether its timer runs, and will after a boot."""
+    """Whether its timer is active, and enabled at boot."""
     next: datetime | None = None
     result: str = "success"
     """How the last run ended, in systemd's word."""
@@ -49,23 +49,23 @@ class OnNode:
 
     @property
     def strange(self) -> int:
-        """How many manifests were passed over."""
+        """How many manifests were skipped."""
         return len(self.passed)
 
     @property
     def failed(self) -> bool:
-        """Whether the last run did not do what it should have."""
+        """Whether the last run failed."""
         return self.result not in ("", "success")
 
 
 def look(cluster: ClusterSpec, host: Host) -> OnNode:
-    """Ask one node; Failed if its answer was cut off."""
+    """Ask one node; Failed if its answer is incomplete."""
     values = (TIMER, SERVICE, schedule.script(cluster), schedule.folder(cluster))
     text = host.run(
-        Command(scripts.load("backups/list"), values, about="look at its backups", writes=False)
+        Command(scripts.load("backups/list"), values, about="list its backups", writes=False)
     ).text
     if not text.endswith("\n@@end\n"):
-        raise Failed(f"{host.name}: the answer was cut off", "run the task again")
+        raise Failed(f"{host.name}: the response was incomplete", "run the task again")
     return parse(cluster, host.name, text, datetime.now(UTC))
 
 
@@ -94,9 +94,9 @@ def _lines(text: str) -> list[str]:
 
 
 def _manifests(lines: Iterable[str], now: datetime) -> tuple[tuple[Manifest, ...], tuple[str, ...]]:
-    """Read them, oldest first, each behind the name of its file; and say which are none.
+    """Parse lines of a file name and a manifest. Return the manifests, oldest first, and why others were skipped.
 
-    One from the future would be the newest for ever.
+    One that is dated in the future is skipped: it would always be the newest.
     """
     found, passed = [], []
     for each in lines:

@@ -1,4 +1,4 @@
-"""From the places of an inventory to their stores. What each kind needs is imported with the first of it."""
+"""Open the stores for an inventory's backup locations. Each kind's library is imported on first use."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def opened(cluster: ClusterSpec, ask: Ask | None = None) -> tuple[Store, ...]:
 
 
 def store_of(text: str, inventory: Path, ask: Ask | None = None) -> Store:
-    """Open one place: an address, or a folder, which lies beside the inventory if it is relative."""
+    """Open one location: an address, or a folder. A relative folder is relative to the inventory."""
     if not places.is_address(text):
         from .folder import Folder
 
@@ -49,9 +49,9 @@ def store_of(text: str, inventory: Path, ask: Ask | None = None) -> Store:
 
 
 def file_of(text: str, inventory: Path, ask: Ask | None = None) -> tuple[Store, str]:
-    """Open the store that one backup lies in, given by its path or address; and return its name there."""
+    """Open the store of one backup, given by its path or address, and return the store and the backup's name."""
     path, mark, options = text.partition("?") if places.is_address(text) else (text, "", "")
     folder, slash, name = path.rpartition("/")
     if not name:
-        raise UsageError(f"{text} names no file", "`backup.list` shows what there is")
+        raise UsageError(f"{text} has no file name", "`backup.list` shows the available backups")
     return store_of(f"{folder or slash or '.'}{mark}{options}", inventory, ask), name

@@ -1,10 +1,10 @@
 """Which backup is the newer one. Pure.
 
-Dates do not always tell: a clock may have been wrong. Nor do revisions: they fall where somebody restores a cluster by
-hand, and it may keep its id. What cannot err is the journal here: its lines stand as backups were `made`.
+Dates can mislead, because a clock may have been wrong. So can revisions: they fall when a cluster is restored by hand,
+and the cluster may keep its id. Only the local journal is certain: it lists backups in the order they were `made`.
 
-Where it has not both, and one has the later date and the other the higher revision, either may be the newer: so there are
-two readings, and who deletes or restores goes by both.
+If the journal does not have both backups, and one has the later date and the other the higher revision, either may be
+newer. So there are two orders, and code that deletes or restores checks both.
 """
 
 from __future__ import annotations
@@ -25,10 +25,10 @@ def newest_first(
     *,
     by_revision: bool = False,
 ) -> list[Manifest]:
-    """Put backups in their order, by dates; with `by_revision` as if it was a clock wherever revisions deny these.
+    """Sort backups by date. With `by_revision`, assume a wrong clock wherever revisions contradict the dates.
 
-    `made` has the names of those whose order is known, the first one first. Those `doubted` have their place by date, and
-    move no other.
+    `made` names the backups whose order is known, oldest first. `doubted` backups are placed by date, and never move
+    another backup.
     """
     found = list(manifests)
     proven = {each.name: each for each in found if each.name not in doubted}
@@ -53,7 +53,7 @@ def _dated(in_order: Iterable[Manifest]) -> dict[str, datetime]:
 
 
 def _raised(manifests: Iterable[Manifest], known: Mapping[str, datetime]) -> dict[str, datetime]:
-    """Date each after those of its cluster that have a lower revision, but where the order of both is `known`."""
+    """Date each after those of its cluster that have a lower revision, unless the order of both is `known`."""
     latest: dict[tuple[int, bool], datetime] = {}
     found = dict(known)
     opened = [(each.content.revision, each.taken_at, each) for each in manifests if each.content]

@@ -1,4 +1,4 @@
-"""etcd's own programs on this computer, where a release of its platform is at hand."""
+"""etcd's binaries on this computer, if a release archive for its platform is available."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
 def local(release: ReleaseSpec, version: Version, cache: Path) -> Path | None:
-    """Return the folder with the programs of a release; None if they are not here, or for another platform.
+    """Return the folder with the binaries of a version; None if they are not available for this platform.
 
-    Unpacked once, under the sum of the archive they came from.
+    They are unpacked once, into a folder named after the archive's checksum.
     """
     arch = ARCHITECTURES.get(platform.machine())
     if sys.platform != "linux" or arch is None:
@@ -36,13 +36,13 @@ def local(release: ReleaseSpec, version: Version, cache: Path) -> Path | None:
     except OSError as error:
         raise Failed(
             f"{cache}: etcd {version} cannot be unpacked: {error.strerror or error}",
-            "make room there, or name another place by XDG_CACHE_HOME",
+            "free some space there, or set XDG_CACHE_HOME to another directory",
         ) from error
     return folder
 
 
 def _unpack(archive: Path, names: tuple[str, ...], folder: Path) -> None:
-    """Unpack beside, then rename: a folder that is there is whole."""
+    """Unpack under a temporary name, then rename, so that an existing folder is always complete."""
     folder.parent.mkdir(parents=True, exist_ok=True)
     partial = Path(tempfile.mkdtemp(prefix="unpacking.", dir=folder.parent))
     try:

@@ -21,14 +21,14 @@ from .manifest import Manifest
 
 @dataclass(frozen=True)
 class Provenance:
-    """What this laptop can tell its own backups by; by default nothing."""
+    """What this computer can recognize its own backups by; by default nothing."""
 
     signer: Signer = field(default_factory=Signer)
     noted: frozenset[str] = frozenset()
-    """The sums of manifests that the journal has."""
+    """The checksums of the manifests in the journal."""
     made: tuple[str, ...] = ()
     """The names of the backups that were made here, in their order."""
-    lacks: str = f"there is no {backup_key.FILE} here that could tell"
+    lacks: str = f"this computer has no {backup_key.FILE} to check the signature"
     """Why no signature can be checked, where there is no key."""
 
     @property
@@ -37,16 +37,16 @@ class Provenance:
         return bool(self.signer.keys)
 
     def strange(self, doubted: Iterable[str]) -> frozenset[str]:
-        """Return which of the doubted backups count for nothing: all, once there is a key; before that nobody can tell."""
+        """Return the unproven backups that do not count: all if there is a key, and none without a key to check them."""
         return frozenset(doubted if self.able else ())
 
     def doubt(self, found: Manifest) -> str:
-        """Say why nothing proves who made a backup; empty if something does."""
+        """Say why the origin of a backup is not proven; empty if it is."""
         if found.sum in self.noted or (found.signature and self.signer.signed(found.text, found.signature)):
             return ""
         if not found.signature:
             return "it is not signed"
-        return "it is signed with another key than ours" if self.able else f"it is signed, and {self.lacks}"
+        return "it is not signed with this cluster's key" if self.able else f"it is signed, but {self.lacks}"
 
 
 def read_provenance(cluster: ClusterSpec) -> Provenance:

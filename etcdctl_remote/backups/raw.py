@@ -1,7 +1,7 @@
-"""A member's database file that somebody copied: no snapshot, but all that is left at times.
+"""A copy of a member's database file. It is not a snapshot, but sometimes it is all that is left.
 
-etcd restores it once the SHA-256 of its bytes stands behind them, as behind a snapshot. That sum is made here, so it proves
-nothing: whether the pages belong together, as they may not in a file that was copied while etcd ran, a trial restore tells.
+etcd restores it once its SHA-256 is appended, as in a snapshot. We compute that checksum here, so it proves nothing. A
+file copied while etcd ran may have inconsistent pages; only the test restore shows that.
 """
 
 from __future__ import annotations
@@ -11,18 +11,18 @@ import struct
 from pathlib import Path
 
 _MAGIC, _AT = struct.pack("<I", 0xED0CDAED), 16
-"""What bbolt writes behind the header of its first page."""
+"""The bytes that bbolt writes after the header of its first page."""
 _SECTOR = 512
 
 
 def is_database(path: Path) -> bool:
-    """Whether a file is a database of bbolt's without a sum behind it."""
+    """Whether a file is a bbolt database without an appended checksum."""
     with path.open("rb") as file:
         return path.stat().st_size % _SECTOR == 0 and file.read(_AT + len(_MAGIC)).endswith(_MAGIC)
 
 
 def complete(path: Path) -> None:
-    """Put the sum behind it."""
+    """Append the checksum."""
     with path.open("r+b") as file:
         total = hashlib.file_digest(file, "sha256").digest()
         file.seek(0, 2)

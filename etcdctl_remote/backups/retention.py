@@ -1,12 +1,12 @@
 """Which backups stay, and why. Pure.
 
-Of each hour, day, week and month (UTC) that has any, one stays: the newest that was drilled, or else the newest. If
-the cluster was made anew meanwhile, with another id, that goes for what was before and after, each.
+One backup is kept for each hour, day, week and month (UTC) that has any: the newest drilled one, or else the newest. If
+the cluster was rebuilt with another id in that period, one is kept for each id.
 
-What claims to be taken in the future counts for none of that, and stays.
+A backup dated in the future is always kept, and does not count for any period.
 
-Whoever may write into a store can lay any number of newer ones there. So where it is known who made some of them, the
-policy is applied to those alone as well, and what either keeps stays: no other takes the place of one of ours.
+Any user with write access to a store can add any number of newer backups. So the policy is also applied to the proven
+backups alone, and a backup stays if either pass keeps it. An unproven backup never pushes out a proven one.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ PERIODS = {"hourly": "%Y-%m-%d %H", "daily": "%Y-%m-%d", "weekly": "%G-%V", "mon
 """What tells one period of each kind from another."""
 NEWEST, DRILLED, CERTIFICATES = "newest", "newest drilled", "newest certificates"
 ALWAYS = frozenset({NEWEST, DRILLED, CERTIFICATES})
-"""What a backup stays for whatever the policy says."""
+"""The reasons that keep a backup whatever the policy says."""
 
 
 @dataclass(frozen=True)
@@ -32,9 +32,9 @@ class Verdict:
 
     manifest: Manifest
     why: tuple[str, ...]
-    """What it stays for; empty: it goes."""
+    """Why it is kept; empty if it is deleted."""
     ahead: str = ""
-    """Why nobody knows how old it is; empty if that is known."""
+    """Why its age is unknown; empty if it is known."""
 
 
 def judge(
@@ -44,9 +44,9 @@ def judge(
     strange: Collection[str] = (),
     made: Sequence[str] = (),
 ) -> tuple[Verdict, ...]:
-    """Judge the backups of one cluster in one store, the newest first; of the `strange` nobody knows who made them.
+    """Judge the backups of one cluster in one store, newest first. The origin of the `strange` ones is not proven.
 
-    Where dates and revisions disagree, what either of them keeps stays; not where it is known how they were `made`.
+    If dates and revisions disagree, a backup stays if either order keeps it, unless `made` gives the true order.
 
     Whatever the policy says, the newest stays, the newest that was drilled, and the newest with certificates beside it:
     they may be the last copy of the CAs' keys.
@@ -66,11 +66,11 @@ def judge(
 def _staying(
     found: list[Manifest], keep: KeepSpec, strange: Collection[str]
 ) -> Iterator[dict[str, list[Manifest]]]:
-    """List what stays of all of them, then what stays of ours."""
+    """List what stays of all backups, then what stays of the proven ones."""
     yield _kept(found, keep)
     ours = [each for each in found if each.name not in strange]
     of_ours = _kept(ours, keep)
-    # Until one of ours has certificates, any of the others may have the last: they all stay.
+    # A newer unproven backup may have the last copy of the certificates: keep all down to a proven one that has them.
     last = next((at for at, each in enumerate(found, 1) if each.pki and each in ours), len(found))
     of_ours[CERTIFICATES] = [each for each in found[:last] if each.pki] if strange else []
     yield of_ours
@@ -88,7 +88,7 @@ def _kept(found: list[Manifest], keep: KeepSpec) -> dict[str, list[Manifest]]:
 
 
 def _of_each(period: str, newest_first: list[Manifest], count: int) -> Iterator[Manifest]:
-    """Choose from each of so many periods."""
+    """Choose one backup from each of the last `count` periods."""
     periods: dict[str, dict[int, list[Manifest]]] = {}
     for each in newest_first:
         name = f"{each.taken_at.astimezone(UTC):{PERIODS[period]}}"

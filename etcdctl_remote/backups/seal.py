@@ -1,6 +1,6 @@
-"""Encrypt backups for age recipients, and open them: piece by piece, whatever their size.
+"""Encrypt backups for age recipients, and decrypt them. Both are streamed, so the size does not matter.
 
-What comes out is an age file (https://age-encryption.org/v1): `age -d -i IDENTITY FILE` opens it, too.
+The result is an age file (https://age-encryption.org/v1): `age -d -i IDENTITY FILE` decrypts it, too.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ SUFFIX = ".age"
 
 
 def seal(source: Path, into: Path, recipients: Iterable[str], sent: Sent) -> str:
-    """Encrypt a file for recipients; the SHA-256 of what was written, in hex. All of it, or nothing is there."""
+    """Encrypt a file, and return the SHA-256 of the result in hex. On failure no file is left."""
     import pyrage
 
     to = [recipient(each) for each in recipients]
@@ -34,13 +34,13 @@ def seal(source: Path, into: Path, recipients: Iterable[str], sent: Sent) -> str
 
 
 def unseal(source: Path, into: Path, identity: Path | None, sent: Sent) -> str:
-    """Decrypt a file; the SHA-256 of what was in it, in hex. Nothing is there until all of it was seen to be genuine."""
+    """Decrypt a file, and return the SHA-256 of its content in hex. The file appears only once it is authenticated."""
     import pyrage
 
     if identity is None:
         raise UsageError(
-            f"{source.name} is encrypted, and nothing is named that opens it",
-            "name the file of an age identity or an SSH private key under `backup.identity`",
+            f"{source.name} is encrypted, but the inventory names no key to decrypt it",
+            "set `backup.identity` to the file of an age identity or an SSH private key",
         )
     by = identities(identity)
     with source.open("rb") as sealed, writing(into) as file:
@@ -49,20 +49,20 @@ def unseal(source: Path, into: Path, identity: Path | None, sent: Sent) -> str:
             pyrage.decrypt_io(ends, ends, by)
         except pyrage.DecryptError as error:
             raise ends.error or UsageError(
-                f"{source.name} does not open: it was not encrypted for {identity}, or is damaged ({error})",
-                "name another identity under `backup.identity`, or take another backup",
+                f"{source.name} cannot be decrypted: it was not encrypted for {identity}, or is damaged ({error})",
+                "set `backup.identity` to another identity, or choose another backup",
             ) from error
         except OSError as error:
             raise ends.error or Failed(
-                f"{source.name} is damaged, or cut off: what it holds is not what was encrypted",
-                "take another backup",
+                f"{source.name} is damaged or incomplete: its content differs from what was encrypted",
+                "choose another backup",
             ) from error
     return ends.total.hexdigest()
 
 
 @dataclass
 class _Ends:
-    """Where the bytes come from and go to. Keeps what went wrong there: of that pyrage tells only the text."""
+    """The input and output of pyrage. Keeps their exception, because pyrage passes on only its text."""
 
     source: BufferedIOBase
     file: BufferedIOBase
@@ -88,4 +88,4 @@ class _Ends:
             raise
 
     def flush(self) -> None:
-        """Asked for at the end; `writing` does it."""
+        """Do nothing: pyrage calls this at the end, and `writing` flushes."""

@@ -1,6 +1,6 @@
-"""Backups on a server that speaks SFTP, over our own SSH: its host key is checked as that of a node is.
+"""Backups on an SFTP server, over our own SSH client. Its host key is checked like a node's.
 
-How it is reached, the operator's OpenSSH configuration says: keys, agent, jump hosts, known hosts.
+Keys, agent, jump hosts and known hosts come from the operator's OpenSSH configuration.
 """
 
 from __future__ import annotations
@@ -32,19 +32,19 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 PAUSES = (0.5, 2.0, 5.0, 15.0)
-"""Seconds before each new try after a cut; they begin anew once more bytes have come over."""
+"""Seconds before each retry after a lost connection. The sequence restarts whenever the transfer has advanced."""
 AGAIN = 32 << 20
-"""Bytes that go over a second time after a cut: more than are under way at a time."""
+"""Bytes that are sent again after a lost connection: more than can be in flight at a time."""
 HASHING = 600.0
-"""Seconds that a server may take to hash a file before it has to give it back instead."""
+"""Seconds that a server may take to hash a file. After that, the file is read back instead."""
 ANSWER = 1 << 16
-"""Bytes of an answer that are read: a sum, and what a login shell says before it."""
+"""Bytes of output that are read: a checksum, and whatever the login shell prints before it."""
 _SUM = re.compile(r"^([0-9a-f]{64})\b", re.M)
 
 
 @dataclass
 class SftpFolder:
-    """A folder on a server; see `Store`. One that is missing is made, but not what it lies in."""
+    """A folder on a server; see `Store`. A missing folder is created, but not its parent."""
 
     url: str
     place: StoreAddress
@@ -68,13 +68,13 @@ class SftpFolder:
             return listed({name: found.size for name, found in there.items()})
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
-        """Store a file; see `Store.put`. After a cut it goes on about where it was."""
+        """Store a file; see `Store.put`. After a lost connection it resumes near where it stopped."""
         with self._told(f"{name} cannot be stored"), source.open("rb") as file:
             upload = Upload(file, sent)
             self._persisting(lambda server: self._put(server, name, upload), lambda: upload.furthest)
 
     def get(self, name: str, into: Path, sent: Sent) -> None:
-        """Fetch a file; see `Store.get`. After a cut it goes on where it was."""
+        """Fetch a file; see `Store.get`. After a lost connection it resumes where it stopped."""
         with writing(into) as file, self._told(f"{name} cannot be fetched"):
             take, path = piece_writer(file, into, sent), posixpath.join(self.folder, name)
             self._persisting(lambda server: server.read(path, file.tell(), take), file.tell)
@@ -88,7 +88,7 @@ class SftpFolder:
         return {} if server.size(self.folder) is None else server.files(self.folder)
 
     def _put(self, server: Sftp, name: str, upload: Upload) -> None:
-        """Write beside, have it hashed there, then rename: which never replaces a file."""
+        """Write under a temporary name, check the hash, then rename. An SFTP rename never replaces a file."""
         path, half = (posixpath.join(self.folder, each) for each in (name, f".{name}{PART}"))
         if server.size(path) is not None:
             if self._sum(server, path) != upload.sum():
@@ -99,11 +99,13 @@ class SftpFolder:
         server.write(half, upload.begin(server.size(half) or 0), upload.read)
         if self._sum(server, half) != upload.sum():
             server.remove(half)
-            raise Failed(f"{self.url}: what the server has of {name} is not what was sent", "run it again")
+            raise Failed(
+                f"{self.url}: the stored copy of {name} differs from the uploaded file", "run the task again"
+            )
         server.rename(half, path)
 
     def _make(self, server: Sftp) -> None:
-        """Make the folder; where there is one, sweep what runs that were killed left half."""
+        """Create the folder, and remove partial files that killed runs left in it."""
         if server.size(self.folder) is None:
             server.make(self.folder)
             self.made = True
@@ -113,7 +115,7 @@ class SftpFolder:
                     server.remove(posixpath.join(self.folder, name))
 
     def _sum(self, server: Sftp, path: str) -> str:
-        """Have the server hash a file; one that runs no commands has to give it back."""
+        """Have the server hash a file. If it runs no commands, read the file back."""
         assert self._link is not None  # noqa: S101 (there is a session)
         try:
             channel = self._link.session(f"sha256sum -- {shlex.quote(path)}")
@@ -132,7 +134,7 @@ class SftpFolder:
         return total.hexdigest()
 
     def _persisting(self, do: Callable[[Sftp], T], moved: Callable[[], int] = lambda: 0) -> T:
-        """Do something over SFTP; where the connection is cut, again over a new one."""
+        """Do something over SFTP. If the connection is lost, retry over a new one."""
         waits, before = iter(self.pauses), moved()
         while True:
             try:
@@ -149,7 +151,7 @@ class SftpFolder:
             threading.Event().wait(wait)
 
     def _connected(self) -> Link:
-        """Return the connection, or make one; it ends with the program."""
+        """Return the connection, or open one. It stays open until the program exits."""
         from ..remote.jump_hosts import Gateways, open_route
         from ..remote.login import Keyring
         from ..remote.wire import Timeouts
@@ -165,31 +167,32 @@ class SftpFolder:
             return self._link
 
     def _told(self, what: str) -> AbstractContextManager[None]:
-        """Say where the server refuses something, and what."""
+        """Report a server's error together with what was tried."""
         return explain_errors(
-            f"{self.url}: {what}", "see that the folder there is yours, and that its disk has room"
+            f"{self.url}: {what}",
+            "check that you can write to the folder on the server, and that its disk has free space",
         )
 
 
 @dataclass
 class Upload:
-    """A file on its way, and how far it has come."""
+    """A file being uploaded, and its progress."""
 
     file: BinaryIO
     sent: Sent
     begun: bool = False
-    """Whether the half file on the server is ours."""
+    """Whether the partial file on the server is from this upload."""
     furthest: int = 0
     total: hashlib._Hash = field(default_factory=hashlib.sha256)
 
     def begin(self, there: int) -> int:
-        """Begin, or go on a bit before what the server has: its last pieces may have come in any order."""
+        """Start, or resume a little before the end of the partial file: its last pieces may have come in any order."""
         position = max(0, there - AGAIN) if self.begun else 0
         self.begun = True
         return self.file.seek(position)
 
     def read(self, size: int) -> bytes:
-        """Read the next piece; hash and tell of it what was not read before."""
+        """Read the next piece. Hash and report only the bytes that were not read before."""
         piece = self.file.read(size)
         new = self.file.tell() - self.furthest
         if new > 0:

@@ -1,4 +1,4 @@
-"""Room on this computer for a run's snapshot: opened, compared, encrypted, and sent from here."""
+"""A temporary folder on this computer, where a run tests, compares and encrypts its snapshot."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ _HELD = "held"
 
 @contextmanager
 def spool(place: Path) -> Iterator[Path]:
-    """Give a folder of our own below `place`, and take it away; those of runs that were killed go first.
+    """Create a private folder below `place`, and remove it afterwards. Folders of killed runs are removed first.
 
-    A run holds a lock in its folder as long as it lives, however it ends; what is locked has its name only from then on.
+    A run holds a lock file in its folder as long as it lives. The file gets its name only once it is locked.
     """
     try:
         place.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -29,8 +29,8 @@ def spool(place: Path) -> Iterator[Path]:
         folder = Path(tempfile.mkdtemp(prefix=PREFIX, dir=place))
     except OSError as error:
         raise Failed(
-            f"{place}: there is no room for a snapshot: {error.strerror}; nothing was changed",
-            "make it yours, or name another place by XDG_CACHE_HOME",
+            f"{place}: cannot create a temporary folder for the snapshot: {error.strerror}; nothing was changed",
+            "make sure that you can write there, or set XDG_CACHE_HOME to another directory",
         ) from error
     with (folder / "begun").open("w") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
@@ -47,17 +47,17 @@ def _sweep(place: Path) -> None:
             with (folder / _HELD).open("r+") as held:
                 fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 shutil.rmtree(folder, ignore_errors=True)
-        except OSError:  # somebody is at work there, or begins just now
+        except OSError:  # another run uses this folder, or is just starting
             continue
 
 
 def refuse_full(folder: Path, need: int) -> None:
-    """Refuse to begin where a file system has not so many bytes free."""
+    """Refuse to start if the file system has less than `need` bytes free."""
     free = shutil.disk_usage(folder).free
     if free < need:
         raise Failed(
-            f"{folder}: {size(free)} are free, and {size(need)} are needed; nothing was changed",
-            "make room there, or name another place by XDG_CACHE_HOME",
+            f"{folder}: {size(free)} are free, but {size(need)} are needed; nothing was changed",
+            "free some space there, or set XDG_CACHE_HOME to another directory",
         )
 
 

@@ -1,4 +1,4 @@
-"""Where backups lie: a folder, an SFTP server, an object store. Four verbs, and a name that stands is whole."""
+"""Where backups are stored: a folder, an SFTP server or an object store. A file that has its name is complete."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def listed(sizes: Mapping[str, int]) -> dict[str, int]:
 
 
 def at_most(most: int, name: str, sent: Sent) -> Sent:
-    """Return what ends a fetch that brings more bytes than were told: an endless file would fill the disk."""
+    """Return a callback that stops a fetch after `most` bytes: an endless file would fill the disk."""
     came = 0
 
     def counted(count: int) -> None:
@@ -31,8 +31,8 @@ def at_most(most: int, name: str, sent: Sent) -> Sent:
         if came > most:
             raise unchanged(
                 Damaged(
-                    f"{name} is larger than it should be: more than {size(most)} came",
-                    "take another backup: `backup.list`",
+                    f"{name} is larger than expected: more than {size(most)} were received",
+                    "choose another backup from `backup.list`",
                 )
             )
         sent(count)
@@ -50,7 +50,7 @@ class Store(Protocol):
 
     @property
     def made(self) -> bool:
-        """Whether its folder was not there and was made by us just now: something may not be mounted."""
+        """Whether this run had to create the folder. That can mean that a disk is not mounted."""
         ...
 
     def sizes(self) -> Mapping[str, int]:
@@ -60,7 +60,7 @@ class Store(Protocol):
     def put(self, name: str, source: Path, sent: Sent) -> None:
         """Store a file under a name that is free: whole and verified, or not at all.
 
-        Refused where something else has that name; a file that is there already, byte for byte, is fine.
+        Refused if a different file has that name. An identical file is fine.
         """
         ...
 
@@ -69,5 +69,5 @@ class Store(Protocol):
         ...
 
     def remove(self, name: str) -> None:
-        """Remove a file; one that is gone is fine. Refused where the store keeps what it has."""
+        """Remove a file. A missing file is fine. Refused if the store forbids deletion."""
         ...

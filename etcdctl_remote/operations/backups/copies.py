@@ -1,7 +1,7 @@
-"""Which stores have a copy of a backup, and what speaks for each.
+"""Which stores have a copy of a backup, and how far each copy can be trusted.
 
-Whoever may write into a store can lay a newer backup there, with a manifest that praises it. So where anything proves of
-one who made it, no other is taken in its place; that is told, and how one takes it all the same.
+Any user with write access to a store can add a newer backup with a convincing manifest. So if the origin of one copy is
+proven, an unproven one never replaces it. The operator is told so, and how to use the unproven one anyway.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from ...errors import Failed, Problem, Refused, UsageError, bare, unchanged
 
 CHANGED = "nothing was changed"
 SHOWN = 5
-"""Of how many backups that were passed over each is told; anybody may lay any number of them there."""
+"""How many skipped backups are listed. A store can hold any number of them."""
 
 
 @dataclass(frozen=True)
@@ -32,33 +32,33 @@ class Copy:
     store: Store
     name: str
     size: int
-    """Bytes that are fetched at most: no more than its manifest says."""
+    """The most bytes to fetch: never more than its manifest says."""
     manifest: Manifest | None = None
     problem: Problem | None = None
     """Why it is not fetched: its manifest cannot be read."""
     doubt: str = ""
-    """Why nothing proves who made it; empty if something does."""
+    """Why its origin is not proven; empty if it is."""
 
     @property
     def proven(self) -> tuple[bool, bool, bool]:
-        """What speaks for it: who made it, that it could be restored, that it has a manifest."""
+        """Its rank: origin proven, drill passed, manifest present."""
         return not self.doubt, bool(self.manifest and self.manifest.drilled), self.manifest is not None
 
 
 @dataclass(frozen=True)
 class Copies:
-    """A backup as all stores have it, one at least."""
+    """All copies of one backup. There is at least one."""
 
     found: Sequence[Copy]
     """The best proven first."""
     silent: Mapping[str, Problem]
-    """The stores that did not answer, and why."""
+    """The stores that did not respond, and why."""
     passed: tuple[str, ...] = ()
     """What may be newer than the `latest`, and why it was not taken."""
 
 
 def named(stores: Sequence[Store], name: str, by: Provenance) -> Copies:
-    """Find a backup by its name, drilled or not; where somebody speaks for a copy, only such ones."""
+    """Find a backup by its name, drilled or not. If any copy is proven, return only proven copies."""
     found: list[Copy] = []
     silent: dict[str, Problem] = {}
     for store in stores:
@@ -71,53 +71,53 @@ def named(stores: Sequence[Store], name: str, by: Provenance) -> Copies:
     if found:
         ours = [each for each in found if not each.doubt]
         passed = [each for each in found if ours and each.doubt]
-        told = tuple(f"{each.store.url}: its copy of {name} was not taken: {each.doubt}" for each in passed)
+        told = tuple(f"{each.store.url}: its copy of {name} was skipped: {each.doubt}" for each in passed)
         return Copies(sorted(ours or found, key=lambda each: each.proven, reverse=True), silent, told)
     if silent:
         raise next(iter(silent.values()))
     where = ", ".join(store.url for store in stores)
-    raise UsageError(f"{where}: there is no {name}; {CHANGED}", "`backup.list` names what there is")
+    raise UsageError(f"{where}: {name} was not found; {CHANGED}", "`backup.list` shows the available backups")
 
 
 @dataclass
 class Catalog:
-    """What lies in all stores, by name, which begins with the date."""
+    """The backups in all stores, by name. A name includes the date."""
 
     made: Sequence[str] = ()
-    """Those that the journal here has, in their order."""
+    """The backups recorded in the local journal, in order."""
     known: dict[str, Manifest] = field(default_factory=dict)
-    """All backups with a manifest, of the same ones that which somebody speaks for."""
+    """All backups with a manifest. Of several manifests for one name, a proven one."""
     drilled: dict[str, Manifest] = field(default_factory=dict)
-    """What could be restored, by name."""
+    """The backups that passed their drill, by name."""
     ours: set[str] = field(default_factory=set)
-    """The names of what somebody speaks for, drilled or not."""
+    """The names of the proven backups, drilled or not."""
     silent: dict[str, Problem] = field(default_factory=dict)
-    """The stores that did not answer."""
+    """The stores that did not respond."""
     untried: dict[str, str] = field(default_factory=dict)
-    """What may be a backup, and why it does not count as one."""
+    """Files that may be backups, and why they do not count."""
     ahead: dict[str, str] = field(default_factory=dict)
-    """What claims to be taken in the future. It counts all the same: the clock here may be behind."""
+    """Backups dated in the future. They still count: the local clock may be behind."""
 
     @property
     def newest(self) -> str:
-        """The newest that could be restored, whoever made it."""
+        """The newest backup that passed its drill, proven or not."""
         return next(name for name in self.order if name in self.drilled)
 
     @property
     def rival(self) -> str:
-        """That which is the newest instead if its date was wrong, and not a cluster restored by hand; empty if none is."""
+        """The backup that is newest by revision, if that is not the newest by date; otherwise empty."""
         others = newest_first(self.known.values(), self._doubted, self.made, by_revision=True)
         found = next(each.name for each in others if each.name in self.drilled)
         return found if found != self.newest else ""
 
     @property
     def last(self) -> str:
-        """The newest of those that is ours; empty if none is."""
+        """The newest proven backup that passed its drill; empty if there is none."""
         return next((name for name in self.order if name in self.ours and name in self.drilled), "")
 
     @cached_property
     def order(self) -> tuple[str, ...]:
-        """The names of those that are known, the newest first; what nobody speaks for moves none of ours."""
+        """The names of the known backups, newest first. An unproven backup does not reorder proven ones."""
         return tuple(each.name for each in newest_first(self.known.values(), self._doubted, self.made))
 
     @property
@@ -125,7 +125,7 @@ class Catalog:
         return self.known.keys() - self.ours if self.ours else ()
 
     def newer(self, name: str) -> dict[str, str]:
-        """Say of those that were not tried which may be newer, and why they do not count."""
+        """Return the untested backups that may be newer than `name`, and why they do not count."""
         older = self.order[self.order.index(name) :]
         return {
             other: why
@@ -175,9 +175,10 @@ def latest(stores: Sequence[Store], cluster: str, now: datetime, by: Provenance)
     if newest in seen.ahead and not seen.drilled.keys() <= set(by.made):
         raise _undated(seen)
     copies = named([store for store in stores if store.url not in seen.silent], newest, by)
-    if newest in seen.ours and copies.found[0].doubt:  # a store may say this first and then that
+    if newest in seen.ours and copies.found[0].doubt:  # a store may answer differently the second time
         raise Refused(
-            f"{newest} was changed while it was looked at; {CHANGED}", "`backup.list`; see who writes there"
+            f"{newest} changed while it was being read; {CHANGED}",
+            "run `backup.list`, and check what else writes to that backup location",
         )
     passed = (*_passed_over(seen, newest), *copies.passed)
     return replace(copies, silent={**seen.silent, **copies.silent}, passed=passed)
@@ -186,8 +187,8 @@ def latest(stores: Sequence[Store], cluster: str, now: datetime, by: Provenance)
 def _passed_over(seen: Catalog, newest: str) -> Iterator[str]:
     """Name what may be newer than the backup that is taken, and why it was not."""
     for url, why in seen.silent.items():
-        yield f"{url} did not answer, and may have a newer one: {why.message}"
-    yield from some(f"{name} is newer, and was not taken: {why}" for name, why in seen.newer(newest).items())
+        yield f"{url} did not respond, and may have a newer backup: {why.message}"
+    yield from some(f"{name} is newer, but was skipped: {why}" for name, why in seen.newer(newest).items())
     if newest in seen.ahead:
         yield f"{newest}: {seen.ahead[newest]}"
 
@@ -196,54 +197,53 @@ def _none_drilled(seen: Catalog, cluster: str) -> Refused:
     untried = dict(sorted(seen.untried.items())[-SHOWN:])
     ways = list(dict.fromkeys(problem.hint for problem in seen.silent.values() if problem.hint))
     if untried or not ways:
-        ways.append("`backup.list` shows what there is; `--from NAME` takes one that was never tried")
+        ways.append("`backup.list` shows the available backups; `--from NAME` also accepts an untested one")
     return Refused(
-        f"no store has a backup of {cluster} that could be restored when that was tried; {CHANGED}",
+        f"found no backup of {cluster} that has passed a test restore; {CHANGED}",
         "; ".join(ways),
         {**{url: bare(url, problem) for url, problem in seen.silent.items()}, **untried},
     )
 
 
 def _unclear(seen: Catalog) -> Refused:
-    """Say which backups there are to choose from, where the newest is not surely ours."""
+    """Say which backups there are to choose from, when the origin of the newest is not proven."""
     if seen.last:
-        why = f"it is newer than {seen.last}, the last drilled one that is surely ours"
-        way = (
-            f"`restore --from {seen.last}`, or if you know who made the other `restore --from {seen.newest}`"
-        )
+        why = f"it is newer than {seen.last}, the last drilled backup of verified origin"
+        way = f"run `restore --from {seen.last}`; or, if you trust the newer backup, `restore --from {seen.newest}`"
     else:
-        why = "none of those that were signed here is left in any store"
-        way = f"see who deleted them; if you know who made this one, `restore --from {seen.newest}`"
+        why = "no backup location has any backup that was signed on this computer"
+        way = f"find out why the signed backups are missing; if you trust this backup, run `restore --from {seen.newest}`"
     untried = sorted(seen.newer(seen.last or seen.newest).items())[-SHOWN:]
-    return Refused(f"nothing proves who made {seen.newest}, and {why}; {CHANGED}", way, dict(untried))
+    return Refused(f"the origin of {seen.newest} is not verified, and {why}; {CHANGED}", way, dict(untried))
 
 
 def _either(seen: Catalog) -> Refused:
     """Say which two backups may be the newest, and what decides it."""
     dated, higher = seen.known[seen.newest], seen.known[seen.rival]
     return Refused(
-        f"{dated.name} has the later date, and {higher.name} the higher revision: either somebody restored the cluster by "
-        f"hand between the two, or a clock was wrong; {CHANGED}",
-        f"`restore --from {dated.name}` if somebody did; `restore --from {higher.name}` if nobody did",
+        f"{dated.name} has the later date, but {higher.name} has the higher revision: either the cluster was restored by "
+        f"hand between the two backups, or a clock was wrong; {CHANGED}",
+        f"if the cluster was restored by hand, run `restore --from {dated.name}`; if not, run "
+        f"`restore --from {higher.name}`",
         {each.name: f"revision {each.content.revision}" for each in (dated, higher) if each.content},
     )
 
 
 def _undated(seen: Catalog) -> Refused:
-    """Say that the newest has a date to come, and which one is the newest that has none."""
+    """Say that the newest backup is dated in the future, and name the newest one that is not."""
     past = next((name for name in seen.order if name in seen.drilled and name not in seen.ahead), "")
     return Refused(
-        f"{seen.newest} may be the newest, or not: {seen.ahead[seen.newest]}; {CHANGED}",
-        f"see `date`; `restore --from {seen.newest}` takes it"
-        + (f", `restore --from {past}` the newest of those with a date in the past" if past else ""),
+        f"{seen.newest} may not be the newest backup: {seen.ahead[seen.newest]}; {CHANGED}",
+        f"check the clock with `date`; to use this backup, run `restore --from {seen.newest}`"
+        + (f"; to use the newest backup dated in the past, run `restore --from {past}`" if past else ""),
     )
 
 
 def some(lines: Iterable[str]) -> list[str]:
-    """Keep the last lines, those of the newest, and say how many there were."""
+    """Keep only the lines about the newest backups, and count the rest."""
     told = sorted(lines)
     more = len(told) - SHOWN
-    return ([f"{more} more: `backup.list` has them all"] if more > 0 else []) + told[-SHOWN:]
+    return ([f"{more} more: `backup.list` shows them all"] if more > 0 else []) + told[-SHOWN:]
 
 
 def _copy(store: Store, there: Mapping[str, int], name: str, by: Provenance) -> Copy:
@@ -257,7 +257,7 @@ def _copy(store: Store, there: Mapping[str, int], name: str, by: Provenance) -> 
 
 
 def _manifest(store: Store, there: Collection[str], name: str, by: Provenance) -> Manifest | None:
-    """Read what is known of a backup; None where it has no manifest."""
+    """Read a backup's manifest; None if it has none."""
     names = manifest_files(there, name)
     try:
         found = known(store, name, names, by)
@@ -267,7 +267,8 @@ def _manifest(store: Store, there: Collection[str], name: str, by: Provenance) -
         raise unchanged(
             Refused(
                 f"{problem.message}",
-                f"the file may be whole: `{way}`, then `restore --from ./{name}` tries it without a manifest",
+                f"the backup itself may be intact: to try it without a manifest, run `{way}`, then "
+                f"`restore --from ./{name}`",
             )
         ) from problem
     except Failed as problem:
@@ -276,7 +277,7 @@ def _manifest(store: Store, there: Collection[str], name: str, by: Provenance) -
         raise unchanged(
             Refused(
                 f"{names[-1]} is the manifest of {found.name}",
-                f"where both were renamed, give them back their names: {found.name}, {found.name}.json",
+                f"if both files were renamed, rename them back to {found.name} and {found.name}.json",
             )
         )
     return found
@@ -284,5 +285,5 @@ def _manifest(store: Store, there: Collection[str], name: str, by: Provenance) -
 
 def _untried(found: Manifest) -> str:
     return (
-        f"it could not be restored: {found.drills[-1].said}" if found.drills else "nobody has restored it yet"
+        f"its test restore failed: {found.drills[-1].said}" if found.drills else "it has had no test restore"
     )

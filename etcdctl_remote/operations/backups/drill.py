@@ -1,4 +1,4 @@
-"""Restore a snapshot once, and hold what it turns out to be against the member it came from, or its manifest."""
+"""Test-restore a snapshot, and compare the result with the member it came from, or with its manifest."""
 
 from __future__ import annotations
 
@@ -24,17 +24,17 @@ from ..session import Session, cache_dir, spool_dir
 
 @dataclass(frozen=True)
 class DrillSite:
-    """Where a snapshot can be restored for a moment: on this computer, or gently on a node."""
+    """Where a test restore can run: on this computer, or at low priority on a node."""
 
     session: Session
     now: ClusterState
     version: Version
-    """Of the programs to do it with."""
+    """The etcd version to restore with."""
     certificates: Generation | None = None
-    """Used on this computer; those that it holds, unless others are given."""
+    """For a test on this computer. The default is the certificates in its store."""
 
     def restore(self, snapshot: Path, sent: Sent, compact: int = 0) -> Restored:
-        """Restore it in the first place that has the programs, and the room."""
+        """Restore it in the first place that has the binaries and enough free space."""
         problems: list[NoRoom] = []
         for place in self._places(snapshot, sent):
             try:
@@ -44,9 +44,10 @@ class DrillSite:
         if problems:
             raise NoRoom("; ".join(problem.message for problem in problems), problems[0].hint)
         raise Refused(
-            f"there is no etcd {self.version} to restore {snapshot.name} with: not on this computer, and on no node "
-            "that can be reached",
-            "`release.archive` names an archive of it, or `deploy` it; as a last resort `--no-drill`",
+            f"the test restore of {snapshot.name} needs etcd {self.version}, which is not on this computer or on any "
+            "reachable node",
+            "set `release.archive` to a release archive of that version, or `deploy` it; as a last resort, skip the test "
+            "with `--no-drill`",
         )
 
     def _places(self, snapshot: Path, sent: Sent) -> Iterator[Callable[[int], Restored]]:
@@ -65,16 +66,16 @@ class DrillSite:
                 yield lambda compact: drill.drill_on_node(host, there, pki, snapshot, compact, sent)  # noqa: B023 (called at once)
 
     def _nodes(self) -> list[str]:
-        """List the nodes that have the release, the leader's last."""
+        """List the nodes that have this version, the leader last."""
         able = [name for name, host in self.now.hosts.items() if str(self.version) in host.releases]
         return sorted(able, key=lambda name: (name == self.now.leader, name))
 
 
 def compared(at: DrillSite, source: HostState, snapshot: Path, sent: Sent) -> tuple[Restored, Drill]:
-    """Restore what was just taken, and compare: the revision, how many keys there are, HashKV at that revision.
+    """Restore a new snapshot and compare it with its member: the revision, the key count, HashKV at that revision.
 
-    A cluster that compacts its history in between has another hash: then it is restored once more, and
-    compacted likewise. What is returned is the first, as any later restore will find it.
+    If the cluster compacts its history meanwhile, its hash changes. Then the snapshot is restored again and compacted
+    the same way. The first result is returned, because that is what any later restore will find.
     """
     restored = at.restore(snapshot, sent)
     mine, whole = restored.content, snapshot.stat().st_size
@@ -84,15 +85,15 @@ def compared(at: DrillSite, source: HostState, snapshot: Path, sent: Sent) -> tu
         theirs, why = asked(at.session, source, mine, whole)
     if theirs and theirs.compacted > mine.compacted:
         theirs = replace(theirs, hash=mine.hash, compacted=mine.compacted)
-        why = f"HashKV was not compared: {source.node} compacts its history faster than that is restored"
+        why = f"HashKV was not compared: {source.node} compacts its history faster than the test restore runs"
     same = theirs is None or theirs == mine
     if theirs and not same:
-        why = f"{source.node} has {describe(theirs)}; restored it is {describe(mine)}"
+        why = f"{source.node} has {describe(theirs)}, but the restored snapshot has {describe(mine)}"
     before = source.endpoint.revision if source.endpoint else 0
     if mine.revision < before:
         same, why = (
             False,
-            f"{source.node} was at revision {before} before it was saved; restored it is at {mine.revision}",
+            f"{source.node} was at revision {before} before the backup, but the restored snapshot is at {mine.revision}",
         )
     return restored, Drill(
         datetime.now(UTC).replace(microsecond=0), restored.where, same, restored.seconds, why
@@ -100,12 +101,12 @@ def compared(at: DrillSite, source: HostState, snapshot: Path, sent: Sent) -> tu
 
 
 def asked(session: Session, source: HostState, mine: Content, whole: int) -> tuple[Content | None, str]:
-    """Ask the member what it holds at the snapshot's revision; None and why where it does not tell.
+    """Ask the member what it holds at the snapshot's revision. If it does not answer, return None and the reason.
 
-    It may be dying, and this its last snapshot: that is no reason to throw it away.
+    The member may be failing, and this may be its last snapshot. So a missing answer does not fail the drill.
     """
     if source.told is None:
-        return None, f"{source.node} does not tell how it is asked"
+        return None, f"the backup was not compared with {source.node}: its etcd settings are unknown"
     small = whole <= LARGEST
     try:
         found = drill.content_at(
@@ -114,17 +115,17 @@ def asked(session: Session, source: HostState, mine: Content, whole: int) -> tup
     except drill.Compacted:
         return (
             None,
-            f"{source.node} has compacted revision {mine.revision} meanwhile: nothing to compare with",
+            f"the backup was not compared with {source.node}: it has already compacted revision {mine.revision}",
         )
     except (Failed, Unreachable) as problem:
-        return None, f"it was not compared with what {source.node} holds: {problem.message}"
+        return None, f"the backup was not compared with {source.node}: {problem.message}"
     if small:
         return found, ""
-    why = f"HashKV was not compared: {source.node} would take no write while it hashes {size(whole)}"
+    why = f"HashKV was not compared: {source.node} would block writes while it hashes {size(whole)}"
     return replace(found, hash=mine.hash, compacted=mine.compacted), why
 
 
 def describe(content: Content) -> str:
-    """Write what a member holds."""
+    """Describe a member's data in a few words."""
     hashed = f", HashKV {content.hash:08x}" if content.hash else ""
     return f"{content.keys} keys at revision {content.revision}{hashed}"

@@ -1,4 +1,4 @@
-"""Find a backup by what was typed, and have it on this computer: whole, in the clear, and what its manifest says it is."""
+"""Find the backup that the operator named, fetch and decrypt it, and check it against its manifest."""
 
 from __future__ import annotations
 
@@ -32,29 +32,29 @@ from .copies import CHANGED, Copy, latest, named
 
 LATEST = "latest"
 MEMBERS = 50
-"""How many are told of those that a snapshot lists; a cluster has seven at most."""
+"""How many of a snapshot's members are shown. A real cluster has at most seven."""
 
 
 @dataclass(frozen=True)
 class FetchedBackup:
-    """A snapshot on this computer, in the clear and whole, and what is known of it."""
+    """A complete, unencrypted snapshot on this computer, and what is known about it."""
 
     path: Path
     name: str
-    """Under which it was found."""
+    """The name under which it was found."""
     manifest: Manifest | None = None
     pki: Path | None = None
-    """The encrypted certificates that lay beside it, where they were asked for."""
+    """The encrypted certificates stored next to it, if they were asked for."""
     elsewhere: Certificates | None = None
-    """Where the newest of this cluster lie, if they were asked for and none lay beside it."""
+    """Where the cluster's newest certificates are, if they were asked for and this backup has none."""
     members: Mapping[str, str] = field(default_factory=dict)
-    """Whom it lists, with their peer URLs, where no manifest says whose it is."""
+    """The members that it lists, with their peer URLs. Only read if there is no manifest."""
     passed: tuple[str, ...] = ()
-    """What was not taken, and why: copies of it, and what may be newer than the `latest`."""
+    """What was skipped, and why: other copies of it, and backups that may be newer than the `latest`."""
     doubt: str = ""
-    """Why nothing proves who made it, nor the certificates beside it; empty if something does."""
+    """Why the origin of the backup and its certificates is not proven; empty if it is."""
     raw: bool = False
-    """Whether it is a member's database file, and no snapshot."""
+    """Whether it is a member's database file instead of a snapshot."""
     foreign: bool = False
     """Whether the operator accepts that it may be another cluster's."""
 
@@ -66,19 +66,25 @@ class FetchedBackup:
     @property
     def unproven(self) -> str:
         """The warning that its origin is not proven; empty if it is."""
-        return self.doubt and f"nothing proves who made {self.name} ({self.doubt})"
+        return self.doubt and f"the origin of {self.name} is not verified ({self.doubt})"
 
 
 def located(cluster: ClusterSpec, text: str, ask: Ask | None = None) -> tuple[Sequence[Store], str]:
-    """Say in which stores to look, and for which name: of a file, an address, or one in the inventory's own."""
+    """Return the stores to search and the name to find. `text` is a file, an address, or a name in `backup.to`."""
     if is_address(text):
         store, name = file_of(text, cluster.source, ask)
         return (store,), name
     path = Path(text).expanduser()
     if "/" in text and path.is_dir():
         raw = next((each for each in (path / "member/snap/db", path / "snap/db") if each.is_file()), None)
-        way = f"`--from {shlex.quote(str(raw))}` takes the database in it" if raw else "name one of its files"
-        raise UsageError(f"{text} is a folder; {CHANGED}", f"{way}; `latest` looks into `backup.to`")
+        way = (
+            f"to restore the database in it, use `--from {shlex.quote(str(raw))}`"
+            if raw
+            else "name a file in it"
+        )
+        raise UsageError(
+            f"{text} is a folder; {CHANGED}", f"{way}; `latest` searches the locations in `backup.to`"
+        )
     if "/" in text or path.is_file():
         return (Folder(path.absolute().parent),), path.name
     return opened(cluster, ask), text
@@ -86,19 +92,19 @@ def located(cluster: ClusterSpec, text: str, ask: Ask | None = None) -> tuple[Se
 
 @dataclass(frozen=True)
 class Fetcher:
-    """What a backup is brought with: for which cluster, from where, to which folder of ours."""
+    """Fetches backups of a cluster from its stores into a private folder."""
 
     cluster: ClusterSpec
     stores: Sequence[Store]
     folder: Path
     sent: Sent = lambda size: None
     foreign: bool = False
-    """Whether another cluster's is taken, too."""
+    """Whether a backup of another cluster is accepted."""
 
     def take(self, name: str, *, with_pki: bool = False) -> FetchedBackup:
-        """Bring one, by its name, or the `latest` that could be restored: the first copy that is what it should be.
+        """Fetch a backup by name, or the `latest` that passed its drill. The first intact copy is used.
 
-        Refused if none is.
+        Refused if no copy is intact.
         """
         by = read_provenance(self.cluster)
         copies = (
@@ -125,7 +131,7 @@ class Fetcher:
         raise _none_sound(copies.found[0].name, {**bad, **copies.silent})
 
     def _brought(self, copy: Copy, *, with_pki: bool) -> FetchedBackup:
-        """Fetch one copy, the certificates first, as they are small; a Problem if it is not what it should be."""
+        """Fetch and check one copy; a Problem if it is bad. The certificates come first, because they are small."""
         if copy.problem:
             raise copy.problem
         found, path = copy.manifest, self.folder / copy.name
@@ -145,7 +151,7 @@ class Fetcher:
         return FetchedBackup(path, copy.name, found, pki, members=members, doubt=copy.doubt, raw=raw)
 
     def _certificates(self, store: Store, found: Manifest) -> Path:
-        """Fetch them; they stay encrypted, but have to open, and to be those that were signed, if they were."""
+        """Fetch the certificates. They stay encrypted, but must be decryptable and match any signed checksum."""
         name, path = found.pki, self.folder / found.pki
         store.get(name, path, at_most(LARGEST, name, self.sent))
         if found.pki_sha256:
@@ -155,7 +161,7 @@ class Fetcher:
         return path
 
     def _all(self) -> Iterator[Store]:
-        """Return the inventory's stores, too, where the backup is a file from elsewhere; not those that lack something."""
+        """Return the searched stores and the inventory's, except those that lack credentials or a library."""
         yield from self.stores
         asked = {store.url for store in self.stores}
         for text in (each for each in self.cluster.backup.to if each not in asked):
@@ -163,20 +169,20 @@ class Fetcher:
                 yield store_of(text, self.cluster.source)
 
     def _forget(self, copy: Copy) -> None:
-        """Remove what was brought of a copy: the next one has the same names."""
+        """Remove the fetched files of a copy: the next copy has the same names."""
         for name in (copy.name, copy.name.removesuffix(SEALED), pki_of(copy.name)):
             (self.folder / name).unlink(missing_ok=True)
 
     def _refuse_other_cluster(self, found: Manifest | None) -> None:
         if found and found.cluster != self.cluster.name and not self.foreign:
             raise Refused(
-                f"{found.name} is a backup of {found.cluster}, and this is the inventory of {self.cluster.name}; {CHANGED}",
-                f"use the inventory of {found.cluster}; to make {self.cluster.name} of it on purpose, add `--foreign`",
+                f"{found.name} is a backup of {found.cluster}, but this is the inventory of {self.cluster.name}; {CHANGED}",
+                f"use the inventory of {found.cluster}. Add `--foreign` if you mean to restore it into {self.cluster.name}",
             )
 
 
 def _listed(path: Path) -> Mapping[str, str]:
-    """Read whom a snapshot lists, as far as a cluster can have such members: it may be anybody's file."""
+    """Read the members that a snapshot lists. The file is untrusted, so keep only plausible ones."""
     found = {
         name: list(filter(URL.fullmatch, urls.split(","))) for name, urls in snapshot.members(path).items()
     }
@@ -185,41 +191,43 @@ def _listed(path: Path) -> Mapping[str, str]:
 
 def _not_taken(name: str, bad: Mapping[str, Problem]) -> Iterator[str]:
     for url, problem in bad.items():
-        yield f"{url}: its copy of {name} was not taken: {_why(url, problem)}"
+        yield f"{url}: its copy of {name} was skipped: {_why(url, problem)}"
 
 
 def _none_sound(name: str, bad: Mapping[str, Problem]) -> Problem:
-    """Fold what each store said into one refusal; one alone stands as it is, and so does what is wrong with an identity."""
+    """Combine the errors of all stores into one refusal. A single error, or a wrong identity, is returned as it is."""
     problems = list(bad.values())
     if len(problems) == 1 or all(isinstance(problem, UsageError) for problem in problems):
         return problems[0]
     hints = dict.fromkeys(problem.hint for problem in problems if problem.hint)
     seen = {url: _why(url, problem) for url, problem in bad.items()}
-    return Refused(f"no store has a sound copy of {name}; {CHANGED}", "; ".join(hints), seen)
+    return Refused(f"no backup location has a usable copy of {name}; {CHANGED}", "; ".join(hints), seen)
 
 
 def _why(url: str, problem: Problem) -> str:
-    """Say what is wrong with a copy, for a place that names its store. The restore may go on with another."""
+    """Say what is wrong with a copy, without its store's name. The restore may continue with another copy."""
     return bare(url, Problem(problem.what))
 
 
 def _refuse_changed(path: Path, sha256: str) -> None:
-    """Refuse an encrypted file that is not the one that was stored: that it does not open may have other reasons."""
+    """Refuse an encrypted file that has changed since it was stored. A failed decryption would not show that cause."""
     with path.open("rb") as file:
         if hashlib.file_digest(file, "sha256").hexdigest() != sha256:
             raise unchanged(
-                snapshot.Damaged(f"{path.name} is not what was stored", "take another backup: `backup.list`")
+                snapshot.Damaged(
+                    f"{path.name} has changed since it was stored", "choose another backup from `backup.list`"
+                )
             )
 
 
 def _refuse_damaged(path: Path, found: Manifest | None) -> None:
-    """Refuse a snapshot that is not whole, or not the one of which the manifest speaks."""
+    """Refuse a snapshot that is incomplete, or does not match its manifest."""
     sums = snapshot.read(path)
     if found and (sums.size, sums.sha256) != (found.size, found.sha256):
         raise unchanged(
             snapshot.Damaged(
-                f"{path.name} is not the snapshot of its manifest: it has {sums.sha256} ({sums.size} bytes), "
+                f"{path.name} does not match its manifest: its checksum is {sums.sha256} ({sums.size} bytes), "
                 f"not {found.sha256} ({found.size} bytes)",
-                "take another backup: `backup.list`",
+                "choose another backup from `backup.list`",
             )
         )

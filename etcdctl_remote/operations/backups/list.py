@@ -1,4 +1,4 @@
-"""What is stored, where, and whether that is what the policy asks for. Contacts no node."""
+"""List the stored backups, and check them against the policy. Contacts no node."""
 
 from __future__ import annotations
 
@@ -19,40 +19,40 @@ from .. import prometheus
 from ..prometheus import Sample
 
 _HELP = {
-    "backup_store_up": "1 if a place for backups could be read, else 0.",
-    "backup_count": "Backups of the cluster that lie in a place.",
-    "backup_bytes": "How large they are.",
-    "backup_newest_timestamp_seconds": "When the newest of them was taken; 0 if there is none.",
-    "backup_newest_drilled_timestamp_seconds": "When the newest was taken that could be restored; 0 if none.",
-    "backup_max_age_seconds": "How old that may be, by the inventory.",
-    "backup_last_look_timestamp_seconds": "When the places were last read.",
+    "backup_store_up": "1 if the backup location could be read, else 0.",
+    "backup_count": "Number of backups of the cluster in the backup location.",
+    "backup_bytes": "Total size of those backups.",
+    "backup_newest_timestamp_seconds": "When the newest backup was taken; 0 if there is none.",
+    "backup_newest_drilled_timestamp_seconds": "When the newest backup that passed a test restore was taken; 0 if none.",
+    "backup_max_age_seconds": "Maximum age of the newest drilled backup, as set in the inventory.",
+    "backup_last_look_timestamp_seconds": "When the backup locations were last read.",
 }
 
 
 @dataclass(frozen=True)
 class StoreListing:
-    """One store: what it has of the cluster, or why it does not tell."""
+    """One store: its backups of the cluster, or why it could not be read."""
 
     url: str
     listing: Listing = field(default_factory=Listing)
     verdicts: tuple[Verdict, ...] = ()
-    """The newest first; before them those that claim to be taken in the future."""
+    """Newest first, after those that are dated in the future."""
     problem: Problem | None = None
     strange: frozenset[str] = frozenset()
-    """The backups that count for nothing here, as our key has not signed them; none where there is no key."""
+    """The backups that do not count because our key has not signed them. Empty if there is no key."""
 
     @property
     def newest(self) -> Manifest | None:
-        """The youngest backup whose age is known."""
+        """The newest backup whose age is known."""
         return max(self._counting(), key=_taken, default=None)
 
     @property
     def drilled(self) -> Manifest | None:
-        """The youngest of them that could be restored."""
+        """The newest of those that passed its drill."""
         return max((each for each in self._counting() if each.drilled), key=_taken, default=None)
 
     def _counting(self) -> Iterator[Manifest]:
-        """Go through those that say how old the newest is."""
+        """Yield the backups that count for the age check."""
         for each in self.verdicts:
             if not each.ahead and each.manifest.name not in self.strange:
                 yield each.manifest
@@ -65,7 +65,7 @@ class StoreListing:
 
 @dataclass(frozen=True)
 class Report:
-    """All places of an inventory."""
+    """All backup locations of an inventory."""
 
     cluster: str
     taken: datetime
@@ -73,7 +73,7 @@ class Report:
     places: tuple[StoreListing, ...]
 
     def late(self, place: StoreListing) -> bool:
-        """Whether a place has no drilled backup that is as young as the policy asks for."""
+        """Whether a location has no drilled backup that is as recent as the policy requires."""
         return place.drilled is None or self.taken - place.drilled.taken_at > self.max_age
 
     @property
@@ -88,7 +88,7 @@ class Report:
 
 
 def listed(cluster: ClusterSpec, stores: Iterable[Store], now: datetime) -> Report:
-    """Read all stores side by side; one that does not answer does not hide the others."""
+    """Read all stores in parallel. One that does not respond does not hide the others."""
     there, by = {store.url: store for store in stores}, read_provenance(cluster)
     places = []
     for url, found in Fleet({}).spread(there, lambda store: look(store, cluster.name, by)).items():

@@ -1,4 +1,4 @@
-"""Delete the backups that the policy does not keep: of this cluster, with a manifest of ours, and no other file."""
+"""Delete the backups that the policy does not keep. Only this cluster's backups with a valid manifest are deleted."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from .list import Report, StoreListing
 
 @dataclass(frozen=True)
 class Pruned:
-    """What was deleted, and which stores did not let us."""
+    """What was deleted, and which stores failed."""
 
     deleted: tuple[tuple[str, Manifest], ...]
     """The store's address, and the backup."""
@@ -25,9 +25,9 @@ class Pruned:
 
 
 def prune(report: Report, stores: Iterable[Store], agreed: Callable[[], bool], tell: Listener) -> Pruned:
-    """Delete what goes, once it is agreed to. A store that refuses does not keep the others from it."""
+    """Delete the backups after confirmation. A store that fails does not stop the others."""
     if any(place.going for place in report.places) and not agreed():
-        raise Declined("not agreed to; nothing was deleted")
+        raise Declined("not confirmed; nothing was deleted")
     places = {place.url: place for place in report.places}
     deleted: list[tuple[str, Manifest]] = []
     problems = list(report.silent.values())
@@ -41,13 +41,13 @@ def prune(report: Report, stores: Iterable[Store], agreed: Callable[[], bool], t
 
 
 def staying(report: Report) -> Iterator[str]:
-    """Say what stays as nobody knows what it is: a backup whose manifest is damaged, or not there yet."""
+    """Name the files that are kept because their manifest is damaged or not written yet."""
     for place in report.places:
-        yield from some(f"{place.url}: {name} stays: {why}" for name, why in place.listing.unknown.items())
+        yield from some(f"{place.url}: keeping {name}: {why}" for name, why in place.listing.unknown.items())
 
 
 def _emptied(store: Store, place: StoreListing, tell: Listener) -> Iterator[Manifest]:
-    """Delete the keys beside a backup, the backup, then its manifest: after a kill the next run finds all data."""
+    """Delete a backup's keys, then the backup, then its manifest. If this is killed, the next run finds the rest."""
     for backup in place.going:
         step, began = f"delete {backup.name}", time.monotonic()
         tell(StepStarted(store.url, step))

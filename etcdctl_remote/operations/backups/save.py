@@ -1,13 +1,13 @@
-"""A backup: a snapshot that was restored once, and what is known of it, in every store the inventory names.
+"""Take a backup: save a snapshot, test-restore it, and put it with its manifest into every store of the inventory.
 
 Dangers, and what is done about them:
 
-- A snapshot that nobody can restore: it is restored, into a member of its own, before it is stored; what that holds is
-  compared with the member it came from.
-- A member that is behind gives an old snapshot: a linearizable read through it goes first.
-- Half a file under a final name: stores take a file whole or not at all, and the manifest comes last.
-- Keys of a CA beside a snapshot: they go along encrypted, or not at all.
-- A store into which others write: what is known of a backup is signed, and `restore` goes by that.
+- The snapshot may not restore. Before it is stored, it is restored into a temporary member and compared with the member
+  it came from.
+- A member that is behind gives an old snapshot. A linearizable read through that member comes first.
+- A partial file could get the final name. Stores take a file completely or not at all, and the manifest comes last.
+- CA keys could leak from a store. They are stored encrypted, or not at all.
+- Others may write to a store. The manifest is signed, and `restore` checks the signature.
 """
 
 from __future__ import annotations
@@ -46,15 +46,15 @@ from .signing import sign_and_record
 
 @dataclass(frozen=True)
 class Saved:
-    """What came of it."""
+    """The result of a backup."""
 
     manifest: Manifest
     stored: tuple[str, ...]
-    """Where it lies now."""
+    """Where it was stored."""
     problems: tuple[str, ...] = ()
-    """What is wrong with it, or with a store: it is no backup yet, or not everywhere."""
+    """What is wrong with the backup or with a store: it is not tested, or not stored everywhere."""
     made: tuple[str, ...] = ()
-    """Folders that were not there before, but for those beside the inventory: a disk may not be mounted there."""
+    """Newly created folders, except those beside the inventory. A disk that should be mounted there may be missing."""
 
 
 def backup(
@@ -66,9 +66,9 @@ def backup(
     node: str = "",
     pki: bytes = b"",
 ) -> Saved:
-    """Save, restore once, compare, store. `pki` is the encrypted store of certificates that goes along.
+    """Save, test-restore, compare and store. `pki` is the encrypted certificate store to keep with the backup.
 
-    In between it lies in `folder`, which is ours alone.
+    `folder` is a private folder that holds the snapshot meanwhile.
     """
     now, cluster = session.observe(), session.cluster
     apart = clock_offset_note(now, datetime.now(UTC))
@@ -94,7 +94,7 @@ def backup(
 
 
 def clock_offset_note(now: ClusterState, here: datetime) -> timedelta:
-    """Say by how much the clock here is ahead of those of the hosts, or behind them; nothing where it may be the look."""
+    """Return how far the local clock is ahead of the hosts' (negative: behind); zero if the difference is small."""
     clocks = [host.clock for host in now.hosts.values() if host.clock]
     apart = timedelta(seconds=here.timestamp() - median(clocks)) if clocks else timedelta(0)
     return apart if abs(apart) > APART else timedelta(0)
@@ -103,38 +103,40 @@ def clock_offset_note(now: ClusterState, here: datetime) -> timedelta:
 def _misdated(apart: timedelta) -> str:
     """Say that the clocks differ, and which date the backup gets: never one that may be in the future."""
     by = age(timedelta(minutes=round(abs(apart) / timedelta(minutes=1))))
-    how, whose = ("ahead of", "theirs") if apart > timedelta(0) else ("behind", "the one here")
+    how, whose = ("ahead of", "the hosts") if apart > timedelta(0) else ("behind", "this computer")
     return (
-        f"warning: the clock of this computer is {by} {how} those of the hosts, so one is wrong: see `date` "
-        f"on both. The backup is dated by {whose}"
+        f"warning: the clock of this computer is {by} {how} the clocks of the hosts. Run `date` on both to see which is "
+        f"wrong. The backup is dated by the time on {whose}"
     )
 
 
 def _drill(
     doing: StageReporter, now: ClusterState, found: Manifest, path: Path
 ) -> tuple[Manifest, tuple[str, ...]]:
-    """Restore it once; say what is wrong. It is stored whatever comes out: it may be the last there ever is."""
+    """Test-restore it and say what is wrong. It is stored whatever the result: it may be the last snapshot ever."""
     at = DrillSite(doing.session, now, Version.leading(found.version))
     try:
-        with doing.stage("restore it once, and compare", size=found.size) as sent:
+        with doing.stage("test restore and compare", size=found.size) as sent:
             restored, result = compared(at, now.hosts[found.node], path, sent)
     except Unrestorable as problem:
         failed = Drill(
             datetime.now(UTC).replace(microsecond=0), LAPTOP, ok=False, seconds=0.0, said=problem.message
         )
-        return found.after(failed), (f"it is stored, and is no backup: {problem.message}",)
+        return found.after(failed), (
+            f"the snapshot is stored, but is not a usable backup: {problem.message}",
+        )
     except Problem as problem:
-        return found, (f"it is stored, and nobody has restored it yet: {problem}",)
+        return found, (f"the snapshot is stored, but has had no test restore: {problem}",)
     found = replace(found, content=restored.content).after(result)
     if result.ok:
         return found, ()
-    return found, (f"it is stored, and is not what {found.node} holds: {result.said}",)
+    return found, (f"the snapshot is stored, but does not match the data of {found.node}: {result.said}",)
 
 
 def refuse_locked_out(cluster: ClusterSpec) -> None:
-    """Refuse to encrypt for others than who is to open it; an identity that lies elsewhere now is taken at its word.
+    """Refuse if `backup.identity` could not decrypt the backup. An identity that is not on this computer is trusted.
 
-    One that cannot be used at all, as it has a passphrase say, is refused as such.
+    An identity that cannot be used at all, for example because it has a passphrase, is refused for that reason.
     """
     identity = cluster.backup.identity
     if not cluster.backup.encrypt or identity is None or not identity.exists():
@@ -145,29 +147,33 @@ def refuse_locked_out(cluster: ClusterSpec) -> None:
         decrypt(probe, "probe", identity)
     except UsageError as problem:
         raise UsageError(
-            f"{identity} (`backup.identity`) does not open what is encrypted for `backup.encrypt`: nobody could restore "
-            "it with that; nothing was saved",
-            "name the identity of one of those recipients; leave `backup.identity` out where it is kept elsewhere",
+            f"{identity} (`backup.identity`) cannot decrypt backups encrypted for `backup.encrypt`, so you could not "
+            "restore them with it; nothing was saved",
+            "set it to the identity of one of those recipients, or remove `backup.identity` if you keep the identity "
+            "elsewhere",
         ) from problem
 
 
 def sealed_pki(cluster: ClusterSpec) -> bytes:
-    """Encrypt the cluster's certificates and keys for whom its backups are encrypted; never in the clear."""
+    """Encrypt the cluster's certificates and keys for the recipients of its backups."""
     if not cluster.backup.encrypt:
         raise UsageError(
-            "--with-pki: the keys of the CAs go along encrypted only, and `backup.encrypt` names nobody",
-            "name age recipients or SSH public keys there",
+            "--with-pki stores the CA keys only in encrypted form, but `backup.encrypt` has no recipients",
+            "add age recipients or SSH public keys to `backup.encrypt`",
         )
     store = Store.beside(cluster)
     if store.load() is None:
-        raise Refused(f"there are no certificates of {cluster.name} here", f"they would be in {store.root}")
+        raise Refused(
+            f"there are no certificates of {cluster.name} on this computer",
+            f"they are expected in {store.root}",
+        )
     with exclusive(store.root / ".lock"):
         found = Archive(cluster.name, tree(store.root))
     return encrypt(pack(found), cluster.backup.encrypt)
 
 
 def choose_member(now: ClusterState, node: str = "") -> str:
-    """Choose whom to ask: a voter that has kept up, a follower if there is one, the best of them."""
+    """Choose the member to save from: the most up-to-date healthy voter, a follower if possible."""
     sound = {
         m.name for m in quorum_view(now).members if m.voter and m.live and m.lag <= LAG and not m.corrupt
     }
@@ -185,8 +191,8 @@ def choose_member(now: ClusterState, node: str = "") -> str:
         raise _denied(denied, {name: auth.denial(name, now.hosts[name]) for name in denied}, etcdctl)
     if node or not able:
         raise Refused(
-            f"{f'{node} does not serve: it cannot' if node else 'no member can'} be asked for a snapshot; nothing was saved",
-            "`health` and `status` say more; where the quorum is lost, `recover`",
+            f"{f'{node} is unhealthy and cannot' if node else 'no member can'} provide a snapshot; nothing was saved",
+            "see `health` and `status`; if the quorum is lost, use `recover`",
         )
     return max(able, key=lambda name: (name != now.leader, able[name], name))
 
@@ -194,7 +200,7 @@ def choose_member(now: ClusterState, node: str = "") -> str:
 def _denied(nodes: Sequence[str], seen: Mapping[str, str], etcdctl: str) -> Refused:
     """Say whose certificate needs which role."""
     return Refused(
-        "etcd's auth is enabled, and gives a snapshot to users with the role root only; nothing was saved",
+        "etcd auth is enabled, and only users with the role root may take a snapshot; nothing was saved",
         auth.advise_users(nodes, etcdctl),
         seen,
     )
@@ -202,7 +208,7 @@ def _denied(nodes: Sequence[str], seen: Mapping[str, str], etcdctl: str) -> Refu
 
 def _save_snapshot(doing: StageReporter, host: HostState, path: Path, taken_at: datetime) -> Manifest:
     if host.told is None or host.endpoint is None:
-        raise Failed(f"{host.node} does not tell how it is asked", "`status`")
+        raise Failed(f"the etcd settings of {host.node} are unknown", "see `status`")
     session, began = doing.session, time.monotonic()
     refuse_full(path.parent, host.endpoint.db_size)
     with doing.stage("save a snapshot", host.node, host.endpoint.db_size) as sent:
@@ -212,11 +218,11 @@ def _save_snapshot(doing: StageReporter, host: HostState, path: Path, taken_at: 
         except snapshot.Incomplete as error:
             if not (denial := DENIAL.search(error.why)):
                 raise
-            # The next backup may be asked of another node.
+            # The next backup may use another node.
             nodes = dict.fromkeys((host.node, *(node.name for node in session.cluster.nodes)))
             raise _denied(
                 tuple(nodes),
-                {host.node: f"{auth.user(host.node)} has not that role ({denial[1]})"},
+                {host.node: f"{auth.user(host.node)} does not have that role ({denial[1]})"},
                 host.told.etcdctl,
             ) from error
     told = host.endpoint.version
@@ -238,7 +244,7 @@ def _save_snapshot(doing: StageReporter, host: HostState, path: Path, taken_at: 
 
 
 def _files(found: Manifest, path: Path, pki: bytes) -> list[Path]:
-    """Write what goes with a snapshot. The manifest comes last: only with it does a store hold a backup."""
+    """Write the files that go with a snapshot. The manifest comes last: without it, a file does not count as a backup."""
     certificates = [write(path.with_name(found.pki), pki)] if pki else []
     return [path, *certificates, write(path.with_name(f"{path.name}{SUFFIX}"), found.encode())]
 
@@ -249,19 +255,19 @@ def _store(
     """Put the files into every store; return the stores that took them, and what went wrong with the others."""
     whole = sum(file.stat().st_size for file in files)
     stored, problems = [], []
-    with doing.stage("store it", size=whole * len(stores)) as sent:
+    with doing.stage("store the backup", size=whole * len(stores)) as sent:
         for store in stores:
             try:
                 for file in files:
                     store.put(file.name, file, sent)
                 stored.append(store.url)
             except Problem as problem:
-                problems.append(f"{store.url} did not take it: {problem}")
+                problems.append(f"the backup could not be stored in {store.url}: {problem}")
     return tuple(stored), tuple(problems)
 
 
 def _sealed(found: Manifest, path: Path, recipients: Sequence[str]) -> tuple[Manifest, Path]:
-    """Encrypt it; the snapshot in the clear goes with the run."""
+    """Encrypt it. The unencrypted snapshot is deleted when the run ends."""
     sealed = path.with_name(f"{path.name}{SEALED}")
     sum_ = seal(path, sealed, recipients, lambda size: None)
     return replace(found, name=sealed.name, stored_size=sealed.stat().st_size, stored_sha256=sum_), sealed

@@ -1,7 +1,7 @@
-"""Have the nodes take backups on their own: a timer on each, and one of them acts at a time.
+"""Scheduled backups on the nodes: each node has a timer, and one node at a time takes the backup.
 
-Whose turn it is the nodes find out themselves, each time anew (`templates/etcd-backup.sh.j2`): so it goes on
-without this laptop, and without any of the nodes. No member is stopped, restarted or told anything.
+The nodes decide whose turn it is at every run (`templates/etcd-backup.sh.j2`). So backups continue without this
+computer, and without any one node. No member is stopped, restarted or reconfigured.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from ..rollout.uninstall import unschedule_steps
 from ..session import Session
 
 LATE = 2
-"""Intervals without a new backup until something is wrong: one node may fail in its turn, and the next one acts."""
+"""Intervals without a new backup that count as late. One node may miss its turn; then the next one takes over."""
 
 
 @dataclass(frozen=True)
@@ -62,10 +62,10 @@ def asked(every: str, keep: int, days: int, max_size: str) -> ScheduleRequest:
 
 
 def refuse_mixed(wanted: ScheduleRequest, *, show: bool, remove: bool) -> None:
-    """Refuse flags that say two things."""
+    """Refuse flags that contradict each other."""
     if show + remove + (wanted != ScheduleRequest()) > 1:
         raise UsageError(
-            "--show, --remove and a change of the schedule: one at a time", "leave out the others"
+            "--show, --remove and changes to the schedule cannot be combined", "use only one of them"
         )
 
 
@@ -77,11 +77,11 @@ class ScheduleState:
     kept: Mapping[str, OnNode]
     at: datetime
     token: str | None = None
-    """Of the cluster whose certificates this laptop has."""
+    """The token of the cluster whose certificates are on this computer."""
 
 
 def backup_schedule(session: Session, consent: Consent, wanted: ScheduleRequest) -> Plan:
-    """Install the schedule, or change it; done once a backup is there that it took."""
+    """Install or change the schedule. It is done once the schedule has taken a backup."""
     todo = plan(session.cluster, _seen(session), wanted)
     if not todo or not consent.given(todo):
         return todo
@@ -89,13 +89,15 @@ def backup_schedule(session: Session, consent: Consent, wanted: ScheduleRequest)
     if left := plan(session.cluster, _seen(session), wanted):
         steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
         raise Failed(
-            "the schedule does not do all it should", "`backup.schedule --show`; run it again", steps
+            "the backup schedule is not fully working",
+            "see `backup.schedule --show`, then run the task again",
+            steps,
         )
     return todo
 
 
 def remove(session: Session, consent: Consent) -> Plan:
-    """Take the schedule away from all nodes; the backups stay."""
+    """Remove the schedule from all nodes. The backups stay."""
     todo = plan_removal(session.cluster, _seen(session))
     if todo and consent.given(todo):
         session.execute(todo)
@@ -112,26 +114,26 @@ def _seen(session: Session) -> ScheduleState:
 
 def nodes(session: Session) -> dict[str, OnNode]:
     """Ask every node that can be reached what its schedule has done."""
-    return session.fleet.each(lambda host: look(session.cluster, host), doing="look at backups")
+    return session.fleet.each(lambda host: look(session.cluster, host), doing="list backups")
 
 
 def plan(cluster: ClusterSpec, seen: ScheduleState, wanted: ScheduleRequest) -> Plan:
-    """Install what is not there as it is wanted; take a backup where none is as young as it should be."""
+    """Install what is missing or differs, and take a backup if none is recent enough."""
     able = {name: host for name, host in seen.now.hosts.items() if _has_member(cluster, host, seen)}
     if not able:
         raise Refused(
-            f"no node of {cluster.name} that can be reached has a member; nothing was changed", "`deploy`"
+            f"no reachable node of {cluster.name} has a member; nothing was changed", "run `deploy` first"
         )
     wish = wanted.over(_had(seen, able))
     install = tuple(
         step for name, host in able.items() for step in _installing(cluster, wish, host, seen.kept[name])
     )
-    # A node that is out of reach may have the newest, and it may be its turn.
+    # An unreachable node may have the newest backup, and it may be its turn.
     late = is_late(seen.kept, wish, seen.at) and not seen.now.unreachable.keys() & set(wish.nodes)
     take = tuple(TakeBackup(name) for name, host in able.items() if host.serving and late)
     stages = (
         Stage("Install the schedule", install),
-        Stage("Have the node whose turn it is take a backup", take),
+        Stage("Take a backup on the node whose turn it is", take),
     )
     left_out = tuple(name for node in cluster.nodes if (name := node.name) not in able)
     return Plan(
@@ -148,10 +150,10 @@ def _has_member(cluster: ClusterSpec, host: HostState, seen: ScheduleState) -> b
 
 
 def _had(seen: ScheduleState, able: Mapping[str, HostState]) -> Schedule:
-    """Return the schedule that most nodes have, else the default one, with those who can take turns.
+    """Return the schedule that most nodes have, or the default, with the nodes that can take turns.
 
-    A node that was out of reach for a while may have an old one. One that is now takes its turns on as it did; one
-    that never had a schedule would let them pass.
+    A node that was unreachable for a while may have an old schedule. A node that is unreachable now keeps its turns if it
+    had a schedule; without one it would miss them.
     """
     had = usual(seen.kept)
     lost = seen.now.unreachable.keys() & set(had.nodes if had else ())
@@ -175,12 +177,14 @@ def _installing(cluster: ClusterSpec, wish: Schedule, host: HostState, has: OnNo
 
 def _left_out(names: tuple[str, ...], now: ClusterState) -> Iterator[str]:
     for name in names:
-        why = now.unreachable.get(name, "it has no member of this cluster; run this again once it has")
-        yield f"{name} is left out: {why}"
+        why = now.unreachable.get(
+            name, "it has no member of this cluster; run the task again once it has one"
+        )
+        yield f"{name} is skipped: {why}"
 
 
 def is_late(kept: Mapping[str, OnNode], wish: Schedule, at: datetime) -> bool:
-    """Whether no node has a backup as young as there should be one."""
+    """Whether no node has a backup that is recent enough."""
     latest = newest(kept)
     return latest is None or at - latest > LATE * wish.every
 
@@ -191,20 +195,20 @@ def newest(kept: Mapping[str, OnNode]) -> datetime | None:
 
 
 def told(wish: Schedule) -> str:
-    """Say the schedule in a few words."""
+    """Describe the schedule in a few words."""
     kept = f"{wish.keep}, for {wish.days} days, up to {size(wish.max_size)}"
     return f"one every {duration(wish.every)}; each node keeps {kept}"
 
 
 def plan_removal(cluster: ClusterSpec, seen: ScheduleState) -> Plan:
-    """End the timers and remove what was installed, where anything of it is left."""
+    """Stop the timers, and remove whatever is left of the schedule."""
     steps = tuple(
         step for host in seen.now.hosts.values() if host.told is None or ours(cluster, host, seen.token)
         for step in unschedule_steps(cluster, host)
     )  # fmt: skip
     lost = tuple(name for node in cluster.nodes if (name := node.name) in seen.now.unreachable)
     return Plan(
-        f"remove the schedule of backups of {cluster.name}",
+        f"remove the backup schedule of {cluster.name}",
         (Stage("Remove the schedule", steps),) if steps else (),
         tuple(_left_out(lost, seen.now)),
         left_out=lost,
@@ -212,22 +216,22 @@ def plan_removal(cluster: ClusterSpec, seen: ScheduleState) -> Plan:
 
 
 def unscheduled(now: ClusterState, names: Collection[str]) -> Iterator[str]:
-    """Say whom the others will not let take turns yet, where the nodes have a schedule."""
+    """If the cluster has a schedule, name the new nodes that are not part of it yet."""
     having = {name for name, host in now.hosts.items() if schedule.UNITS[-1] in host.paths}
     if having and (new := [name for name in names if name not in having]):
-        yield f"the nodes take backups on their own: `backup.schedule` afterwards has {', '.join(new)} take turns, too"
+        yield f"the nodes take scheduled backups: run `backup.schedule` afterwards to include {', '.join(new)}"
 
 
 @dataclass(frozen=True)
 class ScheduleReport:
-    """How the schedule does."""
+    """The state of the schedule."""
 
     cluster: str
     kept: Mapping[str, OnNode]
     unreachable: Mapping[str, str]
     at: datetime
     cron: str
-    """The line that has this computer take backups, too."""
+    """The crontab line that makes this computer take backups, too."""
 
     @property
     def schedule(self) -> Schedule | None:
@@ -241,12 +245,12 @@ class ScheduleReport:
 
     @property
     def late(self) -> bool:
-        """Whether there is no schedule, or none that does what it should."""
+        """Whether there is no schedule, or its last backup is too old."""
         return self.schedule is None or is_late(self.kept, self.schedule, self.at)
 
 
 def show(session: Session, program: Path) -> ScheduleReport:
-    """Look at what each node has, what it did last, and when it looks again whose turn it is."""
+    """Read each node's backups, its last result, and when its timer fires next."""
     cluster = session.cluster
 
     def ask(host: Host) -> OnNode | str:
@@ -255,7 +259,7 @@ def show(session: Session, program: Path) -> ScheduleReport:
         except Problem as problem:
             return bare(host.name, problem)
 
-    found = session.fleet.each(ask, doing="look at backups")
+    found = session.fleet.each(ask, doing="list backups")
     kept = {name: node for name, node in found.items() if isinstance(node, OnNode)}
     lost = {name: bare(name, problem) for name, problem in session.unreachable.items()}
     lost |= {name: why for name, why in found.items() if isinstance(why, str)}
@@ -263,11 +267,11 @@ def show(session: Session, program: Path) -> ScheduleReport:
 
 
 def cron(cluster: ClusterSpec, program: Path) -> str:
-    """Write the line for this computer's crontab: a whole backup with its drill, then what is too old goes.
+    """Return the line for this computer's crontab: a backup with its drill, then a prune.
 
-    With the certificates, where this computer has them and `backup.encrypt` says for whom: nobody is asked for that, sealed
-    CA keys go along as they are. Often enough that one may fail, and at a minute of the cluster's own: several may be backed
-    up from one computer. cron takes a `%` for the end of the line.
+    The certificates are included if this computer has them and `backup.encrypt` has recipients. That needs no prompt:
+    encrypted CA keys are copied as they are. The job runs often enough that one run may fail. The minute depends on the
+    cluster, because one computer may back up several. `%` is escaped, because cron reads it as the end of the line.
     """
     inventory = cluster.source.absolute()
     hours = next(

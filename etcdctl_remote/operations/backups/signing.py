@@ -13,9 +13,9 @@ from ..session import Session
 
 
 def sign_and_record(session: Session, found: Manifest) -> Manifest:
-    """Sign what is known of a backup, and note its sum before it is stored.
+    """Sign the manifest, and record its checksum in the journal before the backup is stored.
 
-    One that cannot be signed is stored all the same: the journal speaks for it, on this computer only, and that is told.
+    A backup that cannot be signed is still stored, with a warning. Then only this computer's journal proves its origin.
     """
     try:
         store = session.store()
@@ -24,13 +24,12 @@ def sign_and_record(session: Session, found: Manifest) -> Manifest:
         found = signed(found, store.signer())
         if new:
             session.ui.tell(
-                f"{key} was made, and signs backups from now on: wherever else you have a copy of {store.root}, put it "
-                "there, too"
+                f"created {key}, which signs backups from now on: add this file to every other copy of {store.root}"
             )
     except Problem as problem:
         way = f": {problem.hint}" if problem.hint else ""
         session.ui.tell(
-            f"{found.name} is not signed, and others cannot tell who made it: {problem.message}{way}"
+            f"{found.name} is not signed, so other computers cannot verify its origin: {problem.message}{way}"
         )
         found = replace(found, pki_sha256="", signature="")
     session.announce(BackedUp(found.name, found.stored_sha256, found.sum))

@@ -1,4 +1,4 @@
-"""Restore stored backups once more, so that damage is found before they are needed.
+"""Test-restore stored backups again, so that damage is found before they are needed.
 
 A drill does not prove who made a backup. So its result is signed only if the backup's origin was proven before: an
 unsigned manifest stays unsigned, and one that another key signed is left as it is.
@@ -32,22 +32,22 @@ from .signing import sign_and_record
 
 @dataclass(frozen=True)
 class Verified:
-    """One backup in one store, and what came of it."""
+    """The result for one backup in one store."""
 
     manifest: Manifest
     store: str
     problem: str = ""
     doubt: str = ""
-    """Why nothing proves who made it; empty if something does."""
+    """Why its origin is not proven; empty if it is."""
 
 
 @dataclass(frozen=True)
 class Verification:
-    """What came of all of them."""
+    """The results for all backups."""
 
     backups: tuple[Verified, ...]
     silent: tuple[str, ...] = ()
-    """Stores that did not answer, and why."""
+    """Stores that did not respond, and why."""
 
     @property
     def well(self) -> bool:
@@ -58,7 +58,7 @@ class Verification:
 def verify(
     session: Session, stores: Sequence[Store], folder: Path, name: str = "", *, everything: bool = False
 ) -> Verification:
-    """Sum up and restore the newest backup of each store, or the one of that name, or all there are."""
+    """Check and test-restore the newest backup of each store, or the named one, or all of them."""
     now = session.observe() if session.fleet.hosts else ClusterState({})
     run = _Run(session, now, read_provenance(session.cluster), folder)
     found: list[tuple[Store, Manifest]] = []
@@ -72,8 +72,8 @@ def verify(
         raise silent[0]
     if not found:
         raise UsageError(
-            f"no store has {name or f'a backup of {session.cluster.name}'}",
-            "`backup.list` shows what there is",
+            f"no backup location has {name or f'a backup of {session.cluster.name}'}",
+            "`backup.list` shows the available backups",
         )
     doing = StageReporter(session, len(found))
     verified = tuple(run.record(known, store, run.drill(known, store, doing)) for store, known in found)
@@ -90,17 +90,18 @@ class _Run:
     folder: Path
 
     def choose(self, store: Store, name: str, *, everything: bool) -> Sequence[Manifest]:
-        """List the backups that are meant, the newest first; a proven one counts as the newest before an unproven one."""
+        """List the backups to verify, newest first. By default the newest proven one is preferred to an unproven one."""
         listing = look(store, self.session.cluster.name, self.by)
         there = listing.manifests
         if name in listing.unknown:
             raise Refused(
-                f"{store.url}: {name} is no backup: {listing.unknown[name]}", "take another: `backup.list`"
+                f"{store.url}: {name} is not a valid backup: {listing.unknown[name]}",
+                "choose another backup from `backup.list`",
             )
         if name:
             return [each for each in there if each.name == name]
         for line in some(
-            f"{store.url}: {other} was passed over: {why}" for other, why in listing.unknown.items()
+            f"{store.url}: {other} was skipped: {why}" for other, why in listing.unknown.items()
         ):
             self.session.ui.tell(line)
         if everything:
@@ -113,10 +114,12 @@ class _Run:
         return [each for each in dated if each.name not in listing.doubts][:1] or dated[:1] or there[:1]
 
     def drill(self, known: Manifest, store: Store, doing: StageReporter) -> Verified:
-        """Restore one. What is wrong with it is noted beside it; what is wrong with the way to it is only told."""
+        """Test-restore one backup. Damage is recorded in its manifest; any other failure is only reported."""
         at = datetime.now(UTC).replace(microsecond=0)
         try:
-            with doing.stage(f"restore {known.name} from {store.url}", size=known.stored_size) as sent:
+            with doing.stage(
+                f"test restore of {known.name} from {store.url}", size=known.stored_size
+            ) as sent:
                 restored = self._fetch_and_restore(known, store, sent)
         except (Damaged, Unrestorable) as error:
             drill = Drill(at, LAPTOP, ok=False, seconds=0.0, said=error.message)
@@ -139,12 +142,12 @@ class _Run:
             note(store, known)
         except Problem as error:
             self.session.ui.tell(
-                f"{store.url}: what is known of {known.name} stays as it was: {error.message}"
+                f"{store.url}: the manifest of {known.name} was not updated: {error.message}"
             )
         return replace(found, manifest=known)
 
     def _restore(self, saved_by: Version, path: Path) -> Restored:
-        """Restore with the release that saved it, or with the cluster's if that one is gone."""
+        """Restore with the version that saved it, or with the cluster's if that version is gone."""
         newer = max(saved_by, self.session.cluster.version)
         try:
             return DrillSite(self.session, self.now, saved_by).restore(path, lambda size: None)
@@ -156,9 +159,9 @@ class _Run:
     def _fetch_and_restore(self, known: Manifest, store: Store, sent: Sent) -> Restored:
         with TemporaryDirectory(dir=self.folder) as own:
             source = Fetcher(self.session.cluster, (store,), Path(own), sent).take(known.name)
-            if source.manifest != known:  # what comes out would be signed with what was known before
-                raise Refused("its manifest was changed meanwhile; run it again")
+            if source.manifest != known:  # otherwise the result would be signed into a different manifest
+                raise Refused("its manifest changed during the check; run the task again")
             found = self._restore(Version.leading(known.version), source.path)
         if known.content and known.content != found.content:
-            raise Damaged(f"it holds {describe(found.content)}, and should hold {describe(known.content)}")
+            raise Damaged(f"it holds {describe(found.content)}, but should hold {describe(known.content)}")
         return found
