@@ -12,13 +12,13 @@ from ..backups.fetch import FetchedBackup
 
 
 def refuse_newer(cluster: ClusterSpec, backup: FetchedBackup) -> None:
-    """Refuse what a later line of etcd has saved: an older one may not know what it finds there."""
+    """Refuse a backup saved by a newer minor version: an older etcd may not understand its data."""
     saved = Version.leading(backup.manifest.version) if backup.manifest else cluster.version
     if saved.line != cluster.version.line and saved > cluster.version:
         raise UsageError(
-            f"{backup.name} was saved by etcd {saved}, and the inventory wants {cluster.version}, which may not know what "
-            "it finds there; nothing was changed",
-            f'`version: "{saved}"` in the inventory, or an older backup (`backup.list`)',
+            f"{backup.name} was saved by etcd {saved}, but the inventory asks for {cluster.version}, which may not be "
+            "able to read it; nothing was changed",
+            f'set `version: "{saved}"` in the inventory, or choose an older backup from `backup.list`',
         )
 
 
@@ -26,10 +26,10 @@ def refuse_other_cluster(cluster: ClusterSpec, backup: FetchedBackup) -> None:
     """Refuse a file without a manifest that lists only members of another cluster, unless `--foreign` was given."""
     if not backup.foreign and _all_unknown(cluster, backup.members):
         raise Refused(
-            f"{backup.name} is a backup of another cluster: of the members that it lists the inventory of {cluster.name} "
-            "has none, by name or by address; nothing was changed",
-            f"use the inventory of that cluster; to make {cluster.name} of it on purpose, or if its nodes have other names "
-            "and addresses by now, add `--foreign`",
+            f"{backup.name} is a backup of another cluster: none of its members matches a name or address in the "
+            f"inventory of {cluster.name}; nothing was changed",
+            f"use the inventory of that cluster. Add `--foreign` if you mean to restore it into {cluster.name}, or if all "
+            "nodes have changed their names and addresses",
             backup.members,
         )
 
@@ -51,20 +51,20 @@ def _host(url: str) -> str | None:
 
 
 def cost(cluster: ClusterSpec, backup: FetchedBackup) -> str:
-    """Say why the question takes the cluster's name."""
+    """Return the warning that is shown when the operator must type the cluster's name."""
     return "; ".join(filter(None, (_lost(cluster, backup), backup.unproven)))
 
 
 def _lost(cluster: ClusterSpec, backup: FetchedBackup) -> str:
     when = f"{backup.manifest.taken_at:%Y-%m-%d %H:%M} UTC" if backup.manifest else f"{backup.name} was saved"
-    return f"all that was written after {when} is lost to {cluster.name}"
+    return f"all data written to {cluster.name} after {when} will be lost"
 
 
 def notes(cluster: ClusterSpec, now: ClusterState, backup: FetchedBackup) -> Iterator[str]:
-    """Say what is lost, who made the backup, and which cluster it is from."""
+    """Say what is lost, whether the backup's origin is proven, and which cluster it is from."""
     yield _lost(cluster, backup)
     if backup.unproven:
-        yield f"{backup.unproven}: anybody who may write where it lies can have made it"
+        yield f"{backup.unproven}: any user with write access to its location could have created it"
     yield from backup.passed
     manifest = backup.manifest
     if manifest is None:
@@ -73,19 +73,22 @@ def notes(cluster: ClusterSpec, now: ClusterState, backup: FetchedBackup) -> Ite
         yield f"{backup.name} is a backup of another cluster, {manifest.cluster}: {cluster.name} gets its data"
     elif manifest.cluster_id and now.cluster_ids and manifest.cluster_id not in now.cluster_ids:
         yield (
-            f"{backup.name} is of cluster {manifest.cluster_id:x}, and {next(iter(now.cluster_ids)):x} serves now: it "
-            "was saved before a restore, or before one was undone"
+            f"{backup.name} is from cluster id {manifest.cluster_id:x}, but the running cluster has id "
+            f"{next(iter(now.cluster_ids)):x}: the backup was saved before a restore, or before a restore was undone"
         )
 
 
 def _without_manifest(cluster: ClusterSpec, backup: FetchedBackup) -> Iterator[str]:
-    yield f"no manifest lies beside {backup.name}: whose it is, and when it was saved, nobody says"
+    yield f"{backup.name} has no manifest: its cluster and its date are unknown"
     if backup.raw:
         yield (
-            f"{backup.name} is a member's database file, no snapshot: what was written last may lie in its log alone, "
-            "and nothing but its own pages tells whether it is whole"
+            f"{backup.name} is a member's database file, not a snapshot: it may lack the latest writes, and it has no "
+            "checksum that proves it is intact"
         )
     listed = ", ".join(f"{name} at {urls}" for name, urls in backup.members.items())
-    yield f"{backup.name} lists {listed or 'nobody'} as members"
+    yield f"members recorded in {backup.name}: {listed or 'none'}"
     if _all_unknown(cluster, backup.members):
-        yield f"none of them is in the inventory: it is a backup of another cluster, and {cluster.name} gets its data"
+        yield (
+            f"none of these members is in the inventory: this is a backup of another cluster, and {cluster.name} gets "
+            "its data"
+        )

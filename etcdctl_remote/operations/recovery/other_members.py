@@ -1,4 +1,4 @@
-"""Members that the inventory does not name, where a cluster is made anew: if they serve on, there are two of it."""
+"""Old members that are not in the inventory. If they keep running after a rebuild, there are two live clusters."""
 
 from __future__ import annotations
 
@@ -28,25 +28,27 @@ def notes(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
     """Name the old members that must stay off."""
     if left := [f"{name} ({url})" for url, name in _unlisted(cluster, now).items()]:
         yield (
-            f"{', '.join(left)} was a member, and the inventory does not name it: see to it that it never starts again, "
-            "or two clusters serve"
+            f"{', '.join(left)} was a member, but is not in the inventory: keep it off for good, or you will have two "
+            "live clusters"
         )
 
 
 def refuse_running(session: Session, cluster: ClusterSpec, now: ClusterState) -> None:
-    """Refuse where a member of no node serves, or runs: it would go on with the old history beside the new cluster."""
+    """Refuse while a member outside the inventory runs: it would keep serving the old data beside the new cluster."""
     nodes = nodes_by_id(cluster, now)
     left = {gate_name(now, m): " ".join(m.peer_urls) for m in now.members if m.id not in nodes}
     if left := left or _running(session, cluster, now):
         raise Refused(
-            f"{', '.join(left)} would serve on beside the new {cluster.name}: in no inventory; nothing was changed",
-            "put them into the inventory, or stop them for good: `remove-node`, or `systemctl disable --now etcd` there",
+            f"{', '.join(left)} is not in the inventory, and would keep running as a second {cluster.name}; nothing was "
+            "changed",
+            "add each of these members to the inventory, or stop it for good: use `remove-node`, or run "
+            "`systemctl disable --now etcd` on its host",
             left,
         )
 
 
 def _running(session: Session, cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
-    """Ask each unlisted member from each host for its member list: if that names the host, it is of this cluster."""
+    """From each host, ask each unlisted member for its member list. A list that names the host is this cluster's."""
     held = session.held()
 
     def ask(pair: tuple[str, str]) -> str:
@@ -60,7 +62,7 @@ def _running(session: Session, cluster: ClusterSpec, now: ClusterState) -> dict[
     hosts = [name for name, host in now.hosts.items() if host.data is Data.MEMBER]
     answers = session.fleet.spread({" ".join(pair): pair for pair in product(hosts, known)}, ask)
     return {
-        known[url]: f"{url} answers {name}, and counts it among its members"
+        known[url]: f"{url} responds to {name}, and has {name} in its member list"
         for name, url in product(hosts, known)
         if f'"{peer_url(cluster, cluster.node(name))}"' in str(answers[f"{name} {url}"])
     }

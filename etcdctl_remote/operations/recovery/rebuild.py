@@ -1,7 +1,7 @@
 """The stages that `restore`, `restore --undo` and `recover` share: a new cluster from one snapshot.
 
-Every host restores the snapshot beside its data. Then all members stop, the directories change places by renames, and
-all start together. The new cluster has a random token and so a new id: no member of the old one can join it.
+Every host restores the snapshot beside its data. Then all members stop, the directories are swapped by renaming, and
+all members start together. The new cluster has a random token and so a new id: no member of the old one can join it.
 """
 
 from __future__ import annotations
@@ -60,7 +60,7 @@ class Rebuild:
 
     @property
     def note(self) -> RestoreNote:
-        """What every host notes before its member stops."""
+        """The note that every host records before its member stops."""
         stamp = self.earlier.stamp if self.earlier else stamp_of(self.at)
         return RestoreNote(stamp, tuple(node.name for node in self.cluster.nodes), done=False, task=self.task)
 
@@ -79,7 +79,7 @@ def with_certificates(session: Session, job: Rebuild) -> Rebuild:
 
 
 def prepare(job: Rebuild) -> Stage:
-    """Plan what takes time and disturbs no member: the release, the restored data, a trial of a new unit."""
+    """Plan the slow steps that disturb no member: install etcd, restore the data, try a new unit."""
     cluster = job.cluster
     steps: list[Step] = []
     for node in cluster.nodes:
@@ -95,9 +95,9 @@ def prepare(job: Rebuild) -> Stage:
         steps += filter(_harmless, install)
         steps.append(PrepareData(node.name, job.snapshot, cluster.user, *places, command))
         if any(isinstance(step, InstallUnit) for step in install):
-            # The old members are about to stop, so the trial does not dial them.
+            # The old members are about to stop, so the trial does not connect to them.
             steps += [replace(step, peers=()) for step in trial_starts(job.want, job.now, [node.name])]
-    return Stage("Restore on all hosts, beside what is there", tuple(steps))
+    return Stage("Prepare the new data on all hosts, next to the current data", tuple(steps))
 
 
 def stop(cluster: ClusterSpec, now: ClusterState) -> Iterator[Stage]:
@@ -114,9 +114,9 @@ def swap(job: Rebuild, suffix: str = "unused") -> Stage:
     for node in job.cluster.nodes:
         steps.append(SwapData(node.name, places, job.marker(node).decode()))
         steps += [step for step in _install(job, node) if not _harmless(step)]
-    # The new cluster has the inventory's members, with new ids: no change of the old list is left to finish.
+    # The new cluster has the inventory's members, with new ids, so a pending member change no longer applies.
     steps += [pending_change.deleting(change.host) for change in pending_change.read(job.now)]
-    return Stage("Put it in place", tuple(steps), gate=gates.nobody_runs(job.note.hosts))
+    return Stage("Switch to the new data", tuple(steps), gate=gates.nobody_runs(job.note.hosts))
 
 
 def start(job: Rebuild) -> Stage:
@@ -129,15 +129,15 @@ def undo_note(job: Rebuild) -> str:
     """Say what becomes of the present data, and how to get it back."""
     if job.earlier:
         return (
-            f"{job.earlier} was cut off: `restore --undo` puts back what was there before that, not what was written "
-            "since"
+            f"{job.earlier} was interrupted: `restore --undo` brings back the data from before that run, without any "
+            "later writes"
         )
     left = [name for name, host in job.now.hosts.items() if host.data is Data.MEMBER]
-    aside = "what is there now is moved aside"
+    aside = "the current data is moved aside"
     if len(left) >= quorum(len(job.now.hosts)):
-        return f"{aside}, and `restore --undo` puts it back"
+        return f"{aside}, and `restore --undo` brings it back"
     if left and job.task == "restore":
-        return f"{aside}; `recover` instead keeps what {', '.join(left)} still holds"
+        return f"{aside}; to keep using the data that is still on {', '.join(left)}, run `recover` instead"
     return aside
 
 
@@ -154,13 +154,13 @@ def _harmless(step: Step) -> bool:
 
 
 def _all_serve(job: Rebuild) -> Gate:
-    """Hold once all members serve with the new id; a member that was left over answers with the old one."""
+    """Wait until all members are healthy with the new id. A leftover old member would report the old id."""
     serve, new = gates.all_serve(job.note.hosts), job.cluster_id
 
     def gate(now: ClusterState) -> str | None:
         old = {name: id for id, names in now.cluster_ids.items() if id != new for name in names}
         return (
-            serve(now) or "; ".join(f"{name} answers as cluster {id:x}" for name, id in old.items()) or None
+            serve(now) or "; ".join(f"{name} reports cluster id {id:x}" for name, id in old.items()) or None
         )
 
     return gate
@@ -168,27 +168,27 @@ def _all_serve(job: Rebuild) -> Gate:
 
 @contextmanager
 def cleanup_on_failure(session: Session) -> Iterator[None]:
-    """Remove the prepared data from all hosts if the block fails: members that still serve need the room."""
+    """Remove the prepared data from all hosts if the block fails: running members need the disk space."""
     cluster = session.cluster
     try:
         yield
     except Problem:
         prepared = tuple(f"{place}/restored" for place in (cluster.paths.data, cluster.paths.wal) if place)
-        steps = tuple(Remove(node.name, "remove what was prepared", prepared) for node in cluster.nodes)
+        steps = tuple(Remove(node.name, "remove the prepared data", prepared) for node in cluster.nodes)
         with suppress(Problem):
-            session.execute(Plan(f"restore {cluster.name}", (Stage("Leave all as it was", steps),)))
+            session.execute(Plan(f"restore {cluster.name}", (Stage("Clean up", steps),)))
         raise
 
 
 def undo_hint(cluster: ClusterSpec) -> str:
-    """Name the way back. It holds once the note is written: before, an undo means an older restore."""
-    return f"`restore --undo --confirm {cluster.name}` puts back what was there before"
+    """Name the undo command. Use it only once the note is written: before that, it would undo an older restore."""
+    return f"run `restore --undo --confirm {cluster.name}` to get the previous data back"
 
 
 @contextmanager
 def hint_on_failure(*ways_back: str) -> Iterator[None]:
-    """Add the way on, and the ways back, to any error in the block and to Ctrl-C."""
-    again = "run the same again: it goes on from here"
+    """Tell the operator how to continue or undo, on any error in the block and on Ctrl-C."""
+    again = "run the task again to continue"
     try:
         yield
     except Problem as problem:
@@ -204,10 +204,14 @@ def hint_on_lost_host(task: str) -> Iterator[None]:
     try:
         yield
     except Unreachable as problem:
-        way = f"if a host is lost for good, {INSTEAD}, and `{task}` again"
+        way = f"if a host is lost for good, {INSTEAD}, then run `{task}` again"
         if task not in ("recover", "readdress"):
-            way = f"{way}; `start` brings up what the others have in place"
+            way = f"{way}; `start` starts the other members with the data they have now"
         if problem.hint:
-            way = f"{problem.hint}; {way}" if task == "readdress" else f"{way}; if not: {problem.hint}"
+            way = (
+                f"{problem.hint}; {way}"
+                if task == "readdress"
+                else f"{way}; if the host is not lost: {problem.hint}"
+            )
         problem.hint = way
         raise

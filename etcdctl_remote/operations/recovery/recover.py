@@ -1,14 +1,14 @@
-"""Rebuild a cluster from the data of one member, when a majority of the data is lost for good.
+"""Rebuild a cluster from the data of one member, when a majority of the members have permanently lost their data.
 
 Dangers, and what is done about them:
 
-- The quorum may not be lost, or not for good. Then the task is refused, and the right one is named.
-- The chosen member may be behind. Every log is read from its disk and shown; the furthest by raft's rule is taken.
+- The quorum may not be lost, or only for a while. Then the task is refused, and the message names the right task.
+- The chosen member may be behind. Every log is read from its disk and shown; the newest by raft's rule is used.
 - The attempt may damage the last data. Only a copy is started; the original is moved aside at the end.
 - `--force-new-cluster` drops acknowledged writes that the member did not yet know to be committed. The copy's whole log
   is marked as committed first.
-- The lost members may only be out of reach, and serve on. The task is refused if one answers; the plan names the others.
-- The run may be cut off. The next one starts from the same data, or only ends it if the new cluster serves.
+- The lost members may only be unreachable, and still run. The task is refused if one responds; the plan names the others.
+- The run may be interrupted. The next run starts from the same data, or only finishes it if the new cluster is up.
 """
 
 from __future__ import annotations
@@ -44,12 +44,12 @@ SNAPSHOT = "recovered.db"
 
 
 def recover(session: Session, consent: Consent, folder: Path, node: str = "") -> Plan:
-    """Make every member serve what `node` holds, or the member whose log goes furthest."""
+    """Rebuild the cluster from the data of `node`, or of the member with the newest log."""
     cluster = resolved(session.cluster)
     want = DesiredState(cluster, session.prepare())
     in_place = apply.observe(session, want)
     if in_place.has_quorum and (note := unfinished(cluster, in_place)):
-        session.ui.tell(f"{note} was cut off, and {cluster.name} serves: this run ends it")
+        session.ui.tell(f"{note} was interrupted, but {cluster.name} has a quorum: this run only finishes it")
         return resume.finish(session, consent)
     # After an interrupted run, `now` shows the data that this `earlier` run has moved aside.
     earlier, now = resume.data_to_recover(session, in_place)
@@ -77,10 +77,10 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
 
 
 def plan(job: Rebuild, logs: Mapping[str, Survivor], best: Survivor, cost: str) -> Plan:
-    """Show every log and which one is taken."""
+    """Show every log and which one is used."""
     hosts = job.now.hosts.items()
     notes = (
-        *(f"{name}: {_has(host, logs.get(name))}{', taken' * (name == best.node)}" for name, host in hosts),
+        *(f"{name}: {_has(host, logs.get(name))}{', chosen' * (name == best.node)}" for name, host in hosts),
         cost,
         *other_members.notes(job.cluster, job.now),
         *revisions.implausible_notes(job.now, job.at),
@@ -94,9 +94,11 @@ def _stages(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
     """Stop the members first, so that the log does not change while it is copied."""
     cluster = job.cluster
     return (
-        replace(write_note(cluster, job.note, "Note what is kept"), gate=gates.no_quorum),
+        replace(
+            write_note(cluster, job.note, "Record where the current data will be kept"), gate=gates.no_quorum
+        ),
         *rebuild.stop(cluster, job.now),
-        Stage(f"Take out what {best.node} holds", (snapshot_step(cluster, job.now, best, job.snapshot),)),
+        Stage(f"Copy the data of {best.node}", (snapshot_step(cluster, job.now, best, job.snapshot),)),
         rebuild.prepare(job),
         rebuild.swap(job),
         rebuild.start(job),
@@ -105,7 +107,7 @@ def _stages(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
 
 
 def execute_and_verify(session: Session, todo: Plan, job: Rebuild, best: Survivor) -> None:
-    """Note the run on the hosts, rebuild the cluster from `best`, and check that every member serves it."""
+    """Record the run on the hosts, rebuild the cluster from `best`, and check that every member has that data."""
     refuse_full(job.snapshot.parent, best.size)
     note, *change = _stages(rebuild.with_certificates(session, job), best)
     session.execute(replace(todo, stages=(note,)))
@@ -122,12 +124,12 @@ def hint_next_best(cluster: ClusterSpec, logs: Mapping[str, Survivor], best: Sur
         yield
     except Unreadable as problem:
         others = {name: log for name, log in same_cluster(logs, best).items() if name != best.node}
-        problem.hint = f"`restore --from latest --confirm {cluster.name}`"
+        problem.hint = f"restore a backup with `restore --from latest --confirm {cluster.name}`"
         if others:
             next_ = furthest(others)
             problem.hint = (
-                f"`recover --node {next_.node} --confirm {cluster.name}` takes what {next_.node} has, up to entry "
-                f"{next_.tail.index}; or {problem.hint}"
+                f"run `recover --node {next_.node} --confirm {cluster.name}` to use the data of {next_.node}, up to "
+                f"entry {next_.tail.index}; or {problem.hint}"
             )
         raise
 
@@ -136,7 +138,7 @@ def _what_is_left(session: Session, now: ClusterState) -> Plan:
     """Show the logs in a dry run that cannot reach every host."""
     logs = read_logs(session, now)
     notes = [f"{name}: {_has(host, logs.get(name))}" for name, host in now.hosts.items()]
-    notes += [f"{name} cannot be reached; if it is lost for good, {INSTEAD}" for name in now.unreachable]
+    notes += [f"{name} is unreachable; if it is lost for good, {INSTEAD}" for name in now.unreachable]
     title = f"recover {session.cluster.name}"
     return Plan(title, notes=tuple(notes), left_out=tuple(now.unreachable), incomplete=True)
 
@@ -152,13 +154,14 @@ def refuse_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
     name = cluster.name
     if now.has_quorum:
         raise Refused(
-            f"{name} has its quorum: nothing is lost; nothing was changed",
-            "a member that is lost: `replace-node`; back to a backup: `restore`",
+            f"{name} has a quorum, so there is nothing to recover; nothing was changed",
+            "to replace a lost member, use `replace-node`; to go back to a backup, use `restore`",
         )
     if now.uncertain:
         raise Refused(
-            f"{', '.join(now.uncertain)} runs, and does not tell whether {name} has a quorum; nothing was changed",
-            "`health` and `logs` say more",
+            f"etcd runs on {', '.join(now.uncertain)}, but does not report whether {name} has a quorum; nothing was "
+            "changed",
+            "see `health` and `logs`",
         )
 
 
@@ -168,18 +171,22 @@ def refuse_startable(cluster: ClusterSpec, now: ClusterState, node: str) -> None
     alive = [host for host, state in now.hosts.items() if state.data is Data.MEMBER]
     if len(alive) >= quorum(size) and not node:
         raise Refused(
-            f"{len(alive)} of {size} members of {name} have their data: that is a quorum, and nothing is lost; nothing was "
-            "changed",
+            f"{len(alive)} of {size} members of {name} still have their data, which is enough for a quorum: there is "
+            "nothing to recover; nothing was changed",
             advise_start(cluster, now)
             if majority_readdressed(cluster, now)
-            else "`start`. If they do not come up (`logs` says why), `recover --node N` takes the data of one",
+            else "run `start`. If the members do not start (`logs` shows why), `recover --node N` rebuilds the cluster "
+            "from the data of node N",
         )
     if not (alive or now.unreachable):
-        raise Refused(f"no host has data of {name} any more; nothing was changed", "`restore --from latest`")
+        raise Refused(
+            f"no host has any data of {name}; nothing was changed",
+            "restore a backup with `restore --from latest`",
+        )
 
 
 def loss_note(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor], best: Survivor) -> str:
-    """Say what is lost, or may be, for the question."""
+    """Say which writes will be lost, or may be. The confirmation shows this."""
     after = f"after entry {best.tail.index} of {best.node} ({best.written:%Y-%m-%d %H:%M:%S} UTC)"
     logs = same_cluster(logs, best)
     last = furthest(logs)
@@ -187,6 +194,9 @@ def loss_note(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Surviv
         having = " or ".join(sorted(name for name, one in logs.items() if one.rank == last.rank))
         more = last.tail.index - best.tail.index
         many = f"log entries: {more}" if more > 0 else f"log entries of the later term {last.rank[0]}"
-        return f"what {having} still has {after} is lost ({many}); `recover --node {last.node}` keeps it"
+        return (
+            f"writes {after} will be lost, although {having} still has them ({many}); to keep them, run "
+            f"`recover --node {last.node}`"
+        )
     size = now.size(len(cluster.nodes))
-    return f"what the other {size - 1} members acknowledged {after} is lost, if there was anything"
+    return f"any writes that the other {size - 1} members acknowledged {after} will be lost"

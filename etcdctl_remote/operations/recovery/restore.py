@@ -1,18 +1,20 @@
 """Restore a whole cluster from one snapshot, onto the same hosts or blank ones.
 
-The task fetches the backup (`backups/fetch`), calls `accept` before any host is dialled, and then `restore`.
+The task fetches the backup (`backups/fetch`), calls `accept` before it connects to any host, and then `restore`.
 `accept` writes nothing on the hosts; on a laptop without certificates it installs those of the backup.
 
 Dangers, and what is done about them:
 
-- Writes after the backup are lost to the cluster. The plan says from when on, and takes the cluster's name.
-- The snapshot may not restore. It is restored once on trial, then on every host beside the data, before any member stops.
-- A member of the old cluster may serve on beside the new one. The restore is refused while one outside the inventory runs.
+- Writes after the backup are lost. The plan says since when, and the operator must confirm with the cluster's name.
+- The snapshot may not restore. It gets a test restore, and is restored on every host beside the data, before any member
+  stops.
+- A member of the old cluster may keep running beside the new one. The restore is refused while a member outside the
+  inventory runs.
 - Watchers miss changes if revisions go back. Revisions are raised above all that were seen, and older ones are marked as
-  compacted, so that clients list anew.
-- A stranger may have made the backup. Plan and question say so if no signature or journal proves its origin.
-- The restore may be a mistake, or be cut off. The old data is moved aside, and `restore --undo` puts it back. A second
-  run continues the first, and keeps the same old data.
+  compacted, so that clients list again.
+- The backup may be forged. The plan and the question warn if no signature or journal proves its origin.
+- The restore may be a mistake, or be interrupted. The old data is moved aside, and `restore --undo` brings it back. A
+  second run continues the first, and keeps the same old data.
 """
 
 from __future__ import annotations
@@ -45,7 +47,7 @@ from .verify_members import verify_members
 
 
 def accept(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str:
-    """Refuse a backup that this cluster cannot run. A laptop without certificates takes the backup's: say so."""
+    """Refuse a backup that this cluster cannot run. If there are no certificates here, import the backup's and say so."""
     backup_checks.refuse_newer(cluster, backup)
     refuse_beyond_quota(cluster, backup.name, backup.path.stat().st_size)
     no_time_limit = replace(consent, clock=lambda: 0.0)  # no host was observed yet, so no answer is stale
@@ -53,7 +55,7 @@ def accept(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str
 
 
 def restore(session: Session, consent: Consent, backup: FetchedBackup) -> Plan:
-    """Make every member serve what a backup holds."""
+    """Replace the data of every member with the backup."""
     cluster = resolved(session.cluster)
     backup_checks.refuse_other_cluster(cluster, backup)
     want = DesiredState(cluster, session.prepare(moving=True))
@@ -89,14 +91,14 @@ def plan(job: Rebuild, backup: FetchedBackup, trial: Restored | None) -> Plan:
     cluster, now = job.cluster, job.now
     stages = (
         rebuild.prepare(job),
-        write_note(cluster, job.note, "Note what is kept"),
+        write_note(cluster, job.note, "Record where the current data will be kept"),
         *rebuild.stop(cluster, now),
         rebuild.swap(job),
         rebuild.start(job),
         mark_done(cluster, job.note),
     )
     notes = (
-        f"every client of {cluster.name} waits while it is down: seconds, as all is prepared before; "
+        f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data; "
         f"{rebuild.undo_note(job)}",
         *other_members.notes(cluster, now),
         *revisions.implausible_notes(now, job.at),
@@ -112,14 +114,15 @@ def _certificate_notes(session: Session, want: DesiredState) -> Iterator[str]:
     name, held = want.cluster.name, session.held()
     if want.generation.new_authorities:
         yield (
-            f"there are no certificates of {name} here, nor beside this backup: a new CA is made, and every client has "
-            "to get another certificate. An older backup may have them (*.pki.age): then say no, and "
-            "`certs.restore --from FILE` first"
+            f"there are no certificates of {name} on this computer or next to this backup: a new CA will be created, and "
+            "every client will need a new certificate. If an older backup has the certificates (*.pki.age), do not "
+            "confirm: run `certs.restore --from FILE` first"
         )
     try:
         if held:
             refuse_other_nodes(held, want.cluster)
     except Refused:
         yield (
-            f"none of these hosts was one of {name} before: see to it that those never start again, or two clusters serve"
+            f"none of these hosts was in {name} before: keep the old members off for good, or you will have two live "
+            "clusters"
         )

@@ -1,7 +1,7 @@
-"""Take the cluster's certificates from beside a backup, on a laptop that has none.
+"""Import the certificates that are stored next to a backup, on a computer that has none.
 
-The maker of that file has the keys of the CA that the cluster will trust. If nothing proves its origin, taking it needs
-the cluster's name.
+The creator of that file has the keys of the CA that the cluster will trust. If its origin is not proven, the operator
+must confirm with the cluster's name.
 """
 
 from __future__ import annotations
@@ -19,28 +19,29 @@ from ..consent import Consent
 
 
 def restore_certificates(cluster: ClusterSpec, backup: FetchedBackup, consent: Consent) -> str:
-    """Put them in place and say what was done. Refused if only another backup has them: a new CA locks out clients."""
+    """Import them and say what was done. Refused if only another backup has them: a new CA would lock out clients."""
     store = Store.beside(cluster)
     if store.load() is not None:
         return ""
     if backup.pki is None and backup.elsewhere:
         raise Refused(
-            f"there are no certificates of {cluster.name} on this computer, nor beside {backup.name}; the newest are "
-            f"{backup.elsewhere.name} in {backup.elsewhere.url}, and nothing proves who made those; nothing was changed",
-            f"if only you and yours write there, {backup.elsewhere.way}, then run this again; or `certs.init` for a new CA: "
-            "then every client has to get another certificate",
+            f"there are no certificates of {cluster.name} on this computer or next to {backup.name}. The newest ones are "
+            f"{backup.elsewhere.name} in {backup.elsewhere.url}, but their origin is not verified; nothing was changed",
+            f"if only people you trust can write to that location, run {backup.elsewhere.way}, then run the task again. "
+            "Or create a new CA with `certs.init`: every client will then need a new certificate",
         )
     if backup.pki is None:
         return ""
     if consent.dry_run:
         raise Refused(
-            f"there are no certificates of {cluster.name} on this computer: a restore takes those of {backup.pki.name} "
-            "first, and a dry run writes nothing",
-            "run it without --dry-run: it asks before any host is touched",
+            f"there are no certificates of {cluster.name} on this computer: the restore must first import them from "
+            f"{backup.pki.name}, and a dry run writes nothing",
+            "run the task without --dry-run: it asks before it changes any host",
         )
     if backup.doubt:
         cost = (
-            f"{backup.unproven}, and {store.root} comes from beside it: who made them has the keys of that CA"
+            f"{backup.unproven}, and its certificates will be imported into {store.root}: the creator of this backup has "
+            "the keys of the CA that the cluster will trust"
         )
         consent.given_by_name(Plan(cost), consent.confirm, cluster.name, cost)
     keys = Keyring(CaKeySpec(identity=cluster.backup.identity))

@@ -1,7 +1,7 @@
-"""How a run continues a restore, recovery or undo that was cut off.
+"""How a run continues an interrupted restore, recovery or undo.
 
-It keeps the old data where the first run put it. That is wrong once the new cluster has been in use: then the data in
-place has the newest writes, and counts as the old data.
+It keeps the old data where the first run put it. That is wrong once the new cluster has been in use: then the current
+data has the newest writes, and counts as the old data.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from ..session import Session
 from .surviving_logs import Survivor, read_logs, refuse_unread
 
 IN_USE = timedelta(hours=1)
-"""A cluster that serves this long after its restore began is in use, whatever the note says."""
+"""A cluster that is up this long after its restore started is in use, even if the note says unfinished."""
 
 
 def finish(session: Session, consent: Consent) -> Plan:
-    """End a run whose data is in place: start the members that are down, and end the note."""
+    """Finish a run whose data is in place: start the members that are down, and close the note."""
     return start(session, replace(consent, yes=consent.yes or consent.confirm == session.cluster.name))
 
 
@@ -39,7 +39,7 @@ def interrupted_run(session: Session, now: ClusterState) -> RestoreNote | None:
 def to_continue(
     cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor], at: datetime
 ) -> RestoreNote | None:
-    """Decide `interrupted_run`: by what serves, or by the logs if no member does."""
+    """Decide `interrupted_run` from the running cluster, or from the logs if there is no quorum."""
     note = unfinished(cluster, now)
     if note is None or is_back(note, now):
         return None
@@ -57,7 +57,7 @@ def data_to_recover(session: Session, now: ClusterState) -> tuple[RestoreNote | 
     """Return the run to continue, and the hosts with the data that it found.
 
     If its new cluster had a leader, the data in place may have newer writes. Then this run is a new one: under the old
-    stamp, a run after another cut would go back to the older data.
+    stamp, a run after another interruption would go back to the older data.
     """
     note = interrupted_run(session, now)
     if note is None:

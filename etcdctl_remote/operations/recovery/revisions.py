@@ -1,4 +1,4 @@
-"""Where the revisions of a restored cluster begin: above all that a client can have seen, so that watchers list anew."""
+"""The first revision of a restored cluster: above all that a client can have seen, so that watchers list again."""
 
 from __future__ import annotations
 
@@ -12,17 +12,17 @@ from ...plan.steps.restore import RAISE
 from ..session import Session
 
 JUMP = 10_000_000
-"""Revisions that the new history begins above the old one at least: what is written while the question stands, and after."""
+"""The minimum gap above the old revisions. It covers writes during the confirmation, and after it."""
 PACE = 1_000_000
-"""Revisions for each second since 1970 at which it begins at least: more than any cluster writes. So it begins above that of
-the last restore, too, where that was undone, or no member is left to tell how far it went. Below 2^53 until 2255."""
+"""The first revision is at least this many times the seconds since 1970: more than any cluster writes per second. So it is
+also above the last restore's, even if that was undone or no member is left to ask. Stays below 2^53 until 2255."""
 
 _BUMP = "--bump-revision="
-RESTART = "restart everything that watches (kube-apiservers, controllers), or it misses changes"
+RESTART = "restart every client that watches keys (kube-apiservers, controllers), or it will miss changes"
 
 
 def restore_command(version: Version) -> tuple[str, ...]:
-    """Spell the command that restores, and keeps the revisions."""
+    """Return the restore command that keeps the revisions."""
     tool = f"{release_dir(version)}/{'etcdctl' if version.line == '3.4' else 'etcdutl'}"
     return tool, "snapshot", "restore"
 
@@ -30,9 +30,9 @@ def restore_command(version: Version) -> tuple[str, ...]:
 def restore_command_with_bump(
     cluster: ClusterSpec, now: ClusterState, revision: int | None, at: datetime
 ) -> tuple[str, ...]:
-    """Spell the command that restores, with revisions above all that anybody can have seen, where the release can.
+    """Return the restore command that raises revisions above all that a client can have seen, if the version can.
 
-    `revision` is that of the snapshot; None if nobody has opened it yet: then each host looks before it restores it.
+    `revision` is the snapshot's. None means not read yet: then each host reads it before it restores.
     """
     version, words = cluster.version, restore_command(cluster.version)
     if not can_raise(version):
@@ -44,7 +44,7 @@ def restore_command_with_bump(
 
 
 def restart_notes(cluster: ClusterSpec) -> Iterator[str]:
-    """Say which clients to restart if the release cannot raise revisions."""
+    """Say which clients to restart if this etcd version cannot raise revisions."""
     if not can_raise(cluster.version):
         yield (f"etcd {cluster.version} cannot raise revisions: {RESTART}")
 
@@ -56,12 +56,12 @@ def tell_restarts(session: Session) -> None:
 
 
 def implausible_notes(now: ClusterState, at: datetime) -> Iterator[str]:
-    """Name members that claim revisions which none can have: near the largest number etcd would stop for good."""
+    """Name members that report an impossible revision. It is ignored: near the largest number, etcd stops for good."""
     for name, told in sorted(_told(now).items()):
         if told > _furthest(at):
             yield (
-                f"{name} claims revision {told}, which no cluster reaches: revisions do not go on above that. If clients "
-                "have seen it, restart everything that watches"
+                f"{name} reports revision {told}, which is impossibly high: the new revisions will be lower. If clients "
+                "have seen that revision, restart every client that watches keys"
             )
 
 
@@ -70,12 +70,12 @@ def _told(now: ClusterState) -> dict[str, int]:
 
 
 def _furthest(at: datetime) -> int:
-    """Return what no member can have reached: twice where a restore would begin by the clock alone."""
+    """Return the highest plausible revision: twice the first revision that the clock alone gives."""
     return 2 * int(at.timestamp()) * PACE
 
 
 def first_revision(revision: int, command: tuple[str, ...]) -> int:
-    """Return where `command` has a snapshot's cluster begin. One that was never written to says 1, and is raised from 0."""
+    """Return the first revision after `command`. A snapshot without writes reports 1, but is raised from 0."""
     jump = next((int(word.removeprefix(_BUMP)) for word in command if word.startswith(_BUMP)), 0)
     return revision + jump - (revision == 1 and jump > 0)
 

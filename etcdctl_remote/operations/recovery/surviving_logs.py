@@ -1,4 +1,4 @@
-"""What members still hold: where each log ends, read from the disks, whether etcd runs or not."""
+"""The data that members still have: the end of each log, read from disk whether or not etcd runs."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ from ..rollout.release_checks import version_of
 from ..session import Session
 
 HEAD = 1 << 10
-"""Bytes that have the two lines before a file, at most."""
+"""The maximum size of the two header lines that come before a file."""
 RESTORED = 1
-"""The term of a log that comes from a snapshot; the first election begins the next."""
+"""The term of a log that comes from a snapshot. The first election starts the next term."""
 
 
 @dataclass(frozen=True)
@@ -36,7 +36,7 @@ class Survivor:
     last: str
     """The name of its log's last file."""
     written: datetime
-    """When that was last written to."""
+    """When that file was last written to."""
     size: int
     """Bytes of its database."""
 
@@ -51,7 +51,7 @@ class Survivor:
         return self.tail.term > RESTORED
 
     def __str__(self) -> str:
-        """Say how far it goes."""
+        """Say where the log ends."""
         return (
             f"term {self.rank[0]}, entry {self.tail.index} (known to be committed: {self.tail.state.commit}), "
             f"last written {self.written:%Y-%m-%d %H:%M:%S} UTC"
@@ -66,7 +66,7 @@ def read_logs(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
     )
     for name, answer in answers.items():
         if isinstance(answer, Problem):
-            session.ui.tell(f"{name}: where its log ends could not be read: {answer.message}")
+            session.ui.tell(f"{name}: its log could not be read: {answer.message}")
     return {name: answer for name, answer in answers.items() if isinstance(answer, Survivor)}
 
 
@@ -76,63 +76,67 @@ def furthest(logs: Mapping[str, Survivor]) -> Survivor:
 
 
 def choose(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor], node: str) -> Survivor:
-    """Return the log of `node`; without one the furthest, if all logs were read and are of one cluster."""
+    """Return the log of `node`. By default return the newest, if all logs were read and belong to one cluster."""
     if node in logs:
         return logs[node]
     if node:
         raise Refused(
-            f"{node} has no data that could be read; nothing was changed", "`status`, and look there"
+            f"{node} has no readable data; nothing was changed", "see `status`, and check that host"
         )
     refuse_unread(now, logs)
     _refuse_mixed(cluster, logs)
     if not logs:
-        raise Refused("no log could be read; nothing was changed", "`restore --from latest`")
+        raise Refused(
+            "no member's log could be read; nothing was changed",
+            "restore a backup with `restore --from latest`",
+        )
     return furthest(logs)
 
 
 def snapshot_step(cluster: ClusterSpec, now: ClusterState, best: Survivor, into: Path) -> SnapshotFromData:
-    """Make the step that brings all that a member holds into a file here."""
+    """Return the step that copies all data of a member into a file on this computer."""
     host = now.hosts[best.node]
     version = version_of(f"{cluster.paths.bin}/etcd", host) or cluster.version
     if host.told is None:
-        raise Refused(f"{best.node} does not tell how its etcd was started; nothing was changed", "`status`")
+        raise Refused(f"the etcd settings of {best.node} are unknown; nothing was changed", "see `status`")
     places, pki = (host.told.data, host.told.wal), f"{host.told.config}/pki/current"
     return SnapshotFromData(best.node, *places, release_dir(version), pki, best.last, best.tail, into)
 
 
 def refuse_unread(now: ClusterState, found: Mapping[str, Survivor]) -> None:
-    """Refuse to choose while a member's log could not be read: it may go furthest."""
+    """Refuse to choose while a member's log could not be read: it may be the newest."""
     if unread := [name for name, host in now.hosts.items() if host.data is Data.MEMBER and name not in found]:
         told = now.hosts[unread[0]].told
         data = told.data if told else "DATA"
         raise Refused(
-            f"{', '.join(unread)}: where the log ends could not be read, and it may go furthest; nothing was changed",
-            f"see why, above; where permission is denied, `sudo chown -R --reference={data} {data}/member` there. "
-            "`recover --node N` takes the data of N and does without the others'",
+            f"the log of {', '.join(unread)} could not be read, and it may have the newest writes; nothing was changed",
+            f"the reason is shown above. If permission is denied, run `sudo chown -R --reference={data} {data}/member` "
+            "on that host. Or run `recover --node N`: it uses the data of node N, and writes that only other members "
+            "have are lost",
         )
 
 
 def same_cluster(found: Mapping[str, Survivor], one: Survivor) -> dict[str, Survivor]:
-    """Return those of the same cluster: only their logs can be compared."""
+    """Return the logs of the same cluster as `one`: only those can be compared."""
     return {name: each for name, each in found.items() if each.tail.cluster == one.tail.cluster}
 
 
 def _refuse_mixed(cluster: ClusterSpec, found: Mapping[str, Survivor]) -> None:
-    """Refuse to choose among several clusters: what was made anew begins at a low term, and holds what came since.
+    """Refuse to choose among several clusters: a rebuilt cluster starts at a low term, but has the newer writes.
 
-    A host that was away meanwhile comes back with a log of the cluster before, and that may go further.
+    A host that was down during the rebuild comes back with a log of the old cluster, and that log may rank higher.
     """
     clusters = {one.tail.cluster: same_cluster(found, one) for one in found.values()}
     if len(clusters) < 2:
         return
     most = sorted(clusters.values(), key=len, reverse=True)
     best = [furthest(each).node for each in most]
-    ways = [f"`recover --node {node} --confirm {cluster.name}` takes what {node} has" for node in best]
+    ways = [f"`recover --node {node} --confirm {cluster.name}` uses the data of {node}" for node in best]
     raise Refused(
-        f"the hosts have data of {len(clusters)} clusters named {cluster.name}, and only one was in use last; nothing was "
-        "changed",
-        f"{', '.join(ways)}: name one of those that were in use last. What the others have is moved aside, and "
-        f"`restore --undo --confirm {cluster.name}` puts it back",
+        f"the hosts have data of {len(clusters)} different clusters named {cluster.name}, and it is not clear which was "
+        "in use last; nothing was changed",
+        f"choose a node of the cluster that was in use last: {', '.join(ways)}. The data of the other nodes is moved "
+        f"aside, and `restore --undo --confirm {cluster.name}` brings it back",
         {name: f"has a member of cluster {one.tail.cluster:x}: {one}" for name, one in found.items()},
     )
 
@@ -142,17 +146,17 @@ class _Enough(Exception):
 
 
 def _read(host: Host, state: HostState) -> Survivor:
-    """Read the last file of a log; where that has no entry yet, the one before as well."""
+    """Read the last file of a log. If it has no entry yet, also read the file before it."""
     places = (state.told.data, state.told.wal) if state.told else ("", "")
     last = _file(host, places, 0)
     if last is None:
-        raise Failed(f"{host.name}: there is no log in {places[1] or places[0]}", "look there")
+        raise Failed(f"{host.name}: there is no log in {places[1] or places[0]}", "check that directory")
     before = None if last.tail.entries else _file(host, places, 1)
     return replace(last, tail=last.tail.after(before.tail)) if before else last
 
 
 def _file(host: Host, places: tuple[str, str], back: int) -> Survivor | None:
-    """Read one file of a log, so many before the last; None if there are not so many."""
+    """Read the log file that is `back` files before the last; None if there is no such file."""
     log = f"{places[1] or f'{places[0]}/member'}/wal"
     head, reading, errors = bytearray(), Reading(), ErrorTail()
 
@@ -172,14 +176,14 @@ def _file(host: Host, places: tuple[str, str], back: int) -> Survivor | None:
     command = Command(
         scripts.load("restore/send_log"),
         (*places, str(back)),
-        about=f"read where the log in {log} ends",
+        about=f"read the end of the log in {log}",
         writes=False,
     )
     code = 0
     with suppress(_Enough):
         code = host.stream(command, None, take, errors.take)
     if code:
-        raise Failed(f"{host.name}: the log in {log} cannot be read: {line(errors)}", "look there")
+        raise Failed(f"{host.name}: the log in {log} cannot be read: {line(errors)}", "check that directory")
     if not head:
         return None
     try:
@@ -188,8 +192,11 @@ def _file(host: Host, places: tuple[str, str], back: int) -> Survivor | None:
         when = datetime.fromtimestamp(written, UTC)
     except (ValueError, OverflowError, OSError) as error:
         raise Failed(
-            f"{host.name}: the log in {log} cannot be read: it was not understood", "look there"
+            f"{host.name}: the log in {log} cannot be read: unexpected output from the host",
+            "check that directory",
         ) from error
     if not NAMED.fullmatch(name):
-        raise Failed(f"{host.name}: {line(name, 100)} in {log} is no file of etcd's", "look there")
+        raise Failed(
+            f"{host.name}: {line(name, 100)} in {log} is not an etcd log file", "check that directory"
+        )
     return Survivor(host.name, reading.tail, name, when, size)

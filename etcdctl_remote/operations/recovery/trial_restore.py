@@ -1,4 +1,4 @@
-"""Restore a backup once before a cluster is made of it, and hold it against its manifest."""
+"""Test-restore a backup before a cluster is built from it, and compare it with its manifest."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from ..progress import StageReporter
 
 
 def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> Restored | None:
-    """Restore it once; Refused if it differs from its manifest.
+    """Run the test restore; Refused if the backup differs from its manifest.
 
-    None if there is no etcd or no room for the trial, and no running member would be stopped for an untried backup.
+    None if there is no etcd or no free space for the test, and no running member would be stopped for an untested backup.
     """
     session, version, known = site.session, site.version, source.manifest
     size = source.path.stat().st_size
-    with StageReporter(session, 1).stage("restore it once, before anything is changed", size=size) as sent:
+    with StageReporter(session, 1).stage("test restore, before anything is changed", size=size) as sent:
         try:
             found = site.restore(source.path, sent)
         except (NoRoom, Refused):
@@ -27,13 +27,13 @@ def trial_restore(site: DrillSite, source: FetchedBackup, *, dry_run: bool) -> R
                 raise
             return None
     wanted = source.content
-    if wanted and known and known.version != str(version):  # another release may hash otherwise
+    if wanted and known and known.version != str(version):  # another version may hash differently
         wanted = replace(wanted, hash=found.content.hash)
     if wanted and wanted != found.content:
         raise Refused(
-            f"{source.name} is not what its manifest says: {describe(found.content)}, and it should be {describe(wanted)}; "
-            "nothing was changed",
-            "`backup.list` names others",
+            f"{source.name} does not match its manifest: it has {describe(found.content)}, but should have "
+            f"{describe(wanted)}; nothing was changed",
+            "choose another backup from `backup.list`",
         )
     return found
 
@@ -42,11 +42,13 @@ def trial_notes(source: FetchedBackup, trial: Restored | None) -> Iterator[str]:
     """Say what the trial found, or that there was none."""
     if trial is None:
         yield (
-            f"{source.name} was not restored once: there is no etcd on this computer, or no room for it; where members "
-            "run, that is done on a node before anything is changed"
+            f"{source.name} had no test restore: this computer has no etcd, or not enough free space. If members are "
+            "running, the real run tests the backup on a node before it changes anything"
         )
         return
-    yield f"{source.name} was restored once: {describe(trial.content)}"
-    yield from (f"an alarm comes along: {alarm}; `alarms.resolve`" for alarm in trial.alarms)
+    yield f"{source.name} passed a test restore: {describe(trial.content)}"
+    yield from (
+        f"the backup contains an alarm: {alarm}; run `alarms.resolve` afterwards" for alarm in trial.alarms
+    )
     if trial.auth:
-        yield "etcd's auth comes along, switched on: with the users and passwords of that time"
+        yield "etcd auth is enabled in the backup: users and passwords go back to the time of the backup"

@@ -1,15 +1,16 @@
-"""Undo the last restore: the data from before it serves again.
+"""Undo the last restore: bring back the data from before it.
 
 Dangers, and what is done about them:
 
-- Writes since the restore are lost to the cluster. The plan says so and takes the cluster's name; they are moved aside.
+- Writes since the restore are lost to the cluster. They are moved aside; the plan says so, and the operator must confirm
+  with the cluster's name.
 - Watchers miss changes if revisions go back, and API servers serve deleted data from their caches. So the old directories
-  are not renamed back: the furthest old member's data is restored with higher revisions.
-- That needs room, and a snapshot that etcd's auth may deny. Both show while the restored cluster still serves; then a
-  second plan renames the directories back (`undo_renames`), and says which clients must restart.
-- The run may be cut off. The next one starts again from the old data, or only ends it if that is in place on all hosts.
+  are not renamed back: the data of the old member with the newest log is restored with higher revisions.
+- That needs free space, and a snapshot that etcd's auth may deny. Both problems appear while the restored cluster still
+  runs. Then a second plan renames the directories back (`undo_renames`), and says which clients must restart.
+- The run may be interrupted. The next run starts again from the old data, or only finishes if all hosts have it in place.
 
-Renames are also used if the old data has no majority, or the release cannot raise revisions.
+Renames are also used if the old data has no majority, or the etcd version cannot raise revisions.
 """
 
 from __future__ import annotations
@@ -52,7 +53,7 @@ from .verify_members import verify_members
 
 
 def undo(session: Session, consent: Consent, folder: Path) -> Plan:
-    """Make every member serve what the last restore moved aside."""
+    """Bring back the data that the last restore moved aside."""
     cluster = resolved(session.cluster)
     want = DesiredState(cluster, session.prepare())
     now = apply.observe(session, want)
@@ -121,16 +122,16 @@ def plan(job: Rebuild, before: ClusterState, best: Survivor) -> Plan:
     stages = (
         _take_out(job, before, best),
         rebuild.prepare(job),
-        write_note(cluster, note, "Note that it is being undone"),
+        write_note(cluster, note, "Record that the undo has started"),
         *rebuild.stop(cluster, job.now),
         rebuild.swap(job, "undone"),
         rebuild.start(job),
-        delete_notes(cluster, note, f"Forget {job.note}"),
+        delete_notes(cluster, note, f"Delete the record of {job.note}"),
     )
     notes = (
-        f"every client of {cluster.name} waits while it is down: seconds, as all is prepared before",
-        f"{_lost(job)}: it is moved aside to {cluster.paths.data}/{ASIDE}.{stamp_of(job.at)}-undone",
-        "revisions go on above all that were seen: whoever watches lists anew",
+        f"{cluster.name} is unavailable to all clients for some seconds, while it switches to the prepared data",
+        f"{_lost(job)}; the current data is moved aside to {cluster.paths.data}/{ASIDE}.{stamp_of(job.at)}-undone",
+        "revisions continue above all earlier ones, so clients that watch keys will reload them",
         *revisions.implausible_notes(job.now, job.at),
     )
     return Plan(_title(job), stages, notes, named=True)
@@ -141,37 +142,41 @@ def _title(job: Rebuild) -> str:
 
 
 def _lost(job: Rebuild) -> str:
-    return f"all that was written to {job.cluster.name} since {job.note} is lost to it"
+    return f"all data written to {job.cluster.name} since {job.note} will be lost"
 
 
 def _take_out(job: Rebuild, before: ClusterState, log: Survivor) -> Stage:
     step = snapshot_step(job.cluster, before, log, job.snapshot)
-    return Stage(f"Take out what {log.node} keeps from before", (step,))
+    return Stage(f"Copy the previous data of {log.node}", (step,))
 
 
 def _take_out_furthest(
     session: Session, job: Rebuild, before: ClusterState, logs: Mapping[str, Survivor]
 ) -> None:
-    """Snapshot the furthest old member. If it is damaged take the next, while a majority is left: that has every write."""
+    """Snapshot the old member with the newest log. If it is damaged, try the next one.
+
+    Stop when no majority is left: only a majority is sure to have every write.
+    """
     best = furthest(logs)
     try:
         session.execute(Plan(_title(job), (_take_out(job, before, best),), named=True))
     except Unreadable as problem:
         others = {name: log for name, log in logs.items() if name != best.node}
         if len(others) < quorum(len(job.cluster.nodes)):
-            problem.hint = "`restore` a backup of that time: `backup.list`"
+            problem.hint = "`restore` a backup from that time: see `backup.list`"
             raise
-        session.ui.tell(f"{problem.message}; that of {furthest(others).node} is taken")
+        session.ui.tell(f"{problem.message}; using the data of {furthest(others).node} instead")
         _take_out_furthest(session, job, before, others)
 
 
 def _refuse_unread(cluster: ClusterSpec, before: ClusterState, logs: Mapping[str, Survivor]) -> None:
-    """Refuse to choose unless a majority of all could be read: fewer may lack what others had acknowledged."""
+    """Refuse to choose unless a majority of the logs could be read: fewer may lack acknowledged writes."""
     unread = {name: host.told.data for name, host in before.hosts.items() if name not in logs and host.told}
     if len(logs) >= quorum(len(cluster.nodes)):
         return
     raise Refused(
-        "where the logs from before end could not be read on a majority; nothing was changed",
-        "see why, above; where permission is denied, `sudo chown -R --reference=DIR DIR` there",
+        "the logs from before the restore could not be read on a majority of the hosts; nothing was changed",
+        "the reason is shown above. If permission is denied, run `sudo chown -R --reference=DIR DIR` on that host, with "
+        "the directory listed here as DIR",
         unread,
     )

@@ -38,10 +38,17 @@ def undo_by_renames(session: Session, consent: Consent, want: DesiredState, why:
     """Put the old directories back and start their members. `why` says what failed, if a rebuild was tried first."""
     cluster = want.cluster
     todo = plan(cluster, apply.observe(session, want), session.observe, datetime.now(UTC))
-    cost = f"all that was written to {cluster.name} since that restore is lost to it"
+    cost = f"all data written to {cluster.name} since that restore will be lost"
     if why:
-        notes = (*todo.notes, f"what was kept is put back as it is, not made anew: {why}", WATCHERS)
-        todo, cost = replace(todo, title=f"{todo.title} by renames", notes=notes), f"{cost}; {WATCHERS}"
+        notes = (
+            *todo.notes,
+            f"the previous data could not be rebuilt, so it is moved back as it is: {why}",
+            WATCHERS,
+        )
+        todo, cost = (
+            replace(todo, title=f"{todo.title} by renaming directories", notes=notes),
+            f"{cost}; {WATCHERS}",
+        )
     if not consent.given_by_name(todo, consent.confirm, cluster.name, cost):
         return todo
 
@@ -58,39 +65,40 @@ def undo_by_renames(session: Session, consent: Consent, want: DesiredState, why:
         session.ui.tell(WATCHERS)
     if not serves:
         raise Failed(
-            f"all is as it was before the restore: {_who_had(members)} data of {cluster.name}, and nobody was started",
-            "`recover` makes a cluster of what is left, `restore` of a backup",
+            f"the restore was undone, but no member was started: {_who_had(members)} data of {cluster.name} before it",
+            "run `recover` to rebuild the cluster from the remaining data, or `restore` to use a backup",
         )
     return todo
 
 
 def plan(cluster: ClusterSpec, now: ClusterState, observe: Observe, at: datetime) -> Plan:
-    """Stop all members and rename the directories back, if any was moved; the note goes last."""
+    """Stop all members and rename the directories back, if any was moved. The note is deleted last."""
     note = read_note(cluster, now)
     if note is None:
         raise Refused(
-            f"no host of {cluster.name} keeps anything from before a restore; nothing was changed",
-            f"its note would be {restore_note_path(cluster)} there. What was undone just now serves again: `status`. "
-            "Was that the mistake? `restore --from FILE` takes a copy of "
+            f"no host of {cluster.name} has a record of a restore to undo; nothing was changed",
+            f"the record would be in {restore_note_path(cluster)}. If you have just undone a restore, the previous data "
+            "is in use again: see `status`. If that undo was a mistake, run `restore --from FILE` with a copy of "
             f"`{cluster.paths.data}/{ASIDE}.*-undone/member/snap/db`",
         )
-    note = replace(note, undone=0)  # one that was cut off is begun anew
+    note = replace(note, undone=0)  # an interrupted undo starts again
     kept = moved_aside(cluster, note, observe)
     _refuse_staying(cluster, now, note, kept)
     _refuse_worse(cluster, now, note, kept)
     stages = (
         *(_back(cluster, now, note, at) if kept else ()),
-        delete_notes(cluster, note, f"Forget {note} once all serve"),
+        delete_notes(cluster, note, f"Delete the record of {note}, once all members are healthy"),
     )
     notes = (
-        f"all that was written to {cluster.name} since {note} is lost to it",
-        f"all start with what they had; what the restore made is kept in {cluster.paths.data}/{ASIDE}.{_made(at)}",
+        f"all data written to {cluster.name} since {note} will be lost",
+        "all members start with their previous data; the current data is moved aside to "
+        f"{cluster.paths.data}/{ASIDE}.{_made(at)}",
         *revisions.restart_notes(cluster),
     )
     return Plan(
         f"undo {note} in {cluster.name}",
         stages,
-        notes if kept else ("it had changed nothing yet",),
+        notes if kept else ("that run had not changed any data yet",),
         named=True,
     )
 
@@ -99,9 +107,9 @@ def _back(cluster: ClusterSpec, now: ClusterState, note: RestoreNote, at: dateti
     places = Places(cluster.paths.data, cluster.paths.wal or "", cluster.paths.config, note.stamp, _made(at))
     yield from rebuild.stop(cluster, now)
     if note.done:
-        yield write_note(cluster, replace(note, done=False), "Note that it is being undone")
+        yield write_note(cluster, replace(note, done=False), "Record that the undo has started")
     back = tuple(PutBack(name, places) for name in note.hosts)
-    yield Stage("Put back what was there", back, gate=gates.nobody_runs(tuple(now.hosts)))
+    yield Stage("Move the previous data back", back, gate=gates.nobody_runs(tuple(now.hosts)))
 
 
 def _made(at: datetime) -> str:
@@ -111,7 +119,7 @@ def _made(at: datetime) -> str:
 def _refuse_staying(
     cluster: ClusterSpec, now: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]
 ) -> None:
-    """Refuse where hosts would stay in the cluster that was restored: they came since, or what they kept was removed."""
+    """Refuse if a host would stay in the restored cluster: it was added later, or its old data was removed."""
     marked = {name: host.marker.cluster_id for name, host in now.hosts.items() if host.marker}
     theirs = {0, *(one.cluster_id for one in kept.values())}
     strays = (
@@ -121,19 +129,24 @@ def _refuse_staying(
     )
     names = [name for name in now.hosts if name in strays and name not in kept]
     who = ", ".join(names)
-    way = f"take {who} out of the inventory, `restore --undo`, put it in again, and `replace-node` it"
+    way = (
+        f"take {who} out of the inventory and run `restore --undo`. Then put {who} back in, and run `replace-node` for "
+        "each"
+    )
     if names:
         raise Refused(
-            f"nothing from before the last restore of {cluster.name} is left on {who}, which would stay in the cluster that "
-            "was restored; nothing was changed",
-            way if 2 * len(names) < len(now.hosts) else "`restore` a backup of that time: `backup.list`",
+            f"there is no data from before the last restore of {cluster.name} on {who}, which would stay in the restored "
+            "cluster; nothing was changed",
+            way
+            if 2 * len(names) < len(now.hosts)
+            else "`restore` a backup from that time: see `backup.list`",
         )
 
 
 def _refuse_worse(
     cluster: ClusterSpec, now: ClusterState, note: RestoreNote, kept: Mapping[str, MovedAside]
 ) -> None:
-    """Refuse to take away what serves where what was there before could not."""
+    """Refuse to replace a working cluster with old data that cannot form a quorum."""
     had = [
         name
         for name, host in now.hosts.items()
@@ -142,16 +155,16 @@ def _refuse_worse(
     if len(had) >= quorum(len(now.hosts)) or not (now.has_quorum or (note.done and not had)):
         return
     raise Refused(
-        f"before that restore {_who_had(had)} data of {cluster.name}: an undo would only stop what serves; "
+        f"before that restore, {_who_had(had)} data of {cluster.name}: an undo would leave the cluster without a quorum; "
         "nothing was changed",
-        "`restore` another backup (`backup.list`)"
+        "`restore` another backup (see `backup.list`)"
         + (
-            "; to have that data in place all the same, `stop` first, then `restore --undo`"
+            "; to get the previous data back anyway, run `stop`, then `restore --undo`"
             if had
-            else ", or `destroy`"
+            else ", or remove the cluster with `destroy`"
         ),
     )
 
 
 def _who_had(names: Sequence[str]) -> str:
-    return f"only {', '.join(names)} had" if names else "nobody had"
+    return f"only {', '.join(names)} had" if names else "no host had"

@@ -19,24 +19,29 @@ def verify_members(
     endpoints = {name: host.endpoint for name, host in now.hosts.items() if host.endpoint}
     argv = {name: host.told.argv for name, host in now.hosts.items() if host.told and host.endpoint}
     if not argv:
-        session.ui.tell("etcd's auth denies us what the members hold: it was not compared")
+        session.ui.tell("the members' data was not compared: etcd auth denies access to it")
         return
     reached = min(endpoint.revision for endpoint in endpoints.values())
     revision = first_revision(backup.revision, command) if backup else reached
     small = max(endpoint.db_size for endpoint in endpoints.values()) <= LARGEST
-    try:  # one after the other: a member takes no write while it hashes
+    try:  # one at a time: a member accepts no writes while it hashes
         found = {
             name: content_at(session.fleet.hosts[name], argv[name], revision, hashed=small) for name in argv
         }
     except Compacted:
-        session.ui.tell(f"revision {revision} is compacted by now: what the members hold was not compared")
+        session.ui.tell(f"the members' data was not compared: revision {revision} is already compacted")
         return
     content, *others = set(found.values())
     if others or (backup and content.keys != backup.keys):
         raise Failed(
-            f"the members are up, and do not hold {f'the {describe(backup)} of the backup' if backup else 'the same'}",
-            "`restore` again, or another backup (`backup.list`)",
+            "the members are running, but do not hold "
+            f"{f'the {describe(backup)} of the backup' if backup else 'the same data'}",
+            "run `restore` again, or choose another backup from `backup.list`",
             {name: describe(each) for name, each in found.items()},
         )
-    why = "; revisions went on, so that whoever watches notices" if "--mark-compacted" in command else ""
+    why = (
+        "; revisions were raised, so clients that watch keys will notice"
+        if "--mark-compacted" in command
+        else ""
+    )
     session.ui.tell(f"every member holds {describe(content)}{why}")
