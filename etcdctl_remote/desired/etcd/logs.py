@@ -1,4 +1,4 @@
-"""Where etcd logs to: streams by their names, and files, whose directories must be there and open to it."""
+"""etcd's log targets: named streams, and files, whose directories must exist and be writable for etcd."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from ..inventory import words
 from .settings import Complaint
 
 ALONE = ("default", "systemd/journal")
-"""Targets that etcd takes only by themselves (server/embed/config_logging.go)."""
+"""Targets that etcd does not accept together with others (server/embed/config_logging.go)."""
 STREAMS = (*ALONE, "stderr", "stdout")
-"""What reaches the unit's journal."""
+"""The targets that reach the unit's journal."""
 
 
 def files(flags: Mapping[str, str]) -> tuple[str, ...]:
-    """List the files that a command line has etcd log to."""
+    """List the files that etcd logs to with these flags."""
     return tuple(target for target in _targets(flags) if target not in STREAMS)
 
 
@@ -27,7 +27,7 @@ def directories(flags: Mapping[str, str]) -> tuple[str, ...]:
 
 
 def only_files(flags: Mapping[str, str]) -> tuple[str, ...]:
-    """List the files if the log goes there alone: then the journal has only what systemd says."""
+    """List the files if etcd logs to files only: the journal then has only systemd's own messages."""
     found = files(flags)
     return found if len(found) == len(_targets(flags)) else ()
 
@@ -35,14 +35,14 @@ def only_files(flags: Mapping[str, str]) -> tuple[str, ...]:
 def complaints(
     merged: Mapping[str, str], taken: Mapping[str, str], options: Mapping[str, object]
 ) -> Iterator[Complaint]:
-    """List what keeps etcd from logging, which keeps it from starting.
+    """List what would prevent etcd from logging, and so from starting.
 
-    `taken` are the directories of `paths`, `options` the operator's of the unit.
+    `taken` are the directories under `paths`; `options` are the unit options under `service`.
     """
     key, targets = _key(merged), _targets(merged)
     lonely = next((target for target in targets if target in ALONE), None)
     if lonely and len(targets) > 1:
-        yield Complaint(key, f"etcd takes `{lonely}` only alone; expected `stderr` beside other targets")
+        yield Complaint(key, f"`{lonely}` cannot be combined with other targets; use `stderr` instead")
     for path in files(merged):
         if text := _misplaced(path, taken, options):
             yield Complaint(key, f"`{key}`: {text}")
@@ -58,15 +58,14 @@ def _misplaced(path: str, taken: Mapping[str, str], options: Mapping[str, object
         return str(error)
     for name, other in taken.items():
         if f"{place}/".startswith(f"{other}/") or f"{other}/".startswith(f"{place}/"):
-            return f"{place} and {other} (`paths.{name}`) overlap; expected a directory of its own"
+            return f"{place} and {other} (`paths.{name}`) overlap; expected a separate directory"
     return service.hidden(place, options, writes=True)
 
 
 def _rotation(merged: Mapping[str, str]) -> Iterator[Complaint]:
     if len(files(merged)) != 1:
-        text = (
-            f"etcd rotates one file, `log-outputs` names {len(files(merged)) or 'none'}; expected one there"
-        )
+        count = len(files(merged)) or "none"
+        text = f"log rotation needs exactly one file in `log-outputs`; found {count}"
         yield Complaint("enable-log-rotation", text)
     key = "log-rotation-config-json"
     try:
@@ -74,11 +73,11 @@ def _rotation(merged: Mapping[str, str]) -> Iterator[Complaint]:
     except ValueError:
         fits = False
     if not fits:
-        yield Complaint(key, f"`{key}` is no JSON object; expected text such as '{{\"maxsize\": 100}}'")
+        yield Complaint(key, f"`{key}` is not a JSON object; expected text such as '{{\"maxsize\": 100}}'")
 
 
 def _key(flags: Mapping[str, str]) -> str:
-    """Name the setting: 3.4 knows its old name, too."""
+    """Return the name of the setting in use: 3.4 also accepts the old name."""
     return "log-output" if "log-output" in flags else "log-outputs"
 
 

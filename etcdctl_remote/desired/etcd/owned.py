@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-_PKI = "expected it under `pki`: certificates are made, placed and renewed by this tool"
-_NODES = "expected the members under `nodes`: how they find each other follows from there"
-_NEVER = "expected it to be left out"
-_PROXY = f"{_NEVER}: this tool runs members, not proxies"
-_CRL = f"{_NEVER}: `certs.revoke` makes the list, places it and sets this"
+_PKI = "use `pki` instead: etcdctl-remote creates, installs and renews the certificates"
+_NODES = "list the members under `nodes` instead: they find each other from that list"
+_NEVER = "remove it"
+_PROXY = f"{_NEVER}: etcdctl-remote runs members, not proxies"
+_CRL = f"{_NEVER}: `certs.revoke` creates and installs the revocation list, and sets this flag"
 
 _DISCOVERY = (
     "discovery discovery-cacert discovery-cert discovery-dial-timeout discovery-endpoints "
@@ -26,20 +26,20 @@ _PROXIES = (
 )
 
 OWNED: dict[str, str] = {
-    "name": "expected the member's name as the key under `nodes`",
-    "data-dir": "expected `paths.data`",
-    "wal-dir": "expected `paths.wal`",
-    "listen-peer-urls": "expected `nodes.<name>.address` and `ports.peer`",
-    "listen-client-urls": "expected `nodes.<name>.address` and `ports.client`",
+    "name": "write the member's name as its key under `nodes` instead",
+    "data-dir": "use `paths.data` instead",
+    "wal-dir": "use `paths.wal` instead",
+    "listen-peer-urls": "use `nodes.<name>.address` and `ports.peer` instead",
+    "listen-client-urls": "use `nodes.<name>.address` and `ports.client` instead",
     "listen-client-http-urls": f"{_NEVER}: gRPC and HTTP share `ports.client`",
-    "listen-metrics-urls": "expected `ports.metrics`",
-    "initial-advertise-peer-urls": "expected `nodes.<name>.advertise`",
-    "advertise-client-urls": "expected `nodes.<name>.advertise`",
+    "listen-metrics-urls": "use `ports.metrics` instead",
+    "initial-advertise-peer-urls": "use `nodes.<name>.advertise` instead",
+    "advertise-client-urls": "use `nodes.<name>.advertise` instead",
     "client-crl-file": _CRL,
     "peer-crl-file": _CRL,
-    "config-file": f"{_NEVER}: with a file etcd ignores every flag; expected the settings under `settings`",
-    "force-new-cluster": f"{_NEVER}: it belongs to disaster recovery, never into a unit",
-    "version": f"{_NEVER}: the release is the top-level `version`",
+    "config-file": f"{_NEVER} and put the file's settings under `settings`: with a config file etcd ignores all flags",
+    "force-new-cluster": f"{_NEVER}: it is only for disaster recovery, and must never be in a unit",
+    "version": "use the top-level `version` instead",
     **dict.fromkeys(_DISCOVERY.split(), _NODES),
     **dict.fromkeys(_CERTIFICATES.split(), _PKI),
     **dict.fromkeys(_PROXIES.split(), _PROXY),

@@ -2,7 +2,7 @@
 
 `v3.6.14/etcd-v3.6.14-linux-amd64.tar.gz` beside `v3.6.14/SHA256SUMS`, which covers every
 archive of that release (scripts/release.sh; since 3.4). etcd signs its git tags, but no
-archive: the sum is all there is to check.
+archive: only the checksum can be verified.
 """
 
 from __future__ import annotations
@@ -13,12 +13,12 @@ from ..inventory.model import ReleaseSpec, Version
 
 SUMS = "SHA256SUMS"
 ARCHES = {"x86_64": "amd64", "aarch64": "arm64", "ppc64le": "ppc64le", "s390x": "s390x"}
-"""What `uname -m` says → what etcd's archives are called."""
+"""The output of `uname -m` → the architecture in the names of etcd's archives."""
 LINE = re.compile(r"([0-9a-fA-F]{64})[ \t]+\*?(\S.*)")
 
 
 def arch_of(machine: str) -> str | None:
-    """Translate `uname -m` into the archive's word; None where no release exists."""
+    """Translate `uname -m` into the archive's architecture; None if etcd has no archive for it."""
     return ARCHES.get(machine)
 
 
@@ -43,13 +43,13 @@ def local_archive(pattern: str, version: Version, arch: str) -> str:
 
 
 def parse_sums(text: str) -> dict[str, str]:
-    """Read a SHA256SUMS file: archive file name → sum. Lines that are something else are skipped."""
+    """Read a SHA256SUMS file: archive file name → checksum. Other lines are skipped."""
     found = (LINE.fullmatch(line.strip()) for line in text.splitlines())
     return {match[2].rpartition("/")[2]: match[1].lower() for match in found if match}
 
 
 def pinned(release: ReleaseSpec, version: Version, arch: str) -> str | None:
-    """Return the sum the inventory pins for this archive, if it does."""
+    """Return the checksum that the inventory pins for this archive, if any."""
     names = [archive_name(version, arch)]
     if release.archive:
         names.insert(0, local_archive(release.archive, version, arch).rpartition("/")[2])

@@ -1,10 +1,10 @@
-"""etcd's flags as the operator may set them, checked against what the wanted release knows.
+"""The etcd flags that the operator may set, checked against the inventory's version.
 
-etcd answers an unknown flag with a usage line and exit 2, after the node was already touched;
-so the same verdict is reached here, from a table extracted from the sources of every release.
+etcd rejects an unknown flag with exit code 2, but by then the node has been changed. So flags are checked
+here first, against a table extracted from the sources of every version.
 
-A setting may be written under the name that any release has for it: an old flag, a new flag or a
-feature gate. It is translated when it is read, so the same inventory serves before and after an upgrade.
+A setting may have the name that any version uses: an old flag, a new flag or a feature gate.
+It is translated when it is read, so the same inventory works before and after an upgrade.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ GATES = "feature-gates"
 Value = object
 """What YAML gives for a setting: text, number, true/false, null, a list, or a map of gates."""
 ON_BY_DEFAULT = frozenset({"TxnModeWriteWithSharedBuffer"})
-"""Feature gates that etcd itself has on; it has the others off."""
+"""Feature gates that etcd enables by default."""
 
 
 @dataclass(frozen=True)
 class Flag:
-    """One flag: since which patch of each line it exists, and what took its place."""
+    """One flag: the first patch of each minor version that has it, and what replaced it."""
 
     name: str
     kind: str
@@ -53,7 +53,7 @@ class Complaint:
 
 @cache
 def flags() -> dict[str, Flag]:
-    """Return the table of every flag of every known line."""
+    """Return the table of all flags of all known minor versions."""
     found = {}
     for name, entry in versions.table()["flags"].items():
         choices = tuple(entry.get("choices", ()))
@@ -74,20 +74,20 @@ def known(version: Version) -> tuple[str, ...]:
 
 
 def defaults(version: Version) -> dict[str, str]:
-    """Return what we set where the operator says nothing, with the reason beside each."""
+    """Return this tool's default settings."""
     wish = {
         "logger": "zap",  # 3.4 still defaults to capnslog, which is unstructured
         "log-outputs": "stderr",  # the journal gets it; journald itself would drop on pressure
-        "pre-vote": "true",  # 3.4 defaults to false: a node coming back would disturb the leader
-        "auto-compaction-mode": "periodic",  # said, so that the next line means hours
-        "auto-compaction-retention": "1h",  # off by default: history fills the quota one day;
+        "pre-vote": "true",  # 3.4 defaults to false: a returning member would disturb the leader
+        "auto-compaction-mode": "periodic",  # explicit, so that the next line means hours
+        "auto-compaction-retention": "1h",  # off by default: history would eventually fill the quota;
         # Kubernetes compacts every 5 minutes by itself and loses nothing by this
-        "tls-min-version": "TLS1.2",  # etcd's default today, pinned against a surprise
+        "tls-min-version": "TLS1.2",  # etcd's default today, pinned in case that changes
         "experimental-initial-corrupt-check": "true",  # a diverged member refuses to start
         "experimental-compact-hash-check-enabled": "true",  # cheap: one hash a compaction
     }
-    # 3.6 knows the last two as feature gates too, and 3.7 only so: one spelling for both, so
-    # that an upgrade from 3.6 to 3.7 changes no flag.
+    # 3.6 also has the last two as feature gates, and 3.7 only as feature gates. Both use the gates,
+    # so that an upgrade from 3.6 to 3.7 changes no flag.
     checks = "CompactHashCheck=true,InitialCorruptCheck=true"
     if gates(version):
         wish = {name: value for name, value in wish.items() if not flags()[name].gate}
@@ -96,9 +96,9 @@ def defaults(version: Version) -> dict[str, str]:
 
 
 def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:
-    """Merge the layers over the defaults, later ones first: the flags of one node, as text.
+    """Return the flags of one node as text: the layers merged over the defaults. Later layers win.
 
-    null takes a setting back to etcd's own default. Feature gates are merged gate by gate. An
+    null resets a setting to etcd's own default. Feature gates are merged gate by gate. An
     old spelling in a later layer replaces the new one of an earlier layer, and the reverse:
     etcd refuses to start when it sees both.
     """
@@ -131,7 +131,7 @@ def at_release(cluster: ClusterSpec, version: Version) -> ClusterSpec:
 
 
 def translated(written: Mapping[str, Value], version: Version) -> dict[str, Value]:
-    """Give settings the names that a release knows; one that it has under no name stays as it is."""
+    """Translate settings to the names that a version uses. Settings that it lacks stay unchanged."""
     found: dict[str, Value] = {}
     as_gates: dict[str, str] = {}
     for name, value in written.items():
@@ -142,7 +142,7 @@ def translated(written: Mapping[str, Value], version: Version) -> dict[str, Valu
             states = split_gates(value or "")
             found |= {_flag_of_gate(gate, version) or gate: state for gate, state in states.items()}
         elif flag.gate and flag.gate in gates(version):
-            # A gate has no null: the state that etcd has by default stands for it.
+            # A gate cannot be null, so etcd's default state is used instead.
             as_gates[flag.gate] = as_text(flag.gate in ON_BY_DEFAULT if value is None else value)
         else:
             found[_renamed(flag, version) or name] = value
@@ -152,7 +152,7 @@ def translated(written: Mapping[str, Value], version: Version) -> dict[str, Valu
 
 
 def _renamed(flag: Flag, version: Version) -> str | None:
-    """Name the later or earlier flag that a release has instead, if it takes the same values."""
+    """Name the newer or older flag that a version has instead, if it accepts the same values."""
     others = [flags()[flag.becomes]] if flag.becomes else _ancestors(flag.name)
     alike = (other for other in others if (other.kind, other.choices) == (flag.kind, flag.choices))
     return next((other.name for other in alike if other.known_to(version)), None)
@@ -206,19 +206,21 @@ KINDS: dict[str, tuple[re.Pattern[str], str]] = {
     "duration": (DURATION, "a duration such as 500ms, 5m or 1h30m"),
     "retention": (
         re.compile(rf"[0-9]{{0,18}}|(?!-)(?:{DURATION.pattern})"),
-        "hours (with mode revision: revisions) as a whole number, or a duration such as 30m",
+        "a whole number of hours (of revisions in mode revision), or a duration such as 30m",
     ),
 }
 TOKEN = re.compile(r"simple|jwt(,(pub-key|priv-key|sign-method|ttl)=[^,]+)+")
-"""What `auth-token` may be: etcd looks at it last of all, once it has joined."""
+"""Valid values of `auth-token`. etcd checks it only at the end of its start, after it has joined."""
 
 
 def _check(name: str, value: Value, version: Version) -> Iterator[Complaint]:
     flag = flags().get(name)
     if name in OWNED:
-        yield Complaint(name, f"`{name}` is set by this tool; {OWNED[name]}")
+        yield Complaint(name, f"`{name}` is managed by etcdctl-remote; {OWNED[name]}")
     elif flag is None:
-        hint = meant(name, (other for other in known(version) if other not in OWNED), "a flag of etcd --help")
+        hint = meant(
+            name, (other for other in known(version) if other not in OWNED), "a flag from etcd --help"
+        )
         yield Complaint(name, f"unknown etcd setting `{name}`; {hint}")
     elif not _available(flag, version):
         yield Complaint(name, _absent(flag, version))
@@ -248,10 +250,10 @@ def _check_value(flag: Flag, value: Value, version: Version) -> Iterator[Complai
 
 
 def _unit(name: str) -> str:
-    """Say what a plain number counts: people write 8GB and 100ms."""
+    """Name the unit of a plain number, because people write 8GB and 100ms."""
     if name in ("heartbeat-interval", "election-timeout"):
-        return "; it counts milliseconds: 1000 for 1 s"
-    return "; it counts bytes: 8589934592 for 8 GiB" if name.endswith("-bytes") else ""
+        return " (in milliseconds: 1000 is 1 s)"
+    return " (in bytes: 8589934592 is 8 GiB)" if name.endswith("-bytes") else ""
 
 
 def _check_gates(value: Value, version: Version) -> Iterator[Complaint]:
@@ -265,15 +267,15 @@ def _check_gates(value: Value, version: Version) -> Iterator[Complaint]:
 
 
 def _absent(flag: Flag, version: Version) -> str:
-    """Say why this release does not have the flag: removed before, or not yet there."""
+    """Say why this version does not have the flag: it was removed earlier, or added later."""
     lines = [line for line in versions.lines() if line in flag.lines]
     if version.line in flag.lines:
         return f"`{flag.name}` needs etcd {version.line}.{flag.lines[version.line]} or newer, not {version}"
     earlier = [line for line in lines if (3, int(line.split(".")[1])) < (version.major, version.minor)]
     if earlier:
-        instead = f"write `{flag.becomes}`" if flag.becomes else "expected it to be left out"
+        instead = f"use `{flag.becomes}` instead" if flag.becomes else "remove it"
         return f"`{flag.name}` was removed in etcd {versions.after(earlier[-1])}; {instead}"
-    return f"`{flag.name}` appears in etcd {lines[0]}, {version} does not have it; expected it to be left out"
+    return f"`{flag.name}` was added in etcd {lines[0]}, and {version} does not have it; remove it"
 
 
 def _ancestors(name: str) -> list[Flag]:

@@ -1,6 +1,6 @@
-"""By which releases a cluster gets from what it runs to another: pure.
+"""The versions that a cluster must run on its way to another version. Pure.
 
-etcd goes one minor line at a time, and some lines can only be entered from a patch that is new enough.
+etcd changes one minor version at a time, and some upgrades must start from a recent patch.
 """
 
 from __future__ import annotations
@@ -14,51 +14,54 @@ from . import versions
 FLOORS: dict[str, tuple[str, str]] = {
     "3.5": (
         "3.5.32",
-        "3.6 takes its members from where older patches kept them incompletely (#20793, #20967)",
+        "older patches may store the member list incompletely where 3.6 reads it (#20793, #20967)",
     ),
-    "3.6": ("3.6.11", "etcd's guide to 3.7 asks for it"),
+    "3.6": ("3.6.11", "etcd's upgrade guide for 3.7 requires it"),
 }
-"""Which patch every member must run before the next line is begun, and why."""
+"""The patch that every member must run before an upgrade to the next minor version, and why."""
 BY_HAND = "https://etcd.io/docs/v3.5/downgrades/downgrade_3_5/"
 """etcd's guide from 3.5 to 3.4."""
 
 
 def asked_for(text: str) -> Version:
-    """Read `--to` of an upgrade; UsageError on what is no release, or one of a line that we do not know.
+    """Read `--to` of an upgrade; UsageError unless it is a full version of a known minor version.
 
-    A patch may be newer than our table; whether there is one shows when it is fetched, before anything stops.
+    The patch may be newer than our table. If it does not exist, the download fails before any member stops.
     """
     try:
         return versions.wanted(text)
     except ValueError as error:
-        raise UsageError(f"--to: {error}", "`versions` lists the newest release of each line") from error
+        raise UsageError(
+            f"--to: {error}", "`versions` lists the newest patch of each minor version"
+        ) from error
 
 
 def line_of(text: str) -> Version:
-    """Read `--to` of a downgrade, a line; the newest release of it. UsageError on anything else."""
+    """Read `--to` of a downgrade, a minor version, and return its newest patch. UsageError on anything else."""
     line = text.removeprefix("v")
     if line not in versions.lines():
         known = ", ".join(versions.lines())
-        raise UsageError(f"--to {text}: no such line is known", f"expected one of {known}")
+        raise UsageError(f"--to {text}: unknown minor version", f"expected one of {known}")
     return versions.newest(line)
 
 
 def upward(running: Mapping[str, Version], target: Version, *, back: bool = False) -> tuple[Version, ...]:
-    """List the releases that all members run one after the other, the target last; empty if they do.
+    """List the versions that all members must run in turn, the target last; empty if they all run the target.
 
-    `running` is by node. A half-done upgrade, members on two releases, is gone on with. Refused
-    where there is no way. `back` allows an older patch of the same line, and nothing newer.
+    `running` is by node. A half-done upgrade, with members on two versions, is continued. Refused if there
+    is no path. `back` allows an older patch of the same minor version, and nothing newer.
     """
     low, high = min(running.values()), max(running.values())
     _refuse_unknown_lines(running)
     if target < high and (target.line != high.line or not back):
         raise Refused(
-            f"{_members_on(running, high)} already: {target} is older; nothing was changed",
-            f"`downgrade --to {target.line if target.line != high.line else target}`",
+            f"{_members_on(running, high)}, so going to {target} is a downgrade; nothing was changed",
+            f"run `downgrade --to {target.line if target.line != high.line else target}`",
         )
     if back and target > high:
         raise Refused(
-            f"{_members_on(running, high)}: going to {target} is `upgrade`", f"`upgrade --to {target}`"
+            f"{_members_on(running, high)}, so going to {target} is an upgrade",
+            f"run `upgrade --to {target}`",
         )
     if low == high == target:
         return ()
@@ -73,20 +76,20 @@ def upward(running: Mapping[str, Version], target: Version, *, back: bool = Fals
 
 
 def stop_overs(running: Mapping[str, Version], stops: Sequence[Version]) -> dict[Version, str]:
-    """Name the releases of a way that nobody asked for, and why each is needed."""
+    """Map each intermediate version to the reason why it is needed."""
     left = min(running.values()).line
     return {stop: _needed(stop, left) for stop in stops[:-1]}
 
 
 def _needed(stop: Version, left: str) -> str:
     if stop.line != left:
-        return "etcd goes one minor line at a time"
+        return "etcd upgrades one minor version at a time"
     floor, why = FLOORS[left]
-    return f"every member has to run {floor} or newer before the next line: {why}"
+    return f"every member must run {floor} or newer before the next minor version: {why}"
 
 
 def _before_leaving(low: Version, high: Version, target: Version) -> tuple[Version, ...]:
-    """Name the stop in the line that is left, if some member is too old for the next one."""
+    """Return the patch to run first, if a member is too old to go to the next minor version."""
     if low.line == target.line or low.line not in FLOORS or low >= Version.parse(FLOORS[low.line][0]):
         return ()
     return (max(versions.newest(low.line), high),) if high.line == low.line else ()
@@ -94,50 +97,52 @@ def _before_leaving(low: Version, high: Version, target: Version) -> tuple[Versi
 
 def _refuse_unknown_lines(running: Mapping[str, Version]) -> None:
     strange = {
-        node: f"runs etcd {version}, of a line that is not known here"
+        node: f"runs etcd {version}, a minor version that etcdctl-remote does not know"
         for node, version in running.items()
         if version.line not in versions.lines()
     }
     if strange:
-        known = f"known lines: {', '.join(versions.lines())}"
-        raise Refused("not every member runs a release that is known; nothing was changed", known, strange)
+        known = f"known minor versions: {', '.join(versions.lines())}"
+        raise Refused("not every member runs a known etcd version; nothing was changed", known, strange)
 
 
 def _refuse_too_far_apart(running: Mapping[str, Version], low: Version, high: Version) -> None:
-    """Refuse members that no release fits any more."""
+    """Refuse a mix of versions from which no upgrade is safe."""
     lines = versions.lines()
     apart = lines.index(high.line) - lines.index(low.line)
     seen = {node: f"runs etcd {version}" for node, version in sorted(running.items())}
     if apart > 1:
         raise Refused(
-            f"members are {apart} lines apart, and etcd takes one at a time; nothing was changed",
-            f"put back by hand what was changed by hand: no member above {lines[lines.index(low.line) + 1]}",
+            f"the members are {apart} minor versions apart, but etcd allows only one; nothing was changed",
+            f"undo the manual version change by hand, so that no member is newer than {lines[lines.index(low.line) + 1]}",
             seen,
         )
     floor, why = FLOORS.get(low.line, ("0.0.0", ""))
     if apart == 1 and low < Version.parse(floor):
         raise Refused(
-            f"somebody began {high.line} while a member runs {low}, which must run {floor} first; nothing was changed",
-            f"{why}: put those on {high.line} back on {versions.newest(low.line)} by hand while the cluster still is "
-            f"{low.line}, then upgrade again",
+            f"an upgrade to {high.line} was started too early: a member runs {low} and must run {floor} first; "
+            "nothing was changed",
+            f"{why}. While the cluster version is still {low.line}, roll the members on {high.line} back to "
+            f"{versions.newest(low.line)} by hand, then upgrade again",
             seen,
         )
 
 
 def downward(running: Mapping[str, Version], target: Version) -> bool:
-    """Whether there is anything to do to get to a line; Refused where there is no way."""
+    """Whether a downgrade to a minor version has anything to do; Refused if it is not possible."""
     _refuse_unknown_lines(running)
     lines = versions.lines()
     low, high = min(running.values()), max(running.values())
     apart = lines.index(high.line) - lines.index(target.line)
     if lines.index(low.line) < lines.index(target.line):
         raise Refused(
-            f"{_members_on(running, low)}: going to {target.line} is `upgrade`", f"`upgrade --to {target}`"
+            f"{_members_on(running, low)}, so going to {target.line} is an upgrade",
+            f"run `upgrade --to {target}`",
         )
     if apart > 1:
         raise Refused(
-            f"{_members_on(running, high)}, and etcd goes back one line at a time; nothing was changed",
-            f"`downgrade --to {lines[lines.index(high.line) - 1]}` first",
+            f"{_members_on(running, high)}, and etcd downgrades one minor version at a time; nothing was changed",
+            f"run `downgrade --to {lines[lines.index(high.line) - 1]}` first",
         )
     if apart == 1 and low.line != target.line:
         _refuse_3_4(target)
@@ -145,19 +150,21 @@ def downward(running: Mapping[str, Version], target: Version) -> bool:
 
 
 def back_to(running: Mapping[str, Version], newest: Version) -> Version:
-    """Return the release by which a cluster goes back to a line: what members still run of it, else the newest known."""
+    """Return the patch to downgrade to: the one that members still run, or else the newest known."""
     return max((version for version in running.values() if version.line == newest.line), default=newest)
 
 
 def _refuse_3_4(target: Version) -> None:
-    """Refuse a line to which we take no cluster back."""
+    """Refuse a downgrade to 3.4."""
     if target.line == "3.4":
         raise Refused(
-            "going back from 3.5 to 3.4 is not supported here: no etcdctl can begin it; nothing was changed",
-            "stay on 3.5; etcd's own way is by hand, 3.4.32 or newer with --next-cluster-version-compatible; its danger "
-            f"is etcd's auth, which 3.5 logs in another format: that has to be off before ({BY_HAND})",
+            "a downgrade from 3.5 to 3.4 is not supported, because etcdctl cannot start one; nothing was changed",
+            "stay on 3.5, or follow etcd's manual procedure, which needs 3.4.32 or newer with "
+            "--next-cluster-version-compatible. Disable etcd's authentication before you do: 3.5 logs it in another "
+            f"format ({BY_HAND})",
         )
 
 
 def _members_on(running: Mapping[str, Version], version: Version) -> str:
-    return f"{', '.join(sorted(n for n, runs in running.items() if runs == version))} runs etcd {version}"
+    names = sorted(name for name, runs in running.items() if runs == version)
+    return f"{', '.join(names)} {'runs' if len(names) == 1 else 'run'} etcd {version}"

@@ -1,8 +1,8 @@
-"""The etcd releases we know: which lines exist, their newest patch, which patches to avoid.
+"""The known etcd versions: the minor versions, their newest patches, and the patches to avoid.
 
-The table of flags (`flags.json`) knows exactly these lines; a line it has never seen could
-have lost any flag, so it is refused. A newer patch of a known line is accepted: etcd adds and
-removes flags with a new minor, and hardly ever in a patch.
+The table of flags (`flags.json`) covers exactly these minor versions. An unknown one may have dropped any
+flag, so it is refused. A newer patch of a known one is accepted: etcd adds and removes flags in minor
+versions, and hardly ever in a patch.
 """
 
 from __future__ import annotations
@@ -16,25 +16,25 @@ from ..inventory.model import Version
 from .advisories import ADVISORIES
 
 SAFE: dict[str, str] = {"3.5": "3.5.33", "3.6": "3.6.14", "3.7": "3.7.1"}
-"""First patch of each living line without a known security hole (CVE-2026-73500, July 2026)."""
+"""The first patch of each maintained minor version without a known vulnerability (CVE-2026-73500, July 2026)."""
 
 
 @cache
 def table() -> dict[str, Any]:
-    """Read the table of lines, feature gates and flags once."""
+    """Read the table of minor versions, feature gates and flags once."""
     text = Path(__file__).with_name("flags.json").read_text("utf-8")
     return dict(json.loads(text))
 
 
 @cache
 def lines() -> tuple[str, ...]:
-    """List the minor lines we know, oldest first: 3.4, 3.5, …"""
+    """List the known minor versions, oldest first: 3.4, 3.5, …"""
     return tuple(sorted(table()["newest"], key=_numbers))
 
 
 @cache
 def newest(line: str | None = None) -> Version:
-    """Return the newest patch we know of a line; of the newest line if none is named."""
+    """Return the newest known patch of a minor version, by default of the newest one."""
     return Version.parse(table()["newest"][line or lines()[-1]])
 
 
@@ -46,22 +46,24 @@ def wanted(text: str) -> Version:
     except ValueError:
         if text.removeprefix("v") in lines():
             full = newest(text.removeprefix("v"))
-            raise ValueError(f'{text!r} is a line, not a release; expected for example "{full}"') from None
-        raise ValueError(f"{text!r} is not a release number; expected X.Y.Z, for example {known}") from None
+            raise ValueError(
+                f'{text!r} has no patch number; expected a full version such as "{full}"'
+            ) from None
+        raise ValueError(f"{text!r} is not a version number; expected X.Y.Z, for example {known}") from None
     if version.line not in lines():
         raise ValueError(f"etcd {version.line} is not known; expected one of {known}")
     return version
 
 
 def after(line: str) -> str | None:
-    """Return the line that follows, if we know one."""
+    """Return the next minor version, if one is known."""
     following = [other for other in lines() if _numbers(other) > _numbers(line)]
     return following[0] if following else None
 
 
 @cache
 def advice(version: Version) -> tuple[str, ...]:
-    """Say why this release should not be run, one sentence a reason; empty if it may."""
+    """List the reasons not to run this version, one sentence each; empty if there are none."""
     said = [
         f"etcd {version}: {each.what} ({each.name})"
         for each in ADVISORIES
@@ -69,9 +71,9 @@ def advice(version: Version) -> tuple[str, ...]:
     ]
     safe = SAFE.get(version.line)
     if safe is None:
-        said.append(f"etcd {version.line} gets no more fixes; {newest(version.line)} was its last release")
+        said.append(f"etcd {version.line} gets no more fixes; {newest(version.line)} was its last version")
     elif version < Version.parse(safe):
-        said.append(f"etcd {version} has known security holes; use {safe} or newer")
+        said.append(f"etcd {version} has known vulnerabilities; use {safe} or newer")
     return tuple(said)
 
 

@@ -1,4 +1,4 @@
-"""All that one host should hold, from the cluster's wish and the node's certificates."""
+"""Everything that one host should have, computed from the inventory and the node's certificates."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from .spec import DirSpec, FileSpec, HostSpec, LinkSpec, Platform
 
 INSTALL_ROOT = "/opt/etcd"
 OWN = "/var/lib/etcdctl-remote"
-"""A directory of root's, 0700, for what a task keeps on a node for a moment: every user can write to `/var/tmp`."""
+"""Root's directory (0700) for a task's temporary files on a node. Not `/var/tmp`: every user can write there."""
 UNIT_PATH = "/etc/systemd/system/etcd.service"
 CONFIG_MODE = 0o750
 """Of `paths.config` and all directories in it: keys are read by etcd's group only."""
 BOOTSTRAP_ONLY = frozenset({"initial-cluster", "initial-cluster-state", "initial-cluster-token"})
-"""Read only when there is no data; in the digest each scale-out would restart everyone."""
+"""Flags that etcd reads only when it has no data. If they were in the digest, adding a node would restart all members."""
 LISTS = {"client-crl-file": "ca.crl", "peer-crl-file": "peer-ca.crl"}
 """etcd's flag for a list of revoked certificates, and the file below `pki/current`."""
 
@@ -32,17 +32,17 @@ Pki = Mapping[str, bytes | Secret]
 
 @dataclass(frozen=True)
 class Membership:
-    """As what a node belongs to its cluster."""
+    """How a node belongs to its cluster."""
 
     token: str
     state: Literal["new", "existing"]
     pki: Pki
     """Its certificates and keys."""
     identity: bytes | None = None
-    """Content of the identity file (`identity.Marker`). The link to it is the marker that a member
-    lived here: systemd makes it the first time etcd is ready, so it is wanted only from then on."""
+    """Content of the identity file (`identity.Marker`). A link to it marks that a member has run here.
+    systemd creates the link when etcd is first ready, so the link is only required after that."""
     initial_cluster: str = ""
-    """Of a member that joins: those listed as it does, and itself. Empty: the inventory's nodes."""
+    """For a joining member: the member list at that time, including itself. Empty: the inventory's nodes."""
 
 
 def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, platform: Platform) -> HostSpec:
@@ -71,7 +71,7 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
 
 
 def customised(cluster: ClusterSpec, node: NodeSpec) -> bool:
-    """Whether the inventory's `service`, `paths`, `user` or `settings` put the operator's words into the unit."""
+    """Whether the inventory changes the default unit through `service`, `paths`, `user` or `settings`."""
     ours = (service.resolve({}), PathsSpec(), "etcd", settings.resolve(cluster.version))
     return ours != (dict(cluster.service), cluster.paths, cluster.user, dict(node.settings))
 
@@ -99,15 +99,15 @@ def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership) -> dict[
         "peer-client-cert-auth": "true",
     }
     if cluster.paths.wal:
-        # One below: etcd makes the log as `wal.tmp` beside its place, then removes the place and
-        # renames, so that cannot be a mount point (server/storage/wal/wal.go, `Create`).
+        # A subdirectory: etcd creates the log as `wal.tmp` next to the WAL directory, removes that directory
+        # and renames. So the WAL directory cannot be a mount point (server/storage/wal/wal.go, `Create`).
         owned["wal-dir"] = f"{cluster.paths.wal}/wal"
     if ports.metrics:
         # https with the server's certificate: http would be open to everyone who can reach it.
         # etcd checks here that a client's address is among its certificate's, if it names any.
         owned["listen-metrics-urls"] = url(node.bind, ports.metrics)
-    # etcd refuses everybody while a list it was told of is missing; the flags alone are in the digest:
-    # what the list says is read at each connection.
+    # etcd refuses all connections while a configured revocation list is missing. Only the flags are in
+    # the digest, because etcd reads the list itself at each connection.
     owned |= {flag: f"{pki}/{name}" for flag, name in LISTS.items() if name in membership.pki}
     return dict(node.settings) | owned
 
@@ -123,10 +123,10 @@ def client_addresses(node: NodeSpec) -> tuple[str, ...]:
 
 
 def digest(cluster: ClusterSpec, everything: Mapping[str, str], pki: Pki, dropins: str) -> str:
-    """Hash all that etcd reads only at start; when it differs from the process's, restart.
+    """Hash everything that etcd reads only at start. A process with another digest needs a restart.
 
-    CA bundles are in, they are read once; leaf certificates are not, they are read at every
-    handshake. What only a bootstrap reads is out.
+    CA bundles are included, because etcd reads them once. Node certificates are not: etcd reads them at
+    every handshake. Flags that only a bootstrap reads are left out too.
     """
     read_at_start = {
         "version": str(cluster.version),
@@ -149,12 +149,12 @@ def generation(pki: Pki) -> str:
 
 
 def release_dir(version: Version) -> str:
-    """Say where the programs of one release live."""
+    """Return the directory of one version's binaries."""
     return f"{INSTALL_ROOT}/v{version}"
 
 
 def programs(version: Version) -> tuple[str, ...]:
-    """List the programs of a release; etcdutl came with 3.5."""
+    """List the binaries of a version; etcdutl was added in 3.5."""
     return ("etcd", "etcdctl") if version.line == "3.4" else ("etcd", "etcdctl", "etcdutl")
 
 
@@ -168,7 +168,7 @@ def _certificates(place: str, group: str, pki: Pki) -> list[FileSpec]:
 
 
 def _dirs(cluster: ClusterSpec, current: str) -> tuple[DirSpec, ...]:
-    """List the directories that are ours, and may be others' too; `paths.bin` is not: made where it is missing."""
+    """List the directories that we manage; some may be shared. `paths.bin` is only created if it is missing."""
     paths, user = cluster.paths, cluster.user
     found = [
         DirSpec(INSTALL_ROOT, 0o755, shared=True),
@@ -183,7 +183,7 @@ def _dirs(cluster: ClusterSpec, current: str) -> tuple[DirSpec, ...]:
 
 
 def log_dirs(cluster: ClusterSpec, flags: Mapping[str, str]) -> tuple[DirSpec, ...]:
-    """List the directories etcd logs to, made where they are missing: the group may look in."""
+    """List the directories that etcd logs to. Missing ones are created, readable for the group."""
     user = cluster.user
     return tuple(DirSpec(path, 0o750, user, user, kept=True) for path in logs.directories(flags))
 

@@ -19,7 +19,7 @@ from ..inventory.words import NAME
 
 @dataclass(frozen=True)
 class Marker:
-    """What `<config>/member` on a host says: whose member this host is. Ids are hex strings."""
+    """The content of `<config>/member` on a host: which member of which cluster it is. Ids are hex strings."""
 
     cluster: str
     cluster_id: str

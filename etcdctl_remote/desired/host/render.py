@@ -1,7 +1,7 @@
 """The text of the files that land on a node, from the templates.
 
-Values are escaped here, once: `%` and `$` mean something to systemd, and a value with blanks
-or quotes must stay one argument. No value has a control character: a file has the lines of its template.
+Values are escaped here, once: `%` and `$` mean something to systemd, and a value with spaces or quotes
+must stay one argument. Control characters are refused, so a value cannot add a line to a file.
 """
 
 from __future__ import annotations
@@ -21,14 +21,14 @@ if TYPE_CHECKING:
     import jinja2
 
 ASSERTS = 252
-"""The last release of systemd that was seen to heed `Assert…` when it starts a service again by itself; 257 does not."""
+"""The last systemd version seen to check `Assert…` when it restarts a service automatically; 257 does not."""
 FOUNDING = "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START"
-"""In the unit of a founding member. Until the host has its marker the variable repeats the flag with `new`, which wins.
+"""Goes into a founding member's unit. Until the host has its marker, the variable repeats the flag with `new`, which wins.
 
-An empty or unset variable is no argument, so the member also starts where a drop-in clears its environment.
+An empty or unset variable adds no argument, so the member also starts if a drop-in clears its environment.
 """
 FIRST_START = "/run/etcdctl-remote.first-start"
-"""The file by which such a unit tells itself that it is `new`."""
+"""The environment file through which such a unit sets that variable."""
 
 
 def templates() -> Path:
@@ -70,7 +70,7 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
 
 
 def _uncleared(lines: tuple[str, ...]) -> tuple[str, ...]:
-    """Keep what follows the last empty line, as systemd would: written out, that line would clear ours too."""
+    """Keep the lines after the last empty one, as systemd would. In the unit, an empty line would clear ours too."""
     empty = [place for place, line in enumerate(lines, 1) if not line.strip()]
     return lines[max(empty, default=0) :]
 
@@ -101,7 +101,7 @@ def etcdctl_sh(cluster: ClusterSpec) -> str:
 
 
 def backup(kind: str, **values: Hashable) -> str:
-    """Render the script (`sh`), the `service` or the `timer` by which a node takes backups on its own."""
+    """Render the script (`sh`), the `service` or the `timer` of a node's scheduled backups."""
     return _render(f"etcd-backup.{kind}.j2", **values)
 
 
@@ -123,12 +123,14 @@ def systemd(argument: str) -> str:
 
 
 def _refuse_control(value: object) -> None:
-    """Let no value through that could begin a line of its own: whoever gives one has a bug."""
+    """Refuse a value that could start a new line. Such a value is a bug in the caller."""
     if isinstance(value, tuple):
         for each in value:
             _refuse_control(each)
     elif isinstance(value, str) and CONTROL.search(value):
-        raise ValueError(f"{value[:200]!r} has a control character, and was to stand in a file of a node")
+        raise ValueError(
+            f"{value[:200]!r} has a control character and cannot be written into a file on a node"
+        )
 
 
 def _distinct(*paths: str | None) -> tuple[str, ...]:

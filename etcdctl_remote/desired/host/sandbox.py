@@ -1,7 +1,7 @@
-"""What the unit's sandbox keeps etcd from: a path that it would not see, or not write. Pure.
+"""Find paths that the unit's sandbox hides from etcd or makes read-only. Pure.
 
-The rules are systemd's own (systemd.exec(5), src/core/namespace.c): below what is inaccessible nothing is
-seen; a fresh, empty directory hides all but what is bound into it; else the longest path decides.
+The rules are systemd's (systemd.exec(5), src/core/namespace.c). Nothing below an inaccessible path is visible.
+A new, empty directory hides everything except what is bound into it. Otherwise the longest path decides.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ LISTS: Mapping[str, Kind] = {
 }
 HOMES = ("/home", "/root", "/run/user")
 OPTIONS = (*LISTS, "PrivateTmp", "ProtectHome")
-"""All that decides. ProtectSystem does not: each directory that etcd writes to has a ReadWritePaths of its own."""
+"""All options that matter. ProtectSystem does not: each directory that etcd writes to is in ReadWritePaths."""
 _TRUE = ("1", "yes", "y", "true", "t", "on")
 
 
@@ -35,18 +35,19 @@ class Restriction:
 
     @property
     def reads(self) -> bool:
-        """Whether it lets etcd read, and no more."""
+        """Whether it makes the path read-only."""
         return self.kind == "read-only" or (self.kind == "bound" and self.option == "BindReadOnlyPaths")
 
     def __str__(self) -> str:
-        does = "may only read" if self.reads else "hides"
-        return f"the unit {does} {self.path.rstrip('/')}/ ({self.option})"
+        place = f"{self.path.rstrip('/')}/"
+        does = f"makes {place} read-only" if self.reads else f"hides {place} from etcd"
+        return f"the systemd unit {does} ({self.option})"
 
 
 def restriction(path: str, options: Mapping[str, Sequence[str]], *, writes: bool) -> Restriction | None:
-    """Find what stands between etcd and a path: its `options` are those of the unit, each as its lines.
+    """Find the restriction that keeps etcd from a path. `options` are the unit's, each as a list of lines.
 
-    `writes`: it has to be written to as well; the unit then has a `ReadWritePaths` for it.
+    `writes`: etcd must also write to the path; the unit then has a `ReadWritePaths` line for it.
     """
     around = sorted(
         (one for one in _restrictions(options) if _within(path, one.path)), key=lambda one: len(one.path)
@@ -76,7 +77,7 @@ def _restrictions(options: Mapping[str, Sequence[str]]) -> Iterator[Restriction]
     for option, kind in LISTS.items():
         for word in _words(options.get(option, ())):
             source, _, place = word.partition(":")
-            # Bound from elsewhere it is another directory, and the one that we look after is hidden.
+            # A bind mount from another source hides the directory that we manage.
             other = kind == "bound" and place.partition(":")[0] not in ("", source)
             path = place.partition(":")[0] if other else source
             yield Restriction(posixpath.normpath(path), "empty" if other else kind, option)
@@ -87,7 +88,7 @@ def _last(options: Mapping[str, Sequence[str]], key: str) -> str:
 
 
 def _words(lines: Sequence[str]) -> Iterator[str]:
-    """List the absolute paths of a list's lines, with what follows them; an empty line takes back those before it."""
+    """List the absolute paths in an option's lines, with their suffixes. An empty line resets the list."""
     words: list[str] = []
     for line in lines:
         words = [*words, *line.split()] if line.strip() else []

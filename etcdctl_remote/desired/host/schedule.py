@@ -1,4 +1,4 @@
-"""By what schedule the nodes take backups on their own, and the files that have them do it. Pure."""
+"""The backup schedule of the nodes, and the files that run it. Pure."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _RUNNING = (
     "TimeoutStopSec UMask"
 )
 RUNNING = frozenset(_RUNNING.split())
-"""Of the options of etcd's unit those about how a member runs; the others are walls around it."""
+"""The options of etcd's unit that say how a member runs; the others are its sandbox."""
 
 _SIZE = re.compile(r"([0-9]{1,6})([KMGT])", re.I)
 _NODES = re.compile(r'^nodes="(.*)"$', re.M)
@@ -34,10 +34,10 @@ _SETTINGS = re.compile(f"^every=([0-9]{{1,5}}) keep={_COUNT} days={_COUNT} max_s
 
 @dataclass(frozen=True)
 class Schedule:
-    """When a backup is taken, and what of them each node keeps."""
+    """When backups are taken, and how many each node keeps."""
 
     nodes: tuple[str, ...]
-    """Who takes turns, in order of their names: the same on every node."""
+    """The nodes that take turns, sorted by name: the same list on every node."""
     every: timedelta = timedelta(hours=6)
     keep: int = 14
     days: int = 30
@@ -51,22 +51,22 @@ def folder(cluster: ClusterSpec) -> str:
 
 
 def script(cluster: ClusterSpec) -> str:
-    """Name the file with what the service does."""
+    """Name the script that the service runs."""
     return f"{cluster.paths.config}/backup.sh"
 
 
 def installed(cluster: ClusterSpec) -> tuple[str, ...]:
-    """Name the files of a schedule; backups are none of them."""
+    """Name the files of a schedule, without the backups."""
     return (script(cluster), *UNITS)
 
 
 def directory(cluster: ClusterSpec) -> DirSpec:
-    """Return the directory of backups: they hold all that etcd does, secrets included."""
+    """Return the directory of backups. It is private: backups hold all of etcd's data, secrets included."""
     return DirSpec(folder(cluster), 0o700, cluster.user, cluster.user)
 
 
 def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec, FileSpec, FileSpec]:
-    """Return a node's script, service and timer. Its name is written down: others could have etcd say another."""
+    """Return a node's script, service and timer. The script holds the node's name: one reported by etcd could be forged."""
     paths = cluster.paths
     text = render.backup(
         "sh",
@@ -97,15 +97,15 @@ def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec
 
 
 def _walls(cluster: ClusterSpec) -> tuple[tuple[str, tuple[str, ...]], ...]:
-    """Return what keeps etcd from the rest of its host, as the inventory has it: some hosts cannot have all."""
+    """Return etcd's sandbox options as the inventory sets them: some hosts do not support all defaults."""
     options = service.DEFAULTS.keys() - RUNNING
     return tuple(sorted((key, lines) for key, lines in cluster.service.items() if key in options))
 
 
 def read(text: str) -> Schedule | None:
-    """Read the schedule out of an installed script; None if it is none of ours.
+    """Read the schedule from an installed script; None if this tool did not write it.
 
-    Other nodes may get what one has: so nothing counts that no run of ours can have written.
+    One node's schedule may be copied to the others, so only values that this tool can have written are accepted.
     """
     nodes, settings = _NODES.search(text), _SETTINGS.search(text)
     if nodes is None or settings is None or not all(matching(MEMBER, name) for name in nodes[1].split()):
@@ -126,15 +126,15 @@ def calendar(every: timedelta) -> str:
         times = "00:00" if every == DAY else f"00/{every // HOUR}:00"
     else:
         raise UsageError(
-            "--every: the nodes meet at the same times every day, so it has to be a whole part of an hour or a day",
-            "15m, 30m, 1h, 2h, 3h, 4h, 6h, 8h, 12h or 1d",
+            "--every must divide an hour or a day evenly, so that all nodes use the same times every day",
+            "use for example 15m, 30m, 1h, 2h, 3h, 4h, 6h, 8h, 12h or 1d",
         )
     return f"*-*-* {times}:00 UTC"
 
 
 def size_of(text: str, flag: str) -> int:
-    """Read a size as an operator types it, `10G` say, in bytes; UsageError on anything else."""
+    """Read a size such as `10G` and return bytes; UsageError on anything else."""
     match = _SIZE.fullmatch(text.strip())
     if match is None or not int(match[1]):
-        raise UsageError(f"{flag} {text!r} is no size", "a whole number and a unit: 500M, 10G, 1T")
+        raise UsageError(f"{flag} {text!r} is not a size", "use a whole number and a unit: 500M, 10G, 1T")
     return int(match[1]) << 10 * ("KMGT".index(match[2].upper()) + 1)

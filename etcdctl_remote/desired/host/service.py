@@ -3,7 +3,7 @@
 Every default can be replaced key by key (`service:` in the inventory); null removes one, a
 list repeats the key. `ReadWritePaths`, `UnsetEnvironment` and `Environment` are added to ours,
 never replaced: without ours etcd could not write, or would not start. So are `ExecStartPre` and
-`ExecStartPost`, by which a member is marked and guarded.
+`ExecStartPost`, which mark and guard a member.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from ..etcd.settings import Complaint, Value, as_text
 from . import sandbox
 
 DEFAULTS: dict[str, tuple[str, ...]] = {
-    # Not `always`: a member that was removed from the cluster ends with exit code 0, and would
-    # come back every few seconds for ever. Every crash is a failure and does restart.
+    # Not `always`: a member that was removed from the cluster exits with code 0, and would be
+    # restarted every few seconds forever. A crash is a failure, so it does cause a restart.
     "Restart": ("on-failure",),
     "RestartSec": ("5s",),
-    # READY=1 needs quorum: a first start waits for the other nodes. The deadline is ours.
+    # READY=1 needs quorum: a first start waits for the other nodes. This tool has its own deadline.
     "TimeoutStartSec": ("infinity",),
     "TimeoutStopSec": ("90s",),
     "LimitNOFILE": ("65536",),  # etcd keeps 150 for itself, every client connection takes one
@@ -50,24 +50,24 @@ DEFAULTS: dict[str, tuple[str, ...]] = {
 }
 
 LINES = tuple(f"{key}={line}" for key, lines in DEFAULTS.items() for line in lines)
-"""The defaults as they stand in the unit: an old systemd may not know each of them."""
+"""The defaults as lines of the unit. An old systemd may not know all of them."""
 
 PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
 """Peer traffic would honour them (Go's ProxyFromEnvironment)."""
 UNSET = tuple(sorted(name for proxy in PROXIES for name in (proxy, proxy.lower())))
 
 OWNED: dict[str, str] = {
-    "ExecStart": "expected `paths.bin`, `version` and `settings`",
-    "Type": "expected it to be left out: etcd tells systemd when it is ready (notify)",
-    "NotifyAccess": "expected it to be left out",
-    "User": "expected the top-level `user`",
-    "Group": "expected the top-level `user`: its group has the same name",
-    "DynamicUser": "expected the top-level `user`",
-    "EnvironmentFile": "expected `settings`: etcd refuses a setting given as flag and variable",
-    "ExecReload": "expected it to be left out: etcd dies of SIGHUP, and re-reads certificates by itself",
-    "WatchdogSec": "expected it to be left out: etcd sends no watchdog pings and would be killed",
-    "RootDirectory": "expected it to be left out",
-    "RootImage": "expected it to be left out",
+    "ExecStart": "use `paths.bin`, `version` and `settings` instead",
+    "Type": "remove it: etcd notifies systemd when it is ready (Type=notify)",
+    "NotifyAccess": "remove it",
+    "User": "use the top-level `user` instead",
+    "Group": "use the top-level `user` instead: the group has the same name",
+    "DynamicUser": "use the top-level `user` instead",
+    "EnvironmentFile": "use `settings` instead: etcd refuses a setting that is both a flag and a variable",
+    "ExecReload": "remove it: SIGHUP kills etcd, and etcd reloads certificates by itself",
+    "WatchdogSec": "remove it: etcd sends no watchdog pings and would be killed",
+    "RootDirectory": "remove it",
+    "RootImage": "remove it",
 }
 _UNIT = (
     "After Before BindsTo Conflicts Description Documentation PartOf Requires RequiresMountsFor Upholds "
@@ -87,13 +87,13 @@ def resolve(wish: Mapping[str, Value]) -> dict[str, tuple[str, ...]]:
 
 
 def hidden(path: str, wish: Mapping[str, object], *, writes: bool = False) -> str:
-    """Say why etcd would not see a directory, or could not write to it; empty if nothing is in its way."""
+    """Say why etcd could not see a directory, or could not write to it; empty if it can."""
     found = sandbox.restriction(path, resolve(wish), writes=writes)
     if found is None:
         return ""
-    cleaned = ": systemd-tmpfiles deletes what lies there unused"
-    way = cleaned if found.option == "PrivateTmp" else f", or {found.option} changed under `service`"
-    return f"{found}; expected another directory{way}"
+    cleaned = ", because systemd-tmpfiles deletes unused files there"
+    way = cleaned if found.option == "PrivateTmp" else f", or change {found.option} under `service`"
+    return f"{found}; choose another directory{way}"
 
 
 def check(wish: Mapping[str, Value]) -> list[Complaint]:
@@ -103,12 +103,12 @@ def check(wish: Mapping[str, Value]) -> list[Complaint]:
 
 def _check(key: str, value: Value) -> Iterator[Complaint]:
     if key in OWNED:
-        yield Complaint(key, f"`{key}` is set by this tool; {OWNED[key]}")
+        yield Complaint(key, f"`{key}` is managed by etcdctl-remote; {OWNED[key]}")
     elif key in UNIT or key.startswith(("Assert", "Condition")):
-        text = f"`{key}` belongs to [Unit], not [Service]; expected it in a drop-in of etcd.service.d"
+        text = f"`{key}` belongs in [Unit], not [Service]; put it in a drop-in in etcd.service.d"
         yield Complaint(key, text)
     elif not re.fullmatch(r"[A-Z][A-Za-z0-9]*", key):
-        yield Complaint(key, f"`{key}` is not an option of systemd; expected a name such as LimitNOFILE")
+        yield Complaint(key, f"`{key}` is not a systemd option; expected a name such as LimitNOFILE")
     items = value if isinstance(value, list) else [value]
     if any(isinstance(item, Mapping | list) for item in items):
         yield Complaint(
@@ -116,12 +116,12 @@ def _check(key: str, value: Value) -> Iterator[Complaint]:
         )
     for line in _lines(value):
         if any(ord(char) < 32 or ord(char) == 127 for char in line):
-            yield Complaint(key, f"`{key}` has a control character; expected one line (a list repeats it)")
+            yield Complaint(key, f"`{key}` has a control character; expected one line, or a list for several")
         if (len(line) - len(line.rstrip("\\"))) % 2:
-            text = f"`{key}` ends in a backslash: systemd takes the next line along; expected two, or none"
+            text = f"`{key}` ends in a backslash, so systemd would append the next line; remove or double it"
             yield Complaint(key, text)
         if key == "Environment" and re.search(r"""(^|[\s"'])ETCD(CTL_REMOTE)?_""", line):
-            yield Complaint(key, "ETCD_… variables clash with flags; expected the setting under `settings`")
+            yield Complaint(key, "ETCD_… variables conflict with flags; put the setting under `settings`")
 
 
 def _lines(value: Value) -> tuple[str, ...]:

@@ -11,11 +11,11 @@ from ...secret import Secret
 
 @dataclass(frozen=True)
 class Platform:
-    """What was observed of a host and shapes its unit: hosts of several kinds may be mixed."""
+    """The observed facts of a host that affect its unit. Hosts of one cluster may differ."""
 
     arch: str = "amd64"
     systemd: int = 0
-    """Its release; 0 if that is not known."""
+    """Its version; 0 if unknown."""
     dropins: str = ""
     """A hash over the operator's own drop-ins: a change restarts."""
 
@@ -55,9 +55,9 @@ class DirSpec:
     owner: str = "root"
     group: str = "root"
     kept: bool = False
-    """Whether one that exists stays as it is: whoever made it may have others read in it, too."""
+    """Whether an existing directory keeps its owner and mode: its creator may want others to read it."""
     shared: bool = False
-    """Whether that holds where others have files in it."""
+    """Whether it keeps its owner and mode if it holds files that are not ours."""
 
 
 @dataclass(frozen=True)
@@ -81,4 +81,4 @@ class HostSpec:
     flags: frozenset[str] = frozenset()
     """etcd's command line, `--name=value` each, without what only a bootstrap reads."""
     stock: bool = False
-    """Whether the unit has only our defaults, and no drop-in: systemd and etcd are known to take it."""
+    """Whether the unit has only our defaults and no drop-in, which systemd and etcd are known to accept."""

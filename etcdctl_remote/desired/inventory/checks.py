@@ -1,7 +1,7 @@
-"""What the parts of an inventory must be to each other.
+"""Checks across the keys of an inventory.
 
-These look at the plain data, whatever its shape, so that they can speak in the same breath as
-the schema: all mistakes at once. A part of the wrong type is the schema's to report.
+They read the plain data, whatever its shape, so that their errors are reported together with the
+schema's. Values of the wrong type are left to the schema.
 """
 
 from __future__ import annotations
@@ -43,7 +43,11 @@ def _errors(data: object) -> Iterator[Finding]:
     yield from _release(data)
     pki = _map(data, "pki")
     if _whole(pki.get("leaf_days", 365)) > _whole(pki.get("ca_days", 3650)) > 0:
-        yield ("pki", "leaf_days"), False, "a certificate outlives its CA; expected at most `ca_days`"
+        yield (
+            ("pki", "leaf_days"),
+            False,
+            "certificates would expire after their CA; expected at most `ca_days`",
+        )
     yield from signers.errors(pki)
     yield from places.errors(_map(data, "backup"))
 
@@ -52,24 +56,28 @@ def _one_node(path: Path, node: object) -> Iterator[Finding]:
     if isinstance(node, Mapping):
         address, interface = node.get("address"), node.get("interface")
         if address is not None and interface is not None:
-            yield (*path, "interface"), True, "both `address` and `interface`; expected one of them"
+            yield (*path, "interface"), True, "both `address` and `interface` are set; keep only one"
         elif address is None and interface is None:
             yield path, True, f"node `{path[-1]}` has no address; expected `address` or `interface`"
         elif interface is not None and node.get("host") is None:
-            text = "with `interface` there is nothing SSH could dial; expected `host` beside it"
+            text = "`interface` gives SSH no address to connect to; add `host` to this node"
             yield (*path, "interface"), True, text
     elif node is None:
         yield path, True, f"node `{path[-1]}` has no address; expected an IPv4 or IPv6 address"
 
 
 def _twice(nodes: Mapping[str, object]) -> Iterator[Finding]:
-    """Members must differ in name, in what others dial, and in what SSH dials."""
+    """Find nodes that share a name, an advertised address or an SSH host."""
     seen: dict[tuple[str, str], str] = {}
     for name, node in nodes.items():
         for what, value, path in _identities(name, node):
             first = seen.setdefault((what, value.casefold()), name)
             if first != name:
-                yield path, what == "name", f"{what} {value} is already node `{first}`'s; expected its own"
+                yield (
+                    path,
+                    what == "name",
+                    f"{what} {value} is already used by node `{first}`; it must be unique",
+                )
 
 
 def _identities(name: str, node: object) -> Iterator[tuple[str, str, Path]]:
@@ -91,10 +99,7 @@ def _loopback(nodes: Mapping[str, object]) -> Iterator[Finding]:
         parts = node if isinstance(node, Mapping) else {"address": node}
         address = parts.get("address")
         if len(nodes) > 1 and isinstance(address, str) and words.is_loopback(address):
-            text = (
-                f"{address} is this host itself, the others cannot dial it; expected a routable address: a member that "
-                "runs already is taken there by `readdress`"
-            )
+            text = f"{words.loopback_refused(address)}. To move a member that is already running, use `readdress`"
             yield ("nodes", name, "address"), False, text
 
 
@@ -104,7 +109,7 @@ def _ports(ports: Mapping[str, object]) -> Iterator[Finding]:
         other = next(other for other, same in taken.items() if same == port)
         if other != key:
             path = ("ports", key if key in ports else other)
-            yield path, False, f"port {port} is both `{other}` and `{key}`; expected different ports"
+            yield path, False, f"port {port} is used for both `{other}` and `{key}`; expected different ports"
 
 
 def _paths(data: object) -> Iterator[Finding]:
@@ -114,11 +119,11 @@ def _paths(data: object) -> Iterator[Finding]:
             inside = path.startswith(outer + "/") and "bin" not in (key, other)
             if key in paths and (inside or (key > other and path == outer)):
                 where = "the same as" if path == outer else "inside"
-                yield ("paths", key), False, f"{path} is {where} `{other}`; expected a directory of its own"
+                yield ("paths", key), False, f"{path} is {where} `{other}`; expected a separate directory"
 
 
 def _places(data: object) -> dict[str, str]:
-    """Return the directories of `paths`, as they are named or by default."""
+    """Return the directories under `paths`, with the defaults for those not given."""
     named = {key: path.rstrip("/") for key, path in _map(data, "paths").items() if isinstance(path, str)}
     return {"config": "/etc/etcd", "data": "/var/lib/etcd"} | named
 
@@ -129,7 +134,7 @@ def _release(data: object) -> Iterator[Finding]:
     plain = isinstance(url, str) and url.startswith("http://") and not release.get("archive")
     pinned = any(version and name.startswith(f"etcd-v{version}-linux-") for name in sums)
     if plain and not pinned:
-        text = "plain http can be forged; expected https, or the archive's sum under `release.sha256`"
+        text = "a download over plain http can be forged; use https, or put the archive's checksum under `release.sha256`"
         yield ("release", "url"), False, text
 
 
@@ -152,26 +157,26 @@ def _settings(data: object) -> Iterator[tuple[Path, Complaint]]:
 def _warnings(data: object) -> Iterator[Finding]:
     nodes, version = _map(data, "nodes"), _version(data)
     if len(nodes) > 1 and len(nodes) % 2 == 0:
-        text = f"{len(nodes)} members tolerate no more losses than {len(nodes) - 1}; expected an odd count"
+        text = f"{len(nodes)} members tolerate no more failures than {len(nodes) - 1}; use an odd number"
         yield ("nodes",), True, text
     if len(nodes) > 7:
-        yield ("nodes",), True, f"{len(nodes)} members make every write slow; expected at most 7"
+        yield ("nodes",), True, f"{len(nodes)} members make every write slow; use at most 7"
     for advice in versions.advice(version) if version else ():
         yield ("version",), False, advice
     yield from _readable(data)
     yield from _walled(data, refused=False)
     for flag in ("heartbeat-interval", "election-timeout"):
         if len({str(_map(node, "settings").get(flag)) for node in nodes.values()}) > 1:
-            yield ("nodes",), True, f"`{flag}` differs between nodes; expected the same on all"
+            yield ("nodes",), True, f"`{flag}` differs between nodes; use the same value on all nodes"
     if isinstance(data, Mapping) and data.get("user") == "root":
-        yield ("user",), False, "etcd needs no root; expected a system user such as etcd"
+        yield ("user",), False, "etcd does not need root; use a system user such as etcd"
 
 
 def _walled(data: object, *, refused: bool) -> Iterator[Finding]:
-    """Find directories that the unit keeps from etcd: those that were always refused, or the others.
+    """Find directories that the unit's sandbox keeps from etcd: the errors if `refused`, else the warnings.
 
-    With one of those a cluster may live, and has to be backed up: a drop-in on its hosts may open it, and `check` and
-    `deploy` look there.
+    Some are only warnings because a drop-in on the hosts may allow them. Such a cluster may be running, and must
+    still be backed up. `check` and `deploy` look at the drop-ins.
     """
     for key, path in _places(data).items():
         text = service.hidden(path, _map(data, "service"), writes=key in ("data", "wal"))
@@ -181,16 +186,14 @@ def _walled(data: object, *, refused: bool) -> Iterator[Finding]:
 
 
 def _readable(data: object) -> Iterator[Finding]:
-    """Find logins that others would learn: on their way to the mirror, or in the unit."""
+    """Find logins that others could read: on the network to the mirror, or in the unit."""
     url = _map(data, "release").get("url")
     if isinstance(url, str) and url.startswith("http://") and split_login(url)[1]:
-        yield ("release", "url"), False, "over plain http others can read the login; expected https"
+        yield ("release", "url"), False, "others can read a login that is sent over plain http; use https"
     for section in ("service", "settings"):
         for key, value in _map(data, section).items():
             if redacted(str(value)) != str(value):
-                text = (
-                    f"every user of the hosts can read the login in `{key}`; expected it in a file of root's"
-                )
+                text = f"every user on the hosts can read the login in `{key}`; move it to a file that only root can read"
                 yield (section, key), True, text
 
 

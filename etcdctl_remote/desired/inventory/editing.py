@@ -1,8 +1,7 @@
 """Change an inventory file in place, with its comments, order, quotes and layout.
 
-What was edited is read again before it is written: it must be a valid inventory that differs from the old one
-in what was meant and in nothing else. Otherwise the file stays as it is, and the message says what to change
-by hand in which line.
+The edited text is parsed again before it is written. It must be a valid inventory that differs from the old one
+only in the intended change. Otherwise the file stays as it is, and the message says which line to change by hand.
 """
 
 from __future__ import annotations
@@ -32,7 +31,7 @@ Data = dict[str, Any]
 
 @dataclass(frozen=True)
 class Edit:
-    """One change: what it makes of the data, where in the text, and how an operator makes it."""
+    """One change: its effect on the data, its place in the text, and how to make it by hand."""
 
     meant: Callable[[Data], None]
     cuts: Sequence[TextEdit]
@@ -52,7 +51,7 @@ class Document:
     """How the file was saved, and will be."""
 
     def top(self, key: str) -> Entry | None:
-        """Find a key of the file itself."""
+        """Find a top-level key."""
         return _find_entry(self.root, key)
 
     @property
@@ -66,19 +65,19 @@ class Document:
 
 
 def refuse_uneditable(edit: Callable[..., bool], *args: Any) -> None:
-    """Refuse now what this edit could not do later, when hosts have been changed already."""
+    """Refuse now if this edit would fail later, after hosts have been changed."""
     try:
         edit(*args, trial=True)
     except errors.Failed as problem:
         raise errors.Refused(
-            f"the inventory has to be edited at the end, and that could not be done; nothing was changed: {problem.message}",
-            f"write it so that it can be, in block style and one key a line, say; then run the task again "
+            f"this task must edit the inventory at the end, and cannot; nothing was changed: {problem.message}",
+            "make the inventory editable, for example with block style and one key per line, then run the task again "
             f"({problem.hint})",
         ) from problem
 
 
 def set_version(path: Path, version: Version, *, trial: bool = False) -> bool:
-    """Write `version`, in the quotes it has; tell whether that was a change.
+    """Write `version` and keep its quotes; return whether the file changed.
 
     A `trial` writes nothing, and fails where the edit would.
     """
@@ -95,9 +94,9 @@ def set_version(path: Path, version: Version, *, trial: bool = False) -> bool:
 
 
 def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
-    """Take a node out; tell whether it was there.
+    """Remove a node; return whether it was there.
 
-    Comments on its lines go with it. A `trial` writes nothing, and fails where the edit would.
+    Comments on its lines are removed too. A `trial` writes nothing, and fails where the edit would.
     """
     document = read_document(path)
     if name not in document.data["nodes"]:
@@ -115,7 +114,7 @@ def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
 def set_address(
     path: Path, name: str, address: str, names: Sequence[str] | None = None, *, trial: bool = False
 ) -> bool:
-    """Give a node another address, and other `names` if given; tell whether that was a change.
+    """Give a node another address, and other `names` if given; return whether the file changed.
 
     A `trial` fails where the edit would.
     """
@@ -145,7 +144,7 @@ def set_address(
 
 
 def _readdressed(text: str, place: Entry, address: str, names: Sequence[str] | None) -> Sequence[TextEdit]:
-    """Change what stands there: a bare address, or a map; None leaves the names as they are."""
+    """Edit a node that is a bare address or a map. If `names` is None, the names stay as they are."""
     inner, listed = _map_of(place), yamltext.listed(names or ())
     if inner is None:
         new = f"{{address: {quoted(address)}, names: {listed}}}"
@@ -164,7 +163,7 @@ def _readdressed(text: str, place: Entry, address: str, names: Sequence[str] | N
 
 
 def line_of(path: Path, name: str) -> str:
-    """Say where a node is written, as file and line; the file alone where that cannot be told."""
+    """Return the file and line of a node; only the file if the line cannot be found."""
     try:
         place = read_document(path).node(name)
     except (OSError, errors.UsageError):
@@ -173,13 +172,13 @@ def line_of(path: Path, name: str) -> str:
 
 
 def _find_entry(node: MappingNode | None, key: str) -> Entry | None:
-    """Find a key of a map; None if it has none such."""
+    """Find a key of a map; None if it is missing."""
     found = yamltext.entries(node) if node else []
     return next((entry for entry in found if entry.key.value == key), None)
 
 
 def _map_of(entry: Entry | None) -> MappingNode | None:
-    """Return the map that is the value of a key; None if it is none."""
+    """Return a key's value if it is a map, or else None."""
     from yaml.nodes import MappingNode
 
     return entry.value if entry and isinstance(entry.value, MappingNode) else None
@@ -202,22 +201,22 @@ def _address(node: object) -> object:
 
 
 def read_document(path: Path) -> Document:
-    """Read the file as it is now; UsageError if it is no inventory any more."""
+    """Read the file as it is now; UsageError if it is no longer a valid inventory."""
     import yaml
 
     reader.load(path)
     text, encoding = decoded(path.read_bytes())
     root = yaml.compose(text, Loader=yaml.SafeLoader)
     if not isinstance(root, yaml.MappingNode):
-        raise errors.UsageError(f"{path} was changed meanwhile, and is no inventory now")
+        raise errors.UsageError(f"{path} was changed during this run and is no longer a valid inventory")
     return Document(path, text, yamltree.parse(text).data, root, encoding)
 
 
 def _write(document: Document, edit: Edit, *, trial: bool = False) -> bool:
-    """Write the edited text if it means exactly what was meant; in a `trial` only see whether it could be."""
+    """Write the edited text if it has exactly the intended change. A `trial` only checks that it could."""
     text, folder = _edited(document, edit), document.path.resolve().parent
     if not os.access(folder, os.W_OK):
-        raise _by_hand(document, edit, f"{folder} cannot be written to")
+        raise _by_hand(document, edit, f"{folder} is not writable")
     if trial:
         return True
     try:
@@ -228,16 +227,20 @@ def _write(document: Document, edit: Edit, *, trial: bool = False) -> bool:
 
 
 def _edited(document: Document, edit: Edit) -> str:
-    """Return the edited text if it means exactly what was meant; nothing is written."""
+    """Return the edited text if it has exactly the intended change; nothing is written."""
     wanted = copy.deepcopy(document.data)
     edit.meant(wanted)
     text = yamltext.applied(document.text, edit.cuts)
     try:
         reader.parse(text, document.path)
     except errors.UsageError as error:
-        raise _by_hand(document, edit, f"it would be no inventory: {error.message}") from error
+        raise _by_hand(
+            document, edit, f"the result would not be a valid inventory: {error.message}"
+        ) from error
     if yamltree.parse(text).data != wanted:
-        raise _by_hand(document, edit, "it is written in a way that this change would alter more")
+        raise _by_hand(
+            document, edit, "with this YAML style, the edit would not make exactly the intended change"
+        )
     return text
 
 
@@ -245,20 +248,20 @@ def _by_hand(document: Document, edit: Edit, why: str) -> errors.Failed:
     line = edit.at.key.start_mark.line + 1 if edit.at else 1
     seen = document.text.splitlines()[line - 1].strip()
     return errors.Failed(
-        f"{document.path}:{line}: could not be changed, and is as it was: {why}",
-        f"change it by hand, line {line} (`{seen}`); wanted: {edit.by_hand}",
+        f"{document.path}:{line}: cannot edit this line, so the file is unchanged: {why}",
+        f"edit line {line} (`{seen}`) by hand, so that the file has {edit.by_hand}",
     )
 
 
 def _given(descriptor: int, before: os.stat_result) -> None:
-    """Give the new file to the owner and the group of the old, as far as we may: only root gives files away."""
+    """Give the new file the old one's owner and group, if permitted: only root can change the owner."""
     for owner, group in ((-1, before.st_gid), (before.st_uid, -1)):
         with suppress(PermissionError):
             os.fchown(descriptor, owner, group)
 
 
 def _replace(document: Document, text: str) -> None:
-    """Put the new text in the place of the old in one rename; behind a symbolic link, where it points."""
+    """Replace the file in one rename. If it is a symbolic link, replace its target."""
     target = document.path.resolve()
     before = target.stat()
     descriptor, partial = tempfile.mkstemp(prefix=f".{target.name}.", dir=target.parent)
@@ -270,7 +273,7 @@ def _replace(document: Document, text: str) -> None:
             os.fchmod(descriptor, before.st_mode & 0o7777)
             os.fsync(descriptor)
         if target.read_bytes() != document.encoding.encode(document.text):
-            raise OSError("somebody else changes it just now")
+            raise OSError("another process is changing the file")
         Path(partial).replace(target)
     except OSError:
         with suppress(OSError):

@@ -1,4 +1,4 @@
-"""Read a file that a person saved: up to a limit, in UTF-8, or in UTF-16 with a mark as Windows saves it."""
+"""Read a file that a person saved, up to a size limit: UTF-8, or UTF-16 with a byte order mark (Windows)."""
 
 from __future__ import annotations
 
@@ -17,16 +17,18 @@ _MARKS = (
 
 
 LARGEST = 16 << 20
-"""Bytes of a list of revoked certificates; no key and no bundle of CAs comes near."""
+"""Bytes. Large enough for a revocation list; keys and CA bundles are much smaller."""
 
 
 def whole(path: Path, most: int = LARGEST) -> bytes:
-    """Read a file that somebody named; OSError if it is far too big to be meant: a backup, or what has no end."""
+    """Read a file that the user named; OSError if it is far too large, like a backup or an endless device."""
     with path.open("rb") as file:
         content = file.read(most + 1)
     if len(content) > most:
         seen = size(max(path.stat().st_size, len(content)))
-        raise OSError(errno.EFBIG, f"it has {seen}, and at most {size(most)} are read: is it another file?")
+        raise OSError(
+            errno.EFBIG, f"the file is too large ({seen}, the limit is {size(most)}); check the path"
+        )
     return content
 
 
@@ -38,12 +40,12 @@ class Encoding:
     mark: bytes = b""
 
     def encode(self, text: str) -> bytes:
-        """Return the text as this file has it."""
+        """Encode text in the same way as this file."""
         return self.mark + text.encode(self.name)
 
 
 def decoded(content: bytes) -> tuple[str, Encoding]:
-    """Return the text without its mark, and how it was saved; UnicodeDecodeError if it is none."""
+    """Return the text without its byte order mark, and its encoding; UnicodeDecodeError if it is not text."""
     for mark, name in _MARKS:
         if content.startswith(mark):
             return content[len(mark) :].decode(name), Encoding(name, mark)
@@ -51,6 +53,6 @@ def decoded(content: bytes) -> tuple[str, Encoding]:
 
 
 def as_ascii(content: bytes) -> bytes:
-    """Return what Windows saved as UTF-16 as the plain text it is: a request, certificates, sums. All else stays."""
+    """Convert a request, certificates or checksums that Windows saved as UTF-16. Other content is unchanged."""
     wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
     return content.decode("utf-16", "replace").encode() if wide else content

@@ -1,4 +1,4 @@
-"""Recognise an example inventory that was never filled in, before one of its hosts is dialled."""
+"""Recognise an example inventory that was never filled in, before SSH connects to its hosts."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ import re
 from .model import ClusterSpec
 
 RESERVED = re.compile(r"(?i)(?:.*\.)?example\.?")
-"""Names that are kept for examples (RFC 2606): no host has one, but in training labs below example.com."""
+"""Names reserved for examples (RFC 2606). Names below example.com are left out: training labs use them."""
 
 
 def example_host(cluster: ClusterSpec) -> str:
-    """Return the first host that SSH would dial and only examples have; empty if there is none."""
+    """Return the first SSH host or jump host with a name reserved for examples; empty if there is none."""
     hops = (re.sub(r"^.*@|:\d+$", "", hop) for node in cluster.nodes for hop in node.ssh.jump)
     dialled = (*hops, *(node.host for node in cluster.nodes))
     return next((host for host in dialled if RESERVED.fullmatch(host)), "")

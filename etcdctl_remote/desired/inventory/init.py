@@ -1,4 +1,4 @@
-"""A first inventory from a few words, and the JSON schema that editors use."""
+"""A first inventory from a few flags, and the JSON Schema for editors."""
 
 from __future__ import annotations
 
@@ -11,24 +11,26 @@ from ..etcd.owned import OWNED
 from . import words
 
 TEXT = """\
-# {count} etcd {member}; `check` looks at the hosts, `deploy` makes the cluster.
-# Every key there is: inventory.yaml in the sources of etcdctl-remote.
+# An etcd cluster of {count} {member}. `check` tests the hosts, and `deploy` creates the cluster.
+# For all keys, see docs/inventory.md in the manual of etcdctl-remote.
 cluster: {cluster}
 version: "{version}"
 {ssh}
 nodes:
 {nodes}
 
-# settings:                         # etcd flags, checked against {version} before a host is touched
+# settings:                         # etcd flags, checked against {version} before any host is changed
 #   quota-backend-bytes: 8589934592
-# release:                          # without a way to the internet: an archive on this computer
+# release:                          # without internet access, use a release archive on this computer
 #   archive: releases/etcd-v{{version}}-linux-{{arch}}.tar.gz
 """
 NO_USER = """\
-# ssh:                              # what is not said here comes from your OpenSSH configuration
+# ssh:                              # anything not set here comes from your OpenSSH configuration
 #   user: ops
 """
-EXAMPLE = "for example: --cluster demo --node n1=10.0.0.11; without --version it takes the newest release"
+EXAMPLE = (
+    "for example: `init --cluster demo --node n1=10.0.0.11`; --version defaults to the newest known version"
+)
 SCHEMA = "http://json-schema.org/draft-07/schema#"
 
 
@@ -49,7 +51,7 @@ def new_inventory(
     ):
         mistakes += [f"--node: {what} {value} is given twice" for value in _repeated(values)]
     if not nodes:
-        mistakes.append("no nodes; expected --node NAME=ADDRESS, once for each")
+        mistakes.append("--node is missing; give --node NAME=ADDRESS once for each node")
     if mistakes:
         raise errors.UsageError("\n".join(mistakes), EXAMPLE)
     return TEXT.format(
@@ -97,7 +99,7 @@ def _repeated(values: Sequence[str]) -> list[str]:
 
 
 def quoted(text: str) -> str:
-    """Put quotes where YAML 1.1 might see a number, a truth or a time in a plain word."""
+    """Quote a word that YAML 1.1 might read as a number, a boolean or a time."""
     import yaml
 
     plain = text[:1].isalpha() or text.count(".") > 1

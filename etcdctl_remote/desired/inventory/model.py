@@ -28,17 +28,17 @@ class Version:
         """Read `X.Y.Z` (a leading `v` is allowed); ValueError on anything else."""
         parts = text.removeprefix("v").split(".")
         if len(parts) != 3 or not all(part.isascii() and part.isdigit() for part in parts):
-            raise ValueError(f"not a release number X.Y.Z: {text!r}")
+            raise ValueError(f"not a version number X.Y.Z: {text!r}")
         return cls(*(int(part) for part in parts))
 
     @classmethod
     def leading(cls, text: str) -> Version:
-        """Read what a member says it runs, without what was added: 3.5.16 of `3.5.16+dfsg`, 3.7.0 of `3.7.0-rc.1`."""
+        """Read a member's version without its suffix: 3.5.16 from `3.5.16+dfsg`, 3.7.0 from `3.7.0-rc.1`."""
         return cls.parse(text.partition("-")[0].partition("+")[0])
 
     @property
     def line(self) -> str:
-        """The minor line, `3.6` for 3.6.14."""
+        """The minor version, `3.6` for 3.6.14."""
         return f"{self.major}.{self.minor}"
 
     def __str__(self) -> str:
@@ -66,18 +66,18 @@ class NodeSpec:
 
     name: str
     host: str
-    """What SSH dials: an address or a name of the operator's OpenSSH configuration."""
+    """The host that SSH connects to: an address, or a name from the operator's OpenSSH configuration."""
     address: str | None = None
     """What etcd binds; None until it was read from `interface` on the host."""
     interface: str | None = None
     advertise: str | None = None
-    """What others dial, where it differs from `address` (NAT); an IP address or a host name."""
+    """The IP address or host name that others connect to, if it differs from `address` (NAT)."""
     names: tuple[str, ...] = ()
     settings: Mapping[str, str] = field(default_factory=dict)
     """All etcd settings of this node: defaults < cluster < node, checked for the wanted version."""
     ssh: SshSpec = SshSpec()
     written_settings: tuple[Mapping[str, object], ...] = field(default=(), compare=False, repr=False)
-    """The cluster's and the node's own, as the inventory has them: `settings.at_release` starts from these."""
+    """The cluster's and the node's settings as written in the inventory, for `settings.at_release`."""
 
     @property
     def bind(self) -> str:
@@ -88,7 +88,7 @@ class NodeSpec:
 
     @property
     def advertised(self) -> str:
-        """The address or name that other members and clients dial."""
+        """The address or name that other members and clients connect to."""
         return self.advertise or self.bind
 
 
@@ -97,14 +97,14 @@ class ReleaseSpec:
     """Where the etcd archive comes from; see `desired.release`."""
 
     url: str = "https://github.com/etcd-io/etcd/releases/download"
-    """Never with a login: that is taken out, so that the address can be shown."""
+    """Never contains a login, so that the URL can be shown. See `login`."""
     archive: str | None = None
     """A local path with `{version}` and `{arch}`, or None to download."""
     sha256: Mapping[str, str] = field(default_factory=dict)
     login: Login | None = None
 
     def __post_init__(self) -> None:
-        """Part address and login."""
+        """Separate the login from the URL."""
         url, login = split_login(self.url)
         if login:
             object.__setattr__(self, "url", url)
@@ -122,7 +122,7 @@ class PathsSpec:
 
     @property
     def etcdctl(self) -> str:
-        """The program; our wrapper lies beside it, with `.sh`. sudo may not look there: it is called by its path."""
+        """The binary's full path, because sudo may not search there. Our wrapper has the same path plus `.sh`."""
         return f"{self.bin}/etcdctl"
 
 
@@ -137,7 +137,7 @@ class PortsSpec:
 
 @dataclass(frozen=True)
 class CaKeySpec:
-    """How the keys of CAs lie on this computer."""
+    """How CA keys are stored on this computer."""
 
     protect: Literal["none", "passphrase", "age"] = "none"
     passphrase: str = "ask"  # noqa: S105 (where it comes from, not what it is)
@@ -145,12 +145,12 @@ class CaKeySpec:
     recipients: tuple[str, ...] = ()
     """age recipients, and SSH public keys."""
     identity: Path | None = None
-    """The file that opens what was sealed for `recipients`."""
+    """The file that decrypts what was encrypted for `recipients`."""
 
 
 @dataclass(frozen=True)
 class ExternalSpec:
-    """A CA whose key is not on this computer: whom to trust, and how requests get signed."""
+    """A CA whose key is not on this computer: which roots to trust, and how requests get signed."""
 
     trust: Path
     peer_trust: Path | None = None
@@ -177,7 +177,7 @@ class PkiSpec:
 
 @dataclass(frozen=True)
 class KeepSpec:
-    """Which backups stay: the newest of each of so many hours, days, weeks and months, and the last ones."""
+    """Which backups to keep: the last few, and the newest of each recent hour, day, week and month."""
 
     last: int = 7
     hourly: int = 0
@@ -188,27 +188,27 @@ class KeepSpec:
 
 @dataclass(frozen=True)
 class BackupSpec:
-    """Where backups go, for whom they are encrypted, and how old the newest may be."""
+    """Where backups go, which keys they are encrypted for, and how old the newest may be."""
 
     to: tuple[str, ...] = ("backups",)
     """Folders, absolute once the inventory is read, or addresses: `sftp://`, `s3://`, `gs://`, `az://` (`places`)."""
     encrypt: tuple[str, ...] = ()
-    """age recipients, and SSH public keys; none: backups are stored in the clear."""
+    """age recipients and SSH public keys. If empty, backups are stored unencrypted."""
     identity: Path | None = None
-    """The file that opens what was encrypted for `encrypt`."""
+    """The file that decrypts what was encrypted for `encrypt`."""
     keep: KeepSpec = KeepSpec()
     max_age: timedelta = timedelta(days=1)
 
 
 @dataclass(frozen=True)
 class ClusterSpec:
-    """The whole wish. `nodes` keeps the inventory's order, which carries no meaning."""
+    """The whole inventory. `nodes` keeps the inventory's order, which has no meaning."""
 
     name: str
     version: Version
     nodes: tuple[NodeSpec, ...]
     source: Path
-    """The inventory file: certificates and the journal lie beside it."""
+    """The inventory file. Certificates and the journal are stored next to it."""
     release: ReleaseSpec = ReleaseSpec()
     service: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """Options of the unit's [Service] section: defaults with the operator's merged over them."""
@@ -229,11 +229,11 @@ class ClusterSpec:
         return replace(self, nodes=nodes)
 
     def peer_url(self, node: NodeSpec) -> str:
-        """The URL other members dial."""
+        """The URL that other members connect to."""
         return url(node.advertised, self.ports.peer)
 
     def client_url(self, node: NodeSpec) -> str:
-        """The URL clients dial."""
+        """The URL that clients connect to."""
         return url(node.advertised, self.ports.client)
 
     @property

@@ -1,6 +1,6 @@
-"""What looks right to a person and is not what YAML reads: left by web pages, word processors, templates and git.
+"""Text that looks right but is not valid YAML, left by web pages, word processors, templates and git.
 
-A parser complains of what follows from it, often a line later. So where one of these is near a mistake, it is said instead.
+The parser reports only the consequence, often a line later. So if such a slip is near an error, it is reported instead.
 """
 
 from __future__ import annotations
@@ -15,24 +15,27 @@ SLIPS = tuple(
     for pattern, text in (
         (
             r"^\s*```",
-            "``` belongs to the page that this was copied from; expected the lines between them only",
+            "``` is a code fence from the page that this was copied from; remove this line",
         ),
-        (r"^(<{7}|={7}|>{7})( |$)", "git left a merge to be finished here; expected one of the two versions"),
-        (r"\{\{|\{%", "this is a template; expected what Ansible, Helm or another program makes of it"),
+        (r"^(<{7}|={7}|>{7})( |$)", "unresolved git merge conflict; keep one of the two versions"),
+        (
+            r"\{\{|\{%",
+            "this is a template; render it first with Ansible, Helm or the program it was written for",
+        ),
         (
             "[\u00a0\u2007\u202f]",
-            "a no-break space, as web pages have them, which looks like a space; expected a plain one",
+            "found a no-break space, which often comes from a web page; replace it with a normal space",
         ),
-        ("[\u200b-\u200d\u2060\ufeff]", "an invisible character; expected the line typed anew"),
-        ("[“”„‟‘’‚«»]", 'a typographic quotation mark; expected a plain one: "'),
-        (r"^\s*[A-Za-z][\w.-]*:(?=[^\s:/])", "no space behind the colon; expected `name: value`"),
+        ("[\u200b-\u200d\u2060\ufeff]", "found an invisible character; type the line again"),
+        ("[“”„‟‘’‚«»]", 'found a typographic quotation mark; replace it with a plain one: "'),
+        (r"^\s*[A-Za-z][\w.-]*:(?=[^\s:/])", "no space after the colon; expected `name: value`"),
     )
 )
 _COMMENT = re.compile(r"(^|\s)#.*")
 
 
 def explained(mistakes: Iterable[Mistake], text: str) -> list[Mistake]:
-    """Put the slip in the place of the mistakes that follow from it."""
+    """Replace the errors that a slip causes with the slip itself."""
     lines = [_COMMENT.sub("", line) for line in re.split("\r\n|\r|\n", text)]
     slips = {at: found for at, line in enumerate(lines, 1) if (found := _slip(at, line))}
     said: list[Mistake] = []
@@ -40,7 +43,7 @@ def explained(mistakes: Iterable[Mistake], text: str) -> list[Mistake]:
         if not mistake.unread:
             said.append(slips.get(mistake.line, mistake))
         elif {mistake.line, _above(lines, mistake.line)} & slips.keys():
-            said += slips.values()  # nothing else of the file was looked at
+            said += slips.values()  # the parser stopped here, so report all slips at once
         else:
             said.append(mistake)
     return said
@@ -52,5 +55,5 @@ def _slip(at: int, line: str) -> Mistake | None:
 
 
 def _above(lines: list[str], at: int) -> int:
-    """Return the line above in which something stands."""
+    """Return the number of the nearest line above that is not empty."""
     return next((above for above in range(min(at - 1, len(lines)), 0, -1) if lines[above - 1].strip()), 0)

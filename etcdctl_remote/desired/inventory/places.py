@@ -1,4 +1,4 @@
-"""Where backups go, as it is written in an inventory or on a command line: a folder, or an address."""
+"""A backup location as written in an inventory or on a command line: a folder or a URL."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ KINDS = {
     "gs": "gs://bucket/prefix",
     "az": "az://container/prefix",
 }
-"""Every kind of address that somebody handles, and how it is written."""
+"""The supported URL schemes, and the form of each."""
 OPTIONS = ("endpoint", "region")
-"""What an `s3://` address may say behind a `?`: how to reach a store that is not Amazon's."""
+"""The query options of an `s3://` URL, for reaching a store that is not Amazon's."""
 ALL = f"a folder, {', '.join(KINDS.values())}"
 
 _SCHEME = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*)://")
@@ -34,53 +34,53 @@ class StoreAddress:
 
     kind: str
     host: str
-    """The server; of an object store the bucket."""
+    """The server, or the bucket of an object store."""
     path: str
-    """On a server as it is there, with its leading `/`; in a bucket the prefix, without."""
+    """The path on a server, with its leading `/`; or the prefix in a bucket, without one."""
     user: str | None = None
     port: int | None = None
     options: Mapping[str, str] = field(default_factory=dict)
 
 
 def is_address(text: str) -> bool:
-    """Whether this is an address, and no folder."""
+    """Whether this is a URL rather than a folder."""
     return _SCHEME.match(text) is not None
 
 
 def place(text: str) -> str:
-    """Check one place for backups; ValueError names the kinds there are."""
+    """Check one backup location; ValueError names the supported kinds."""
     if is_address(text):
         parse(text)
     elif not text or any(ord(char) < 32 for char in text):
-        raise ValueError(f"{text!r} is no place for backups; expected {ALL}")
+        raise ValueError(f"{text!r} is not a backup location; expected {ALL}")
     elif _AS_SCP.match(text):
         host, _, path = text.partition(":")
         if host.lower() in KINDS:
-            raise ValueError(f"{text!r} lacks a slash; expected {KINDS[host.lower()]}")
+            raise ValueError(f"{text!r} is missing a slash; expected {KINDS[host.lower()]}")
         way = path if path.startswith("/") else f"/~/{path}"
-        raise ValueError(f"{text!r} is written as for scp; expected sftp://{host}{way}")
+        raise ValueError(f"{text!r} uses scp syntax; expected sftp://{host}{way}")
     return text
 
 
 def parse(text: str) -> StoreAddress:
-    """Take an address apart; ValueError says what is wrong with it, and repeats no password."""
+    """Parse a URL; ValueError says what is wrong with it, and never shows a password."""
     scheme = _SCHEME.match(text)
     kind = scheme[1].lower() if scheme else ""
     if kind not in KINDS:
-        raise ValueError(f"nobody here handles {kind or 'such'}:// addresses; expected {ALL}")
+        raise ValueError(f"{kind or 'such'}:// URLs are not supported; expected {ALL}")
     if re.match(r"[^/?#]*:[^/?#]*@", text[len(kind) + 3 :]):
-        raise ValueError(f"a password has no place in an address; expected {KINDS[kind]}")
+        raise ValueError(f"the URL must not contain a password; expected {KINDS[kind]}")
     try:
         parts = urlsplit(text)
         port = parts.port
     except ValueError:
-        raise ValueError(f"{text!r} cannot be read; expected {KINDS[kind]}") from None
+        raise ValueError(f"{text!r} is not a valid URL; expected {KINDS[kind]}") from None
     if kind == "sftp":
         return _server(
             text, StoreAddress(kind, parts.hostname or "", unquote(parts.path), parts.username, port)
         )
     if port or parts.username or not _NAME.fullmatch(parts.netloc) or parts.fragment:
-        raise ValueError(f"{text!r} names no bucket; expected {KINDS[kind]}")
+        raise ValueError(f"{text!r} does not name a bucket; expected {KINDS[kind]}")
     options = dict(parse_qsl(parts.query, keep_blank_values=True))
     _refuse_other_options(kind, options)
     return StoreAddress(kind, parts.netloc, unquote(parts.path).strip("/"), options=options)
@@ -88,10 +88,10 @@ def parse(text: str) -> StoreAddress:
 
 def _server(text: str, found: StoreAddress) -> StoreAddress:
     if not found.host or found.host.startswith("-") or "?" in text or "#" in text:
-        raise ValueError(f"{text!r} names no server; expected {KINDS['sftp']}")
+        raise ValueError(f"{text!r} does not name a server; expected {KINDS['sftp']}")
     if len(found.path) < 2:
         raise ValueError(
-            f"{text!r} names no folder there; expected {KINDS['sftp']}, or /~/path below the home"
+            f"{text!r} does not name a folder; expected {KINDS['sftp']}, with /~/path for one in the home directory"
         )
     return found
 
@@ -99,15 +99,17 @@ def _server(text: str, found: StoreAddress) -> StoreAddress:
 def _refuse_other_options(kind: str, options: Mapping[str, str]) -> None:
     known = OPTIONS if kind == "s3" else ()
     if unknown := [name for name in options if name not in known]:
-        may = f"only {' and '.join(known)}" if known else "nothing"
+        may = f"only {' and '.join(known)}" if known else "no options"
         secret = "; keys and tokens come from the environment" if "s3" in kind else ""
-        raise ValueError(f"`{unknown[0]}` behind the `?` of {kind}://…; expected {may}{secret}")
+        raise ValueError(f"unknown option `{unknown[0]}` after the `?` of {kind}://…; expected {may}{secret}")
     if "endpoint" in options and not _ENDPOINT.fullmatch(options["endpoint"]):
-        raise ValueError(f"the endpoint {options['endpoint']!r} is no address; expected https://host[:port]")
+        raise ValueError(
+            f"the endpoint {options['endpoint']!r} is not a valid URL; expected https://host[:port]"
+        )
 
 
 def copying(address: str, name: str) -> str:
-    """Spell the command that copies a file from an address into the folder one is in, with the tool of its kind."""
+    """Return the command that copies a file from a URL into the current folder, with that storage's own tool."""
     at = parse(address)
     if at.kind == "sftp":
         host = f"{at.user}@{at.host}" if at.user else at.host
@@ -124,13 +126,17 @@ def copying(address: str, name: str) -> str:
 
 
 def errors(backup: Mapping[str, object]) -> Iterator[Finding]:
-    """List what contradicts itself under `backup`; a part of the wrong type is the schema's to report."""
+    """List contradictions under `backup`. Values of the wrong type are left to the schema."""
     keep = backup.get("keep")
     policy = asdict(KeepSpec())
     if isinstance(keep, Mapping) and not any(keep.get(name, count) for name, count in policy.items()):
-        yield ("backup", "keep"), True, "this keeps nothing; expected more than 0 somewhere, say `last: 7`"
+        yield (
+            ("backup", "keep"),
+            True,
+            "this would keep no backups; set at least one count above 0, such as `last: 7`",
+        )
     to = backup.get("to")
     given = to if isinstance(to, list) else []
     for number, each in enumerate(given):
         if isinstance(each, str) and each.rstrip("/") in [str(other).rstrip("/") for other in given[:number]]:
-            yield ("backup", "to", number), False, f"{each} is given twice; expected it once"
+            yield ("backup", "to", number), False, f"{each} is given twice; remove one"

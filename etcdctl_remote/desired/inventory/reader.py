@@ -1,6 +1,6 @@
 """From the text of `inventory.yaml` to a `ClusterSpec`, or to all of its mistakes at once.
 
-Three readers look at the same tree and none stops the others: YAML itself, the schema (types,
+Three checks run on the same tree, and none stops the others: YAML itself, the schema (types,
 names, addresses), and the checks across keys. Every mistake keeps its line and column.
 """
 
@@ -43,8 +43,8 @@ if TYPE_CHECKING:
     from . import schema
 
 LARGEST = 1 << 20
-"""Bytes of an inventory: a thousand nodes with settings of their own have less."""
-HINT = f"correct it there; {page('README.md')} has every key"
+"""Bytes. Even a thousand nodes with their own settings need less."""
+HINT = f"fix the inventory; {page('docs/inventory.md')} describes every key"
 
 
 def load(path: Path) -> ClusterSpec:
@@ -69,8 +69,8 @@ def _text(path: Path) -> str:
     try:
         return decoded(whole(path, LARGEST))[0]
     except FileNotFoundError as error:
-        hint = "write one with `init`, or name it with `--inventory`"
-        raise errors.UsageError(f"{path}: there is no such inventory", hint) from error
+        hint = "create one with `init`, or give its path with `--inventory`"
+        raise errors.UsageError(f"{path}: inventory file not found", hint) from error
     except UnicodeDecodeError as error:
         raise errors.UsageError(f"{path}:{_undecoded(error)}", "save it as UTF-8") from error
     except OSError as error:
@@ -78,7 +78,7 @@ def _text(path: Path) -> str:
 
 
 def _undecoded(error: UnicodeDecodeError) -> str:
-    """Say where a file is no text: an umlaut in an old code page, say, or a binary file."""
+    """Say where a file is not valid text, for example at an umlaut in an old code page, or in a binary file."""
     before = error.object[: error.start].decode(error.encoding, "replace")
     line, column = before.count("\n") + 1, len(before) - before.rfind("\n")
     return f"{line}:{column}: not {error.encoding.upper()} text (byte {error.start}); expected YAML"
@@ -92,7 +92,7 @@ def parse(text: str, path: Path) -> ClusterSpec:
             tree.mistakes.append(Mistake(1, 1, "not an inventory; expected `cluster`, `version` and `nodes`"))
         raise _usage(path, paste_errors.explained(tree.mistakes, text))
     if number := tree.written.get(("version",)):
-        tree.data["version"] = number  # as it was typed: the advice to put 3.6 in quotes would not help
+        tree.data["version"] = number  # as typed, because advice to put 3.6 in quotes would not help
     model, wrong = _validate(tree)
     across, warnings = checks.mistakes(tree)
     found = tree.mistakes + wrong + across
@@ -114,7 +114,7 @@ def _lines(path: Path, mistakes: Iterable[Mistake]) -> Iterable[str]:
 
 
 def _printable(text: str) -> str:
-    """Spell out control characters: what is quoted from a file must not steer a terminal."""
+    """Escape control characters, so that text quoted from a file cannot control the terminal."""
     return "".join(char if char.isprintable() else repr(char)[1:-1] for char in text)
 
 
@@ -165,7 +165,7 @@ _BRANCHES = frozenset({"str", "int", "float", "bool", "none"})
 
 
 def _seen(tree: Tree, path: tuple[str | int, ...]) -> str:
-    """Say what stands there, as the file spells it."""
+    """Describe the value at this path, as the file spells it."""
     value: Any = tree.data
     for part in path:
         value = value[part]
@@ -186,8 +186,8 @@ def _expected(found: Any, seen: str) -> str:
         "float_type": "a number",
         "bool_type": "true or false",
         "list_type": "a list: [a, b]",
-        "dict_type": "a map: lines of `name: value`, indented",
-        "model_type": "a map: lines of `name: value`, indented",
+        "dict_type": "a map: indented lines of `name: value`",
+        "model_type": "a map: indented lines of `name: value`",
         "too_short": "at least one",
     }
     if kind in ("int_type", "float_type") and str(found["input"]).isdecimal():
@@ -222,21 +222,21 @@ def _submodel(annotation: Any) -> type[Any] | None:
 
 
 def _home(model: type[Any], key: str, loc: tuple[str | int, ...]) -> str:
-    """Say where a misplaced key belongs, if exactly one other section has it: one beside it first, then the top."""
+    """Say where a misplaced key belongs: in the only section at this level that has it, or else at the top level."""
     here = loc[:-1]
     inside = {section: _keys(model, (*here, section)) for section in _keys(model, here)}
     homes = [section for section, keys in inside.items() if key in keys]
     above = model.model_fields.get(key) if here else None
     if len(homes) == 1:
-        other = f"; at the top level it is the {above.description}" if above else ""
-        return f"expected it under `{homes[0]}`{other}"
+        other = f" (at the top level, `{key}` is the {above.description})" if above else ""
+        return f"move it under `{homes[0]}`{other}"
     section, _, inner = re.sub("[-_.]", " ", key, count=1).partition(" ")
     if inner in inside.get(section, ()):
-        return f"expected `{inner}` under `{section}`"
+        return f"write it as `{inner}` under `{section}`"
     if above:
-        return "expected it at the top level"
+        return "move it to the top level"
     flag = "settings" in inside and key in settings.flags() and key not in OWNED
-    return "expected it under `settings`" if flag else ""
+    return "move it under `settings`" if flag else ""
 
 
 def _described(model: type[Any], loc: tuple[str | int, ...]) -> str:
@@ -310,7 +310,7 @@ def _node(model: schema.Inventory, name: str, home: Path) -> NodeSpec:
 
 
 def _ssh(common: schema.Ssh, own: schema.Ssh, home: Path) -> SshSpec:
-    """Merge the node's keys over the cluster's: what is written wins, even if it is empty."""
+    """Merge the node's keys over the cluster's. A key that the node sets wins, even if it is empty."""
     merged = common.model_dump(exclude_unset=True) | own.model_dump(exclude_unset=True)
     merged["jump"] = tuple(merged.get("jump") or ())
     for key in ("key", "known_hosts"):

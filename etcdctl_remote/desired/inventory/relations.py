@@ -1,4 +1,4 @@
-"""Settings that are fine alone and wrong, or unwise, together: what etcd checks at start."""
+"""Settings that are valid alone but wrong or unwise together. etcd checks most of these at start."""
 
 from __future__ import annotations
 
@@ -15,35 +15,35 @@ def relations(merged: Mapping[str, str]) -> list[Complaint]:
         for name, otherwise in (("heartbeat-interval", 100), ("election-timeout", 1000))
     )
     if beat == 0:
-        found.append(Complaint("heartbeat-interval", "0 is refused by etcd; expected at least 1 (ms)"))
+        found.append(Complaint("heartbeat-interval", "etcd does not accept 0; expected at least 1 (ms)"))
     if election < 5 * beat:
         flag = "election-timeout" if "election-timeout" in merged else "heartbeat-interval"
-        text = (
-            f"`election-timeout` {election} is less than 5 heartbeats of {beat}; expected at least {5 * beat}"
-        )
+        text = f"`election-timeout` {election} is less than 5 heartbeats of {beat} ms; expected at least {5 * beat}"
         found.append(Complaint(flag, text))
     if election > 50_000:
         found.append(Complaint("election-timeout", f"{election} ms is too long; expected at most 50000"))
     quota = _number(merged.get("quota-backend-bytes", ""), 0)
     if 0 < quota < 1024:
-        text = f"{quota} bytes hold nothing: etcd would refuse every write; 8 GiB are 8589934592"
+        text = f"with a quota of {quota} bytes etcd would refuse every write; expected bytes: 8589934592 is 8 GiB"
         found.append(Complaint("quota-backend-bytes", text))
     low, high = merged.get("tls-min-version", ""), merged.get("tls-max-version", "")
     if low == "TLS1.3" and merged.get("cipher-suites"):
-        text = "TLS 1.3 suites cannot be chosen; expected no `cipher-suites` with `tls-min-version: TLS1.3`"
+        text = (
+            "TLS 1.3 cipher suites are not configurable; remove `cipher-suites` or `tls-min-version: TLS1.3`"
+        )
         found.append(Complaint("cipher-suites", text))
     if high and low > high:
         found.append(Complaint("tls-max-version", f"{high} is below `tls-min-version` {low}"))
     kept = merged.get("auto-compaction-retention", "")
     if merged.get("auto-compaction-mode") == "revision" and kept and not kept.isdigit():
-        text = f"revision goes with a number of revisions; expected one as `auto-compaction-retention`, not {kept}"
+        text = f"mode revision needs a number of revisions in `auto-compaction-retention`, not {kept}"
         found.append(Complaint("auto-compaction-mode", text))
     return found + _cautions(merged)
 
 
 def _cautions(merged: Mapping[str, str]) -> list[Complaint]:
     found = {
-        "unsafe-no-fsync": ("true", "loses data in a power cut; only for clusters that may be lost"),
+        "unsafe-no-fsync": ("true", "loses data in a power failure; use it only for disposable clusters"),
         "strict-reconfig-check": ("false", "lets a membership change destroy the quorum"),
         "enable-v2": ("true", "writes data that etcd 3.6 refuses to start with"),
     }
@@ -53,7 +53,9 @@ def _cautions(merged: Mapping[str, str]) -> list[Complaint]:
         if merged.get(name) == value
     ]
     if _number(merged.get("quota-backend-bytes", ""), 0) > 8 * 2**30:
-        said.append(Complaint("quota-backend-bytes", "more than 8 GiB is slow to recover", warning=True))
+        said.append(
+            Complaint("quota-backend-bytes", "a database over 8 GiB is slow to recover", warning=True)
+        )
     return said
 
 

@@ -19,7 +19,7 @@ from .model import CaKeySpec, KeepSpec, PathsSpec, PkiSpec, PortsSpec, ReleaseSp
 
 
 def _listed(value: object) -> object:
-    """Take one jump host, or `none`, for a list of hops."""
+    """Convert a comma-separated string of jump hosts, or `none`, to a list."""
     if isinstance(value, str):
         return [] if value == "none" else [part.strip() for part in value.split(",")]
     return value
@@ -31,19 +31,19 @@ def _release(text: str) -> str:
 
 
 def _mapped(value: object) -> object:
-    """Take a bare address for a map with only that; nothing at all for an empty map."""
+    """Convert a bare address to a map with only `address`, and null to an empty map."""
     if value is None or isinstance(value, Mapping):
         return value or {}
     return {"address": value}
 
 
 def _section(value: object) -> object:
-    """Take a section whose keys are all commented out for an empty one."""
+    """Treat a section whose keys are all commented out as empty."""
     return {} if value is None else value
 
 
 def _several(value: object) -> object:
-    """Take one for a list of one."""
+    """Convert a single string to a list."""
     return [value] if isinstance(value, str) else value
 
 
@@ -52,12 +52,12 @@ def _span(text: str) -> str:
         if parse_duration(text, ""):
             return text
     except UsageError as error:
-        raise ValueError(f"{text!r} is no span of time; expected {error.hint}") from None
-    raise ValueError(f"{text} is no time at all; expected a whole number from 1 and a unit: 24h (hours)")
+        raise ValueError(f"{text!r} is not a duration; {error.hint}") from None
+    raise ValueError(f"the duration {text} is zero; expected at least 1 and a unit, such as 24h (hours)")
 
 
 def _pattern(regex: str) -> Any:
-    """Tell editors the pattern; the message on a mismatch is the checker's own."""
+    """Give editors the pattern. Our own check reports a mismatch, with its own message."""
     return Field(json_schema_extra={"pattern": f"^({regex})$"})
 
 
@@ -93,18 +93,20 @@ Hops = Annotated[list[Hop], BeforeValidator(_listed, json_schema_input_type=str 
 SCALAR = {"type": ["string", "number", "boolean", "null"]}
 LIST = {"type": "array", "items": SCALAR}
 GATES = {"type": "object", "additionalProperties": {"type": "boolean"}}
-# Any here: `settings.check` and `service.check` say better what is wrong than a union does.
+# Any, because `settings.check` and `service.check` give better messages than a union would.
 Setting = Annotated[Any, WithJsonSchema({"anyOf": [SCALAR, LIST, GATES]})]
 Option = Annotated[Any, WithJsonSchema({"anyOf": [SCALAR, LIST]})]
 Settings = Annotated[
     dict[str, Setting],
     BeforeValidator(_section),
-    Field(description="etcd flags without the dashes; null takes one back to etcd's own default"),
+    Field(description="etcd flags without the leading dashes; null resets a flag to etcd's own default"),
 ]
 Service = Annotated[
     dict[str, Option],
     BeforeValidator(_section),
-    Field(description="systemd [Service] options over ours; null removes one, a list repeats it"),
+    Field(
+        description="systemd [Service] options that override the defaults; null removes an option, a list repeats it"
+    ),
 ]
 
 
@@ -115,7 +117,7 @@ class Section(BaseModel):
 
 
 class Ssh(Section):
-    """How the hosts are reached; what is not said comes from your OpenSSH configuration."""
+    """How to connect to the hosts. Anything not set here comes from your OpenSSH configuration."""
 
     user: Login | None = Field(None, description="login name")
     port: Port | None = Field(None, description="TCP port of sshd")
@@ -123,40 +125,50 @@ class Ssh(Section):
     jump: Hops | None = Field(None, description="jump hosts, first hop first: [user@]host[:port]")
     known_hosts: LocalPath | None = Field(None, description="file of known host keys")
     host_keys: Literal["strict", "accept-new"] | None = Field(
-        None, description="strict: refuse unknown keys; accept-new: remember them"
+        None, description="strict refuses unknown host keys; accept-new accepts and records them"
     )
-    timeout: Seconds = Field(SshSpec().timeout, description="seconds for connecting, and for the login")
+    timeout: Seconds = Field(
+        SshSpec().timeout, description="seconds to wait for the connection, and again for the login"
+    )
 
 
 class Release(Section):
     """Where the etcd archive comes from; its checksum is always verified."""
 
     url: Url = Field(
-        ReleaseSpec().url, description="the official layout or a mirror of it; http needs `sha256`"
+        ReleaseSpec().url,
+        description="URL of the official downloads or of a mirror with the same layout; http needs `sha256`",
     )
     archive: Archive | None = Field(
-        None, description="a local file instead, with {version} and {arch} filled in"
+        None,
+        description="local release archive to use instead of a download; {version} and {arch} are filled in",
     )
     sha256: dict[str, Sha256] = Field(
-        default_factory=dict, description="archive file name: sum; else SHA256SUMS beside the archive"
+        default_factory=dict,
+        description="checksums by archive file name; the default is the SHA256SUMS file next to the archive",
     )
 
 
 class Node(Section):
     """One member of the cluster."""
 
-    address: Address | None = Field(None, description="what etcd binds and advertises, IPv4 or IPv6")
+    address: Address | None = Field(
+        None, description="IPv4 or IPv6 address that etcd listens on and advertises"
+    )
     interface: Interface | None = Field(
         None, description="take the address from this network interface instead"
     )
-    advertise: Advertised | None = Field(None, description="what others dial, if it differs (NAT)")
-    host: Dialled | None = Field(None, description="what SSH dials, if it differs")
+    advertise: Advertised | None = Field(
+        None,
+        description="address or name that members and clients connect to, if it differs from `address` (NAT)",
+    )
+    host: Dialled | None = Field(None, description="host that SSH connects to, if it differs from `address`")
     names: list[Alternative] = Field(
-        default_factory=list, description="more names and addresses for this node's certificates"
+        default_factory=list, description="extra names and addresses for this node's certificates"
     )
     settings: Settings = Field(default_factory=dict)
     ssh: Annotated[Ssh, BeforeValidator(_section)] = Field(
-        default_factory=Ssh, description="over the cluster's `ssh`, key by key"
+        default_factory=Ssh, description="overrides the cluster's `ssh` for this node, key by key"
     )
 
 
@@ -164,38 +176,44 @@ Member = Annotated[Node, BeforeValidator(_mapped, json_schema_input_type=Address
 
 
 class Paths(Section):
-    """Where things live on the nodes."""
+    """Directories on the hosts."""
 
-    bin: RemotePath = Field(PathsSpec().bin, description="symbolic links to the programs")
-    config: OwnPath = Field(PathsSpec().config, description="certificates and etcdctl.env")
+    bin: RemotePath = Field(
+        PathsSpec().bin, description="directory for the symbolic links to etcd's binaries"
+    )
+    config: OwnPath = Field(PathsSpec().config, description="directory for certificates and etcdctl.env")
     data: OwnPath = Field(PathsSpec().data, description="etcd's data directory")
-    wal: OwnPath | None = Field(None, description="the write-ahead log on a disk of its own")
+    wal: OwnPath | None = Field(
+        None, description="directory for the write-ahead log, to put it on a separate disk"
+    )
 
 
 class Ports(Section):
     """TCP ports, the same on every node."""
 
-    client: Port = Field(PortsSpec().client, description="clients")
-    peer: Port = Field(PortsSpec().peer, description="members among themselves")
+    client: Port = Field(PortsSpec().client, description="port for clients")
+    peer: Port = Field(PortsSpec().peer, description="port for traffic between members")
     metrics: Port | None = Field(
-        None, description="one more https listener for /metrics and /health, client certificate needed"
+        None, description="extra https port for /metrics and /health; requires a client certificate"
     )
 
 
 class CaKey(Section):
-    """How the CA keys lie on this computer: `age` files, or in the clear for their owner only."""
+    """How the CA keys are stored on this computer: encrypted with `age`, or unencrypted and readable only by their owner."""
 
     protect: Literal["none", "passphrase", "age"] = Field(
-        CaKeySpec().protect, description="what opens a CA key: nothing, a passphrase, an age identity"
+        CaKeySpec().protect,
+        description="how CA keys are encrypted: not at all, with a passphrase, or for age recipients",
     )
     passphrase: Source = Field(
-        CaKeySpec().passphrase, description="where it comes from: ask, env:NAME, fd:NUMBER"
+        CaKeySpec().passphrase, description="where to read the passphrase from: ask, env:NAME or fd:NUMBER"
     )
     recipients: list[Recipient] = Field(
-        default_factory=list, description="age1… recipients and SSH public keys that keys are sealed for"
+        default_factory=list,
+        description="age1… recipients and SSH public keys that CA keys are encrypted for",
     )
     identity: LocalPath | None = Field(
-        None, description="file with an age identity or an SSH private key that opens them"
+        None, description="file with an age identity or an SSH private key that decrypts the CA keys"
     )
 
 
@@ -203,68 +221,81 @@ class External(Section):
     """A CA whose key is not on this computer."""
 
     trust: LocalPath = Field(description="PEM file of the root CA that clients and servers trust")
-    peer_trust: LocalPath | None = Field(None, description="the same for peers, with `peer_ca: separate`")
+    peer_trust: LocalPath | None = Field(
+        None, description="PEM file of the root CA for peers, with `peer_ca: separate`"
+    )
     folder: LocalPath | None = Field(
-        None, description="requests are written here, and taken when they lie here signed"
+        None, description="folder where signing requests are written and signed certificates are picked up"
     )
     command: Argv | None = Field(
-        None, description="signs instead: a request on its standard input, the chain on its output"
+        None,
+        description="command that signs, instead of `folder`; it reads a request on stdin and writes the chain to stdout",
     )
-    peer_command: Argv | None = Field(None, description="for peer certificates, if it is another one")
+    peer_command: Argv | None = Field(
+        None, description="command that signs peer certificates, if it differs from `command`"
+    )
 
 
 class Pki(Section):
-    """What certificates look like."""
+    """Certificate settings."""
 
     peer_ca: Literal["separate", "same"] = Field(
-        PkiSpec().peer_ca, description="separate: a client certificate cannot speak raft"
+        PkiSpec().peer_ca,
+        description="separate gives peers their own CA, so a client certificate cannot act as a member",
     )
     key: Literal["ecdsa-p256", "ecdsa-p384", "rsa-2048", "rsa-3072", "rsa-4096"] = Field(
         PkiSpec().key, description="type of every private key"
     )
-    ca_days: Days = Field(PkiSpec().ca_days, description="lifetime of a CA")
-    leaf_days: Days = Field(PkiSpec().leaf_days, description="lifetime of the certificates it issues")
+    ca_days: Days = Field(PkiSpec().ca_days, description="lifetime of a CA, in days")
+    leaf_days: Days = Field(
+        PkiSpec().leaf_days, description="lifetime of the certificates that a CA issues, in days"
+    )
     names: list[Alternative] = Field(
-        default_factory=list, description="more names and addresses for every server and peer certificate"
+        default_factory=list, description="extra names and addresses for every server and peer certificate"
     )
     ca_key: Annotated[CaKey, BeforeValidator(_section)] = Field(default_factory=CaKey)
-    external: External | None = Field(None, description="who signs, if no CA key is on this computer")
+    external: External | None = Field(
+        None, description="an external CA that signs, so that no CA key is on this computer"
+    )
 
 
 class Keep(Section):
-    """Which backups `backup.prune` leaves: the newest of each of so many periods, and the last ones."""
+    """Which backups `backup.prune` keeps: the last few, and the newest of each hour, day, week and month."""
 
-    last: Count = Field(KeepSpec().last, description="so many of the newest")
-    hourly: Count = Field(KeepSpec().hourly, description="one of each of so many hours")
-    daily: Count = Field(KeepSpec().daily, description="one of each of so many days")
-    weekly: Count = Field(KeepSpec().weekly, description="one of each of so many weeks")
-    monthly: Count = Field(KeepSpec().monthly, description="one of each of so many months")
+    last: Count = Field(KeepSpec().last, description="how many of the newest backups to keep")
+    hourly: Count = Field(KeepSpec().hourly, description="how many hourly backups to keep")
+    daily: Count = Field(KeepSpec().daily, description="how many daily backups to keep")
+    weekly: Count = Field(KeepSpec().weekly, description="how many weekly backups to keep")
+    monthly: Count = Field(KeepSpec().monthly, description="how many monthly backups to keep")
 
 
 class Backup(Section):
-    """Where backups of the cluster's data go, who can read them, and which ones stay."""
+    """Where backups are stored, how they are encrypted, and which ones are kept."""
 
     to: Places = Field(
-        ["backups"], description="one place or several: a folder, sftp://, s3://, gs://, az://"
+        ["backups"], description="one or more backup locations: a folder, sftp://, s3://, gs:// or az://"
     )
     encrypt: list[Recipient] = Field(
         default_factory=list,
         description="age1… recipients and SSH public keys that backups are encrypted for",
     )
     identity: LocalPath | None = Field(
-        None, description="file with an age identity or an SSH private key that opens them"
+        None, description="file with an age identity or an SSH private key that decrypts the backups"
     )
     keep: Annotated[Keep, BeforeValidator(_section)] = Field(default_factory=Keep)
-    max_age: Span = Field("24h", description="how old the newest drilled backup may be: 90m, 24h, 7d")
+    max_age: Span = Field(
+        "24h",
+        description="maximum age of the newest backup that passed a drill (test restore), such as 90m, 24h or 7d",
+    )
 
 
 class Inventory(Section):
-    """An etcd cluster, as `etcdctl-remote` deploys and keeps it."""
+    """An etcd cluster that `etcdctl-remote` deploys and manages."""
 
-    cluster: Name = Field(description="the cluster's name: certificates, journal, token")
-    version: Release_ = Field(description='etcd release, in quotes: "3.6.14"')
+    cluster: Name = Field(description="the cluster's name, used in its certificates, journal and token")
+    version: Release_ = Field(description='the etcd version in quotes, such as "3.6.14"')
     nodes: dict[Name, Member] = Field(
-        description="members by their etcd name: an address, or a map", min_length=1, max_length=50
+        description="the members by name, each with an address or a map", min_length=1, max_length=50
     )
     ssh: Annotated[Ssh, BeforeValidator(_section)] = Field(default_factory=Ssh)
     release: Annotated[Release, BeforeValidator(_section)] = Field(default_factory=Release)
@@ -272,6 +303,6 @@ class Inventory(Section):
     service: Service = Field(default_factory=dict)
     paths: Annotated[Paths, BeforeValidator(_section)] = Field(default_factory=Paths)
     ports: Annotated[Ports, BeforeValidator(_section)] = Field(default_factory=Ports)
-    user: User = Field("etcd", description="system user (and group) that etcd runs as; created if absent")
+    user: User = Field("etcd", description="system user and group that etcd runs as, created if missing")
     pki: Annotated[Pki, BeforeValidator(_section)] = Field(default_factory=Pki)
     backup: Annotated[Backup, BeforeValidator(_section)] = Field(default_factory=Backup)

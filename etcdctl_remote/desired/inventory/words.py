@@ -1,7 +1,7 @@
-"""What a name, an address, a path may look like: one function each, raising ValueError.
+"""Checks of names, addresses and paths: one function each, raising ValueError.
 
-Every message says what is wrong and what was expected; names and paths end up in shell
-arguments, certificate subjects, file names and a systemd unit, so they are kept plain here.
+Every message says what is wrong and what was expected. Names and paths end up in shell arguments,
+certificate subjects, file names and a systemd unit, so only simple characters are allowed.
 """
 
 from __future__ import annotations
@@ -39,13 +39,13 @@ _SYSTEM = (
     "/var/tmp"
 )
 SYSTEM = frozenset(_SYSTEM.split())
-"""Directories whose owner and mode must not change; and our own programs."""
+"""Directories whose owner and mode must not change: the system's, and the one with our binaries."""
 VOLATILE = re.compile(r"/(dev|proc|run|sys|var/lock|var/run)(/|$)")
-"""What the kernel makes, and what a reboot empties."""
+"""Directories that the kernel provides or that a reboot empties."""
 
 
 def _fits(pattern: re.Pattern[str], text: str, what: str) -> str:
-    """Return the text if all of it fits; else say what it is not, and what was expected."""
+    """Return the text if all of it matches; else raise ValueError with `what` it should be."""
     if not pattern.fullmatch(text):
         raise ValueError(f"{text!r} is not {what}")
     return text
@@ -53,7 +53,7 @@ def _fits(pattern: re.Pattern[str], text: str, what: str) -> str:
 
 def name(text: str) -> str:
     """Check a cluster or member name."""
-    return _fits(NAME, text, "a name; expected 1 to 63 letters, digits, `.`, `_` or `-`")
+    return _fits(NAME, text, "a valid name; expected 1 to 63 letters, digits, `.`, `_` or `-`")
 
 
 def address(text: str) -> str:
@@ -62,29 +62,40 @@ def address(text: str) -> str:
         found = ipaddress.ip_address(text)
     except ValueError:
         named = SSH_HOST.fullmatch(text) and not _looks_numeric(text)
-        hint = "; a name goes under `host` or `advertise`" if named else ", without port or prefix"
+        hint = (
+            " (in the inventory, a host name goes under `host` or `advertise`)"
+            if named
+            else ", without port or prefix"
+        )
         raise ValueError(f"{text!r} is not an IP address; expected IPv4 or IPv6{hint}") from None
     first = int(found) >> 24 if found.version == 4 else 1
     odd = found.is_unspecified or found.is_multicast or getattr(found, "scope_id", None)
     if odd or not 0 < first < 224:  # 0.0.0.0/8 and 240.0.0.0/4 belong to no host
-        raise ValueError(f"{text} is not the address of one host; expected a unicast address")
+        raise ValueError(f"{text} is not the address of a single host; expected a unicast address")
     if found.is_link_local:
-        raise ValueError(f"{text} is link-local, others cannot dial it; expected a routable address")
+        raise ValueError(
+            f"{text} is link-local, so other hosts cannot connect to it; expected a routable address"
+        )
     return str(found)
 
 
+def loopback_refused(text: str) -> str:
+    """Say why a cluster of several members cannot use a loopback address."""
+    return f"{text} is a loopback address, so other members cannot connect to it; expected a routable address"
+
+
 def dialled(text: str) -> str:
-    """Check what SSH dials: an address, a host name, or an alias of the OpenSSH configuration."""
+    """Check the host that SSH connects to: an address, a host name, or an OpenSSH alias."""
     if _is_address(text):
         return str(ipaddress.ip_address(text))
     if "@" in text:
-        raise ValueError(f"{text!r} holds a user; expected the host only, and the user under `ssh.user`")
-    what = "a host; expected an address, a host name or an OpenSSH alias, and a port under `ssh.port`"
+        raise ValueError(f"{text!r} includes a user; write only the host, and put the user under `ssh.user`")
+    what = "a host; expected an address, a host name or an OpenSSH alias (a port goes under `ssh.port`)"
     return _fits(SSH_HOST, text, what)
 
 
 def advertised(text: str) -> str:
-    """Check what other members dial: an address or a host name."""
+    """Check the address or host name that other members connect to."""
     if _looks_numeric(text):
         return address(text)
     return host_name(text)
@@ -123,7 +134,7 @@ def user(text: str) -> str:
 def login(text: str) -> str:
     """Check the user that SSH logs in as."""
     if ":" in text:
-        raise ValueError("a password has no place here; expected the login name only")
+        raise ValueError("this must not contain a password; expected only the login name")
     return _fits(LOGIN, text, "a login name; expected letters, digits, `.`, `_`, `-`, `@`")
 
 
@@ -131,25 +142,29 @@ def remote_path(text: str) -> str:
     """Check an absolute path on a node and take off trailing slashes."""
     path = text.rstrip("/")
     if not REMOTE_PATH.fullmatch(path) or {".", ".."} & set(path.split("/")):
-        raise ValueError(f"{text!r} is not usable as a path; expected an absolute path of plain characters")
+        raise ValueError(
+            f"{text!r} is not a valid path; expected an absolute path without spaces or special characters"
+        )
     if VOLATILE.match(path):
-        raise ValueError(f"{path} does not outlive a reboot; expected a directory on a disk")
+        raise ValueError(f"{path} does not survive a reboot; expected a directory on a disk")
     return path
 
 
 def own_path(text: str) -> str:
-    """Check a directory whose owner and mode we set: never one that the system lives in."""
+    """Check a directory whose owner and mode we set. It must not be a system directory."""
     path = remote_path(text)
     if path in SYSTEM:
-        raise ValueError(f"{path} belongs to the system; expected a directory of etcd's own below it")
+        raise ValueError(f"{path} is a system directory; expected a subdirectory that only etcd uses")
     return path
 
 
 def log_file(text: str) -> str:
-    """Check a file that etcd logs to: in a directory of etcd's own, which others do not write to."""
+    """Check a file that etcd logs to. It must be in a directory that only etcd writes to."""
     place, name = posixpath.split(text)
     if not place or not name:
-        raise ValueError(f"{text!r} is no stream and no file; expected one such as /var/log/etcd/etcd.log")
+        raise ValueError(
+            f"{text!r} is not a log stream or a file; expected a path such as /var/log/etcd/etcd.log"
+        )
     path = remote_path(text)
     own_path(place)
     return path
@@ -158,22 +173,22 @@ def log_file(text: str) -> str:
 def sha256(text: str) -> str:
     """Check a checksum."""
     if not SHA256.fullmatch(text):
-        raise ValueError(f"{text!r} is not a SHA-256 sum; expected 64 hexadecimal digits")
+        raise ValueError(f"{text!r} is not a SHA-256 checksum; expected 64 hexadecimal digits")
     return text.lower()
 
 
 def release_url(text: str) -> str:
-    """Check the address of a mirror. One with a login is not repeated."""
+    """Check the URL of a mirror. A URL with a login is not shown in the error."""
     if "@" in text and not _MIRROR.fullmatch(text):
         raise ValueError(
-            "the login in this address cannot be read; expected https://user:password@host/path, and in the "
-            "password %40 for an @, %2F for a /, %23 for a #, %3F for a ?, %25 for a %, %20 for a blank"
+            "cannot parse the login in this URL; expected https://user:password@host/path. In the "
+            "password, write %40 for @, %2F for /, %23 for #, %3F for ?, %25 for % and %20 for a space"
         )
     if not re.fullmatch(r"https?://[^\s/?#]+[^\s?#]*", text):
-        raise ValueError(f"{text!r} is not an address; expected https://host/path")
+        raise ValueError(f"{text!r} is not a URL; expected https://host/path")
     if text.rstrip("/").endswith(".tar.gz"):
         raise ValueError(
-            "this is one archive; expected the address up to the folder of all releases, above v3.6.14/"
+            "this is the URL of one archive; expected the URL of the folder with all versions, the part before v3.6.14/"
         )
     return text.rstrip("/")
 
@@ -181,12 +196,12 @@ def release_url(text: str) -> str:
 def archive(text: str) -> str:
     """Check a local archive pattern: only {version} and {arch} are filled in."""
     if "://" in text:
-        raise ValueError(
-            "this is an address, which goes into `release.url`; expected a file on this computer"
-        )
+        raise ValueError("a URL goes under `release.url`; expected a file on this computer")
     rest = text.replace("{version}", "").replace("{arch}", "")
     if not text or "{" in rest or "}" in rest or "\0" in rest:
-        raise ValueError(f"{text!r} cannot be filled in; expected only {{version}} and {{arch}} in braces")
+        raise ValueError(
+            f"{text!r} is not a valid file pattern; expected only {{version}} and {{arch}} in braces"
+        )
     return text
 
 
@@ -198,16 +213,18 @@ def local_path(text: str) -> str:
 
 
 def source(text: str) -> str:
-    """Check where a passphrase comes from; it stands in no file itself, and if it does it is not repeated."""
+    """Check where a passphrase comes from. The value is not shown in the error: it may be the passphrase itself."""
     if not SOURCE.fullmatch(text):
-        raise ValueError("this says not where the passphrase comes from; expected ask, env:NAME or fd:NUMBER")
+        raise ValueError(
+            "this key says where to read the passphrase from; expected ask, env:NAME or fd:NUMBER"
+        )
     return text
 
 
 def recipient(text: str) -> str:
-    """Check the look of an age recipient; whether it is one, shows when something is sealed for it."""
+    """Check the format of an age recipient. It is fully validated only when something is encrypted for it."""
     if text.startswith("AGE-SECRET-KEY-"):
-        raise ValueError("this is an identity, which is secret; expected its public half, age1…")
+        raise ValueError("this is a secret age identity; expected its public key, age1…")
     return _fits(RECIPIENT, text, "a recipient; expected age1… or an SSH public key (ed25519, rsa)")
 
 
@@ -225,5 +242,5 @@ def _is_address(text: str) -> bool:
 
 
 def _looks_numeric(text: str) -> bool:
-    """Whether it begins as IPv6 does, or has only digits and dots: meant as an address, even if mistyped."""
+    """Whether it looks like an IP address, even a mistyped one: it starts like IPv6, or has only digits and dots."""
     return re.fullmatch(r"[0-9A-Fa-f]*:.*|[0-9.]+", text) is not None

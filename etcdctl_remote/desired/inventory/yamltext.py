@@ -1,7 +1,7 @@
-"""Which characters of a YAML text to replace so that one entry of a map comes, goes or changes.
+"""Text edits that add, remove or change one entry of a YAML map.
 
-Nothing else of the text is touched: comments, order, quotes and layout stay. Only the comments on the lines of
-an entry go with it.
+The rest of the text keeps its comments, order, quotes and layout. Only the comments on the lines of a removed
+entry are removed with it.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _COMMA = re.compile(r"[ \t]*,[ \t]*")
 
 @dataclass(frozen=True)
 class TextEdit:
-    """Characters from `start` to `end`, and what comes in their place."""
+    """The characters from `start` to `end`, and their replacement."""
 
     start: int
     end: int
@@ -30,7 +30,7 @@ class TextEdit:
 
 @dataclass(frozen=True)
 class Entry:
-    """One key of a map and where it stands in the text: the key, and all of it."""
+    """One key of a map with its value, and where the entry starts and ends in the text."""
 
     key: ScalarNode
     value: Node
@@ -55,7 +55,7 @@ def entries(node: MappingNode) -> list[Entry]:
 
 
 def _end(node: Node) -> int:
-    """Return where the last word of a node ends: the mark of a block lies behind the comments that follow."""
+    """Return where the last word of a node ends. A block's own end mark comes after the comments that follow it."""
     if not isinstance(node.value, list) or not node.value or getattr(node, "flow_style", False):
         return int(node.end_mark.index)
     last = node.value[-1]
@@ -70,7 +70,7 @@ def reworded(scalar: ScalarNode, word: str) -> TextEdit:
 
 
 def dropped(text: str, node: MappingNode, entry: Entry) -> TextEdit:
-    """Take an entry out of its map: with its lines, or between braces with its comma."""
+    """Remove an entry from its map: its lines in block style, or the entry and its comma in flow style."""
     if node.flow_style:
         comma = _COMMA.match(text, entry.end)
         return TextEdit(entry.start, comma.end() if comma else entry.end)
@@ -78,7 +78,7 @@ def dropped(text: str, node: MappingNode, entry: Entry) -> TextEdit:
 
 
 def inserted(text: str, node: MappingNode, behind: Entry, line: str) -> TextEdit:
-    """Put an entry, as it is spelled, behind another one of a map."""
+    """Insert the text of an entry after another entry of a map."""
     if node.flow_style:
         return TextEdit(behind.end, behind.end, f", {line}")
     newline = "\r\n" if "\r\n" in text else "\n"
@@ -104,6 +104,6 @@ def _line_start(text: str, entry: Entry) -> int:
 
 
 def _line_end(text: str, entry: Entry) -> int:
-    """Return where the line behind an entry begins, or the end of the text."""
+    """Return where the line after an entry starts, or the end of the text."""
     found = text.find("\n", len(text[: entry.end].rstrip()))
     return len(text) if found < 0 else found + 1

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 LIMIT_DEPTH = 30
 LIMIT_NODES = 50_000
-"""Bounds after aliases are followed: a file of one screen can name a billion nodes."""
+"""Limits after aliases are expanded: a file of one screen can expand to a billion nodes."""
 
 Path = tuple[str | int, ...]
 Finding = tuple[Path, bool, str]
@@ -33,7 +33,7 @@ class Mistake:
     column: int
     text: str
     unread: bool = False
-    """Whether nothing behind it was read: it is no YAML."""
+    """Whether this is a syntax error, so that the rest of the file was not read."""
 
 
 @dataclass
@@ -78,7 +78,7 @@ def parse(text: str) -> Tree:
     except yaml.MarkedYAMLError as error:
         tree.mistakes.append(_syntax(error, text))
     except yaml.YAMLError as error:
-        tree.mistakes.append(Mistake(1, 1, f"not YAML: {' '.join(str(error).split())}", unread=True))
+        tree.mistakes.append(Mistake(1, 1, f"invalid YAML: {' '.join(str(error).split())}", unread=True))
     except TooMuch as error:
         tree.mistakes.append(Mistake(1, 1, str(error)))
     return tree
@@ -95,34 +95,33 @@ def _bound(events: Any) -> None:
 
 
 def _syntax(error: yaml.MarkedYAMLError, text: str) -> Mistake:
-    quote = "quoted scalar" in (
-        error.context or ""
-    )  # it ends at the end of the file, and begins where the mistake is
+    # An unclosed quote is reported at the end of the file, but the mistake is where it starts.
+    quote = "quoted scalar" in (error.context or "")
     mark = (error.context_mark if quote else error.problem_mark) or error.context_mark
     line, column = (mark.line + 1, mark.column + 1) if mark else (1, 1)
     what = ", ".join(part for part in (error.context, error.problem) if part)
     seen = "".join(text.splitlines()[line - 1 : line])
     hint = next((f"; {way}" for words, way in _WAYS.items() if words in what), "")
     if "\t" in seen[: len(seen) - len(seen.lstrip())]:
-        hint = "; expected spaces for indentation, not tabs"
-    return Mistake(line, column, f"not YAML: {what}{hint}", unread=True)
+        hint = "; indent with spaces, not tabs"
+    return Mistake(line, column, f"invalid YAML: {what}{hint}", unread=True)
 
 
-_NEIGHBOURS = "expected keys of one map below each other, in the same column"
+_NEIGHBOURS = "check the indentation: all keys of a map must start in the same column"
 _WAYS = {
     "mapping values are not allowed": _NEIGHBOURS,
     "did not find expected key": _NEIGHBOURS,
-    "quoted scalar": "expected the quotation mark that begins here closed",
+    "quoted scalar": "close the quotation mark that opens here",
     "could not find expected ':'": "expected `name: value`",
-    "expected a single document": "`---` begins a second one; expected one inventory in a file",
+    "expected a single document": "`---` starts a second document; expected one inventory per file",
 }
-"""What mostly helps where the parser says so."""
+"""The usual fix for each message of the parser."""
 
 
 def _walk(node: Any, path: Path, tree: Tree) -> Any:
     tree.seen += 1
     if len(path) > LIMIT_DEPTH or tree.seen > LIMIT_NODES:
-        raise TooMuch("the aliases (`*name`) unfold to far too much; expected an inventory")
+        raise TooMuch("the aliases (`*name`) expand to too much data; expected an inventory")
     tree.values[path] = (node.start_mark.line + 1, node.start_mark.column + 1)
     if node.id == "mapping":
         return _mapping(node, path, tree)
@@ -139,14 +138,14 @@ def _mapping(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
         if key.tag == "tag:yaml.org,2002:merge":
             merged |= _merge(value, path, tree)
         elif key.id != "scalar":
-            tree.mistakes.append(Mistake(*place, "a list or map as a key; expected a word"))
+            tree.mistakes.append(Mistake(*place, "a list or map is used as a key; expected a word"))
         elif key.value in found:
             first = tree.keys[(*path, key.value)][0]
-            text = f"`{key.value}` is given twice, first in line {first}; expected it once"
+            text = f"`{key.value}` is given twice, first on line {first}; remove one"
             tree.mistakes.append(Mistake(*place, text))
         else:
             if key.tag != "tag:yaml.org,2002:str":
-                text = f'the key {key.value} is not text in YAML; expected it in quotes: "{key.value}"'
+                text = f'YAML does not read the key {key.value} as text; put it in quotes: "{key.value}"'
                 tree.mistakes.append(Mistake(*place, text))
             tree.keys[(*path, key.value)] = place
             found[key.value] = _walk(value, (*path, key.value), tree)
@@ -162,7 +161,7 @@ def _merge(node: Any, path: Path, tree: Tree) -> dict[str, Any]:
             found |= _walk(source, path, tree)
         else:
             place = (source.start_mark.line + 1, source.start_mark.column + 1)
-            tree.mistakes.append(Mistake(*place, "`<<` merges something else than a map; expected a map"))
+            tree.mistakes.append(Mistake(*place, "`<<` can only merge maps; expected a map"))
     return found
 
 
