@@ -1,4 +1,4 @@
-"""Dial from a node by its own bash: where SSH may not, does not say why it could not, or takes too long."""
+"""Connect from a node with its own bash: when SSH forwarding is forbidden, gives no reason for a failure, or is too slow."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from ..remote.host import Command, Host
 from .connections import DIAL_SECONDS, Connection, Trial
 
 LIFE = 30
-"""Seconds after which the connections end, whatever became of us."""
+"""Seconds after which the connections close, even if this run has died."""
 
 
 def look_again(
     fleet: Fleet, hosts: Mapping[str, Host], trials: Sequence[Trial], stack: ExitStack
 ) -> list[Trial]:
-    """Dial what failed, or what sshd forbids, once more by the node's own bash: it tells why."""
+    """Retry failed or forbidden connections with the node's own bash, which reports the reason."""
     again = [trial.way for trial in trials if trial.outcome in ("refused", "unknown")]
     seen = dial(fleet, hosts, again, stack)
     return [judge(trial, seen.get(trial.way)) for trial in trials]
@@ -27,9 +27,9 @@ def look_again(
 def dial(
     fleet: Fleet, hosts: Mapping[str, Host], ways: Sequence[Connection], stack: ExitStack
 ) -> dict[Connection, str]:
-    """Try these ways, all at once; what bash said of each, empty where it was still trying when its time was up.
+    """Try these connections in parallel and return bash's result for each; empty if it timed out.
 
-    The connections stay open as long as `stack`. Of hosts without bash nothing is told.
+    The connections stay open as long as `stack`. Hosts without bash give no results.
     """
     by_source: dict[str, list[Connection]] = {}
     for way in ways:
@@ -41,7 +41,14 @@ def dial(
         limit = f"{DIAL_SECONDS + 1:.0f}"
         words = (str(LIFE), limit, *args)
         held = host.hold(
-            Command(scripts.load("preflight/dial"), words, about="dial", root=False, writes=False, timeout=10)
+            Command(
+                scripts.load("preflight/dial"),
+                words,
+                about="test connections",
+                root=False,
+                writes=False,
+                timeout=10,
+            )
         )
         stack.callback(held.close)
         said = dict.fromkeys(own, "")
@@ -57,17 +64,17 @@ def dial(
 
 
 def judge(trial: Trial, said: str | None) -> Trial:
-    """Put what bash said beside what SSH said. Empty: it was still trying when its time was up."""
+    """Combine bash's result with SSH's. An empty `said` means that bash timed out."""
     if said is None or "not found" in said:
         return trial
     if said == "open":
         return Trial(trial.way, "tcp", trial.seen)
     if said == "":
-        return Trial(trial.way, "lost", f"no answer in {DIAL_SECONDS:g} s")
+        return Trial(trial.way, "lost", f"no response in {DIAL_SECONDS:g} s")
     return Trial(trial.way, "refused", said)
 
 
 def connected(way: Connection, said: str | None) -> Trial:
-    """Take bash's word for it: no TLS was meant to be tried."""
-    trial = judge(Trial(way, "unknown", "it has no bash that dials"), said)
+    """Use bash's result alone, for a connection that is not tested with TLS."""
+    trial = judge(Trial(way, "unknown", "the host has no bash that can open connections"), said)
     return replace(trial, outcome="connected", seen="") if trial.outcome == "tcp" else trial

@@ -1,4 +1,4 @@
-"""One host with all it is judged by."""
+"""One host, with everything that its checks need."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ MIB, GIB = 1 << 20, 1 << 30
 
 @dataclass(frozen=True)
 class CheckedHost:
-    """One host with all it is judged by."""
+    """One host, with everything that its checks need."""
 
     cluster: ClusterSpec
     node: NodeSpec
@@ -31,12 +31,12 @@ class CheckedHost:
 
     @property
     def lives(self) -> bool:
-        """Whether a member of this cluster has its data there: `start` starts it, and a deploy does no less."""
+        """Whether a member of this cluster has its data here. `start` would start it, so `deploy` must too."""
         return self.facts.ours or (self.deployed and self.facts.data == "member")
 
     @property
     def kept(self) -> bool:
-        """Whether the data there is this cluster's, though nothing else is: the host was installed anew."""
+        """Whether the data here is this cluster's, even if nothing else is, as after a reinstall of the host."""
         formed = self.generation.formed
         return formed is not None and self.facts.written_by == formed.cluster_id
 

@@ -1,4 +1,4 @@
-"""Preflight: everything that can spoil a deploy, found before the first change."""
+"""Preflight: find everything that can make a deploy fail, before the first change."""
 
 from __future__ import annotations
 
@@ -33,25 +33,25 @@ Sent = Callable[[int], None]
 
 @contextmanager
 def ignore_progress(what: str, size: int) -> Iterator[Sent]:
-    """Tell nobody how far a part has come."""
+    """Report no progress."""
     yield lambda count: None
 
 
 @dataclass(frozen=True)
 class Scope:
-    """What is looked at besides the hosts' facts."""
+    """What to check besides the hosts' facts."""
 
     network: bool = True
     moving: bool = False
-    """Whether members that run go to other ports: those are listened on, which etcd does not have yet."""
+    """Whether running members move to other ports. The probe then listens on the ports that etcd does not use yet."""
     disk: bool = False
     """Measures fsync latency: takes up to 2 s and writes a temporary file."""
     units: Collection[str] = ()
-    """Nodes on which the unit that they would get is linted: takes 0.1 s of CPU each."""
+    """Nodes on which to lint the new unit: takes 0.1 s of CPU each."""
     cache: Path | None = None
-    """Where releases are kept on the laptop, to ask whether the wanted one can be had."""
+    """The archive cache on this computer, for checking that the inventory's version is available."""
     part: Callable[[str, int], AbstractContextManager[Sent]] = ignore_progress
-    """Shows a part that takes long: what is done, and how often; it yields what is told of each that is done."""
+    """Shows the progress of a slow part, given its title and item count. Yields a callback for finished items."""
 
 
 def run(
@@ -61,22 +61,22 @@ def run(
 
     A host that fails to answer is a finding.
     """
-    with scope.part("look at the hosts", len(fleet.hosts)) as sent:
+    with scope.part("inspect the hosts", len(fleet.hosts)) as sent:
         told = _facts(cluster, fleet, sent)
     found = [*told.failed, *judge(cluster, generation, told.facts)]
     found += names(cluster, told.facts)
     if read := {name: one for name, one in told.facts.items() if name in scope.units}:
-        with scope.part("have their systemd read the unit", len(read)) as sent:
+        with scope.part("verify the systemd unit", len(read)) as sent:
             found += lint(cluster, generation, fleet, read, counted(sent))
     if scope.network and told.facts and not _untrusted(cluster, generation, told.facts.values()):
         facts = {name: replace(one, settled=scope.moving) for name, one in told.facts.items()}
-        with scope.part("try the connections between them", len(list(ways(cluster, facts)))) as sent:
+        with scope.part("test the connections between the hosts", len(list(ways(cluster, facts)))) as sent:
             probed = probe(cluster, generation, fleet, facts, counted(sent))
         facts = _ruled(fleet, facts, probed.trials)
         found += [*reach(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
     if scope.disk:
         told_of = {name: host for name, host in fleet.hosts.items() if name in told.facts}
-        with scope.part("measure their disks", len(told_of)) as sent:
+        with scope.part("measure the disks", len(told_of)) as sent:
             found += measure(cluster, replace(fleet, hosts=told_of), counted(sent))
     if scope.cache:
         found += obtainable(cluster, told.facts.values(), scope.cache)
@@ -85,7 +85,7 @@ def run(
 
 
 def _untrusted(cluster: ClusterSpec, generation: Generation, facts: Iterable[Facts]) -> bool:
-    """Whether members run that would turn our certificates away, for theirs are lost here: nothing can be dialled."""
+    """Whether members would reject our certificates because their CA is missing here. No probe is possible then."""
     return generation.new_authorities and any(one.marker == cluster.name for one in facts)
 
 
@@ -104,8 +104,8 @@ def refuse_failing(
 ) -> tuple[Finding, ...]:
     """Run the checks that can forbid a deploy; Refused lists every failure of every node at once.
 
-    Members that serve prove their network themselves: it is out of the scope then. Of `cleared` nodes
-    the data is about to be moved away: what it is does not matter; of `leaving` ones the network alone does.
+    Healthy members prove that their network works, so the scope can leave it out. The data check is ignored for
+    `cleared` nodes, whose data is about to be moved aside. For `leaving` nodes only the network check counts.
     """
     found = run(cluster, generation, fleet, scope)
     bad = [
@@ -120,8 +120,8 @@ def refuse_failing(
         for finding in bad:
             seen.setdefault(finding.node, []).append(f"{finding.check}: {finding.message}")
         raise Refused(
-            f"{cluster.name} cannot be deployed as things are; nothing was changed",
-            "mend what each line names; `check` shows everything that was looked at",
+            f"{cluster.name} cannot be deployed because host checks failed; nothing was changed",
+            "fix the problems listed above; `check` shows the results of all checks",
             {node: "\n      ".join(lines) for node, lines in seen.items()},
         )
     return found
@@ -136,10 +136,10 @@ def cut_off(
     *,
     leaves: bool = False,
 ) -> tuple[Finding, ...]:
-    """Find the peer ports that are not reached from or at `nodes`; empty if none is, or nobody can tell.
+    """Find blocked peer connections from or to `nodes`; empty if there are none, or if that cannot be determined.
 
-    `peers` are the others that count: all, unless they are given. `leaves`: whether certificates that are
-    not taken count as well.
+    `peers` limits the other ends that count; the default is all. With `leaves`, rejected certificates
+    count too.
     """
     facts = _facts(cluster, fleet).facts
     trials = probe(cluster, generation, fleet, facts).trials
@@ -150,14 +150,14 @@ def cut_off(
 
 
 def _ruled(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> dict[str, Facts]:
-    """Ask both ends of each way that is closed for the rules of their firewalls."""
+    """Read the firewall rules at both ends of each blocked connection."""
     shut = [trial.way for trial in trials if trial.outcome in ("refused", "lost")]
     rules = firewall.look(fleet, [end for way in shut for end in (way.target, way.source)]) if shut else {}
     return {name: replace(one, rules=rules.get(name, one.rules)) for name, one in facts.items()}
 
 
 def _joins(way: Connection, nodes: Set[str], others: Set[str]) -> bool:
-    """Whether a way leads from or to one of `nodes`, and its other end counts."""
+    """Whether a connection has one end in `nodes` and both ends in `others`."""
     ends = {way.source, way.target}
     return bool(ends & nodes) and ends <= others
 
@@ -169,7 +169,7 @@ class _Told:
 
 
 def counted(sent: Sent) -> Callable[[], None]:
-    """Return what each of several threads calls once it has done one."""
+    """Return a thread-safe callback that reports one finished item."""
     lock = threading.Lock()
 
     def one() -> None:
@@ -180,7 +180,7 @@ def counted(sent: Sent) -> Callable[[], None]:
 
 
 def _facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent = lambda count: None) -> _Told:
-    """Ask every host; one that does not let us become root or does not answer is a finding."""
+    """Collect every host's facts. A host that denies root or does not respond becomes a finding."""
 
     done = counted(sent)
 

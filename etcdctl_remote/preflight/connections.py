@@ -1,4 +1,4 @@
-"""The connections etcd will make, and how each went when it was tried."""
+"""The connections that etcd will make, and the result of testing each."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..remote.host import Tunnel
 
 DIAL_SECONDS = 2.0
-"""A SYN and one repetition; a network that needs longer is none for etcd."""
+"""Enough for a SYN and one retransmission. A slower network is not suitable for etcd."""
 
 MANY = 9
 """Hosts; etcd advises seven members at most."""
@@ -25,7 +25,7 @@ class Connection:
     kind: str
     """`client` or `peer`."""
     host: str
-    """What is dialled: the target's advertised address, on the node itself the bound one."""
+    """The address to connect to: the target's advertised address, or the bound one on the node itself."""
     port: int
 
     def __str__(self) -> str:
@@ -34,7 +34,7 @@ class Connection:
 
 @dataclass(frozen=True)
 class Trial:
-    """How one way went."""
+    """The result of testing one connection."""
 
     way: Connection
     outcome: str
@@ -58,7 +58,7 @@ def ways(cluster: ClusterSpec, nodes: Collection[str]) -> Iterator[Connection]:
 
 
 def split(todo: Sequence[Connection], nodes: Sequence[str]) -> tuple[list[Connection], list[Connection]]:
-    """Choose the ways that are tried over TLS: all, or with many nodes each node's own, and those from two others."""
+    """Choose the connections to test over TLS: all, or with many nodes each node's own and those from two others."""
     if len(nodes) <= MANY:
         return list(todo), []
     at = {name: number for number, name in enumerate(nodes)}

@@ -21,7 +21,7 @@ WRITES = 100
 SIZE = 2300
 """Bytes in one write: what etcd's WAL writes on average (etcd's documentation, `fio`)."""
 SECONDS = 2.0
-"""The probe stops after this time, however few writes that was."""
+"""The probe stops after this time, even if it made only a few writes."""
 GOOD = 10.0
 """Milliseconds at the 99th percentile, etcd's own goal (op-guide, "disk_wal_fsync_duration")."""
 
@@ -62,12 +62,12 @@ def measure(cluster: ClusterSpec, fleet: Fleet, done: Callable[[], None] = lambd
 
 
 def judge(node: str, path: str, writes: Sequence[float]) -> Finding:
-    """Hold the 99th percentile against what etcd needs; a slow disk forbids nothing."""
+    """Compare the 99th percentile with etcd's goal. A slow disk is only a warning."""
     if not writes:
-        return Finding(node, "fsync", Result.WARN, f"cannot be measured: no write to {path} ended in time")
+        return Finding(node, "fsync", Result.WARN, f"cannot be measured: no write to {path} finished in time")
     slow = sorted(writes)[math.ceil(0.99 * len(writes)) - 1]  # by nearest rank: one of the writes
     seen = f"99 % of {len(writes)} fdatasync writes at {path} took at most {slow:.3g} ms"
     if slow <= GOOD:
-        return Finding(node, "fsync", Result.PASS, f"{seen} (etcd wants {GOOD:g})")
-    advice = f"etcd wants {GOOD:g}: put {path} on an SSD of its own (`paths.wal` can be another disk)"
+        return Finding(node, "fsync", Result.PASS, f"{seen} (etcd recommends at most {GOOD:g} ms)")
+    advice = f"etcd recommends at most {GOOD:g} ms: put {path} on a dedicated SSD (`paths.wal` can be another disk)"
     return Finding(node, "fsync", Result.WARN, f"{seen}; {advice}")

@@ -1,4 +1,4 @@
-"""All that a deploy depends on, as one round trip to a host tells it."""
+"""The facts of a host that a deploy depends on, collected in one round trip."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from .sockets import Socket, as_address, parse
 
 @dataclass(frozen=True)
 class Process:
-    """Who holds a listening socket."""
+    """The process that holds a listening socket."""
 
     pid: int
     name: str
@@ -43,7 +43,7 @@ class FileSystem:
 
 @dataclass(frozen=True)
 class DataDirOverride:
-    """Where a unit, or a drop-in, has etcd's data, if not where the inventory has it."""
+    """A unit or drop-in that sets another data directory than the inventory."""
 
     by: str
     path: str
@@ -53,7 +53,7 @@ class DataDirOverride:
 
 @dataclass(frozen=True)
 class Occupied:
-    """A directory that ours would be, with names in it that are not ours."""
+    """A directory that we would use, and that holds files that are not ours."""
 
     path: str
     rights: str
@@ -63,7 +63,7 @@ class Occupied:
 
     @property
     def state(self) -> PathState:
-        """Return the same as an observation has it."""
+        """Return it as a `PathState`."""
         mode, _, whose = self.rights.partition(" ")
         owner, _, group = whose.partition(":")
         return PathState("directory", int(mode, 8), owner, group, others=self.names)
@@ -71,7 +71,7 @@ class Occupied:
 
 @dataclass(frozen=True)
 class Facts:
-    """Everything one round trip tells. Empty or None means: not seen."""
+    """The facts of one host. Empty or None means: not seen."""
 
     node: str
     clock: float = 0.0
@@ -82,9 +82,9 @@ class Facts:
     """Seconds by which `asked_at` may be off."""
     uid: int | None = None
     recorded: Recording | None = None
-    """What sudo would keep of all that we send and ask for."""
+    """What sudo would record of our commands' input and output."""
     packages: tuple[Package, ...] = ()
-    """That would act on our etcd."""
+    """Packages whose scripts would act on our etcd."""
     user_exists: bool = False
     os: str = ""
     machine: str = ""
@@ -97,9 +97,9 @@ class Facts:
     installed: bool = False
     """Whether the wanted release is unpacked there already."""
     foreign: tuple[str, ...] = ()
-    """Files of somebody else's in places that ours would take: the unit, the programs."""
+    """Files that we did not install, at paths that we would use: the unit and the binaries."""
     occupied: tuple[Occupied, ...] = ()
-    """Of `paths.config` and its `pki`, unless a link of ours there says whose they are."""
+    """`paths.config` and its `pki` if they hold other files, unless one of our links marks them as ours."""
     token: str | None = None
     sent: tuple[DataDirOverride, ...] = ()
     marker: str | None = None
@@ -107,9 +107,9 @@ class Facts:
     data: Data = Data.ABSENT
     wal: Data = Data.ABSENT
     written_by: int | None = None
-    """The id of the cluster that the log there is of; only looked for where no marker of ours is."""
+    """The cluster id in the write-ahead log. Only read if the host has no marker."""
     strange: tuple[str, ...] = ()
-    """Paths in the data directories that belong to somebody else."""
+    """Paths in the data directories that belong to another user."""
     listening: tuple[Socket, ...] = ()
     owners: Mapping[int, Process] = field(default_factory=dict)
     """By the socket's inode."""
@@ -130,11 +130,11 @@ class Facts:
     """Lines of /etc/hosts that have one of them: number and text."""
     firewalls: frozenset[str] = frozenset()
     rules: Rules = field(default_factory=Rules)
-    """Of its firewall; only looked at where a port is closed."""
+    """The host's firewall rules. Only read if a port is blocked."""
     proxies: tuple[str, ...] = ()
     enforcing: bool | None = None
     settled: bool = False
-    """Whether it is certain that nobody takes a port that is free: etcd runs on those that it has."""
+    """Whether the free ports are certain to stay free, because etcd already runs on other ports."""
 
     @property
     def pid(self) -> int:
@@ -148,7 +148,7 @@ class Facts:
 
     @property
     def awaited(self) -> bool:
-        """Whether systemd has, or may any moment start, an etcd that will want its ports."""
+        """Whether systemd is running etcd, or may start it at any moment, so that etcd needs its ports."""
         if self.settled:
             return False
         state = self.unit.get("ActiveState") or "inactive"
@@ -186,12 +186,12 @@ def ask(cluster: ClusterSpec, node: NodeSpec, host: Host) -> Facts:
 
 
 def read(cluster: ClusterSpec, node: str, output: str) -> Facts:
-    """Turn the script's sections into `Facts`; ValueError where one of them is nothing that the script says."""
+    """Turn the script's sections into `Facts`; ValueError if a section is malformed."""
     try:
         return _read(cluster, node, _sections(output))
     except (ValueError, LookupError) as error:
         why = untrusted.line(f"{type(error).__name__}: {error}", 200)
-        raise ValueError(f"what it says of itself cannot be read ({why})") from error
+        raise ValueError(f"cannot parse the host's response ({why})") from error
 
 
 def _read(cluster: ClusterSpec, node: str, said: Mapping[str, list[str]]) -> Facts:
@@ -265,7 +265,7 @@ def _words(said: Mapping[str, list[str]], section: str) -> list[list[str]]:
 
 
 def _sections(output: str) -> dict[str, list[str]]:
-    """Split the answer; only what `read_contents` judges, bytes of files, has lines that are longer than a person reads."""
+    """Split the output into sections and clean the lines. `holds` stays raw: its long lines are file contents."""
     found = sections(output).items()
     return {
         name: lines if name == "holds" else [line for line in map(untrusted.clean, lines) if line.strip()]

@@ -1,7 +1,7 @@
 """Build the command that makes a host print every fact, in sections.
 
-Everything it uses is coreutils, grep, sed and systemd; what it uses beyond that has another
-way (`ip`, or the kernel's own table). It reads only.
+It only reads. It needs only coreutils, grep, sed and systemd: other tools have a fallback (for `ip`,
+the kernel's own table).
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ NEEDED = (
     "journalctl ln ls mkdir mktemp mountpoint mv nice od readlink rm rmdir runuser sed setpriv setsid sha256sum sleep "
     "sort stat sync systemctl systemd-analyze tail tar timeout touch tr uname useradd wc"
 )
-"""What deploy runs on a host, here and in the floors above and below."""
+"""The commands that any part of a deploy runs on a host."""
 OPTIONAL = "bash ip systemd-socket-activate"
 FIREWALLS = ("ufw", "firewalld")
 
 
 def host_names(cluster: ClusterSpec) -> tuple[str, ...]:
-    """The host names that members dial: only `advertise` can hold one."""
+    """The host names that members connect to: only `advertise` can hold one."""
     return tuple(sorted({node.advertised for node in cluster.nodes if as_address(node.advertised) is None}))
 
 
@@ -68,7 +68,7 @@ def command(cluster: ClusterSpec) -> Command:
     return Command(
         scripts.load("preflight/facts"),
         values,
-        about="look at the host",
+        about="inspect the host",
         writes=False,
         timeout=30,
         telling=True,

@@ -1,7 +1,7 @@
-"""What opens a closed port, in the words of the firewall that closes it. Hosts are asked only where a port is closed.
+"""The firewall commands that open a blocked port. Rules are read from the hosts only if a port is blocked.
 
-A port may be closed on its own host or on the one that dials, for packets that come or that go: so a connection is
-followed through the four chains that it passes. Rules of a host decide what is said; no word of them is repeated in it.
+Either end can block a connection, for incoming or outgoing packets, so all four chains that it passes are checked.
+A host's rules decide which commands are shown, but their text is never copied into a command.
 """
 
 from __future__ import annotations
@@ -17,19 +17,19 @@ from ..remote.host import Command, Host
 
 Side = Literal["INPUT", "OUTPUT"]
 
-LOOK = Command(scripts.load("preflight/firewall"), about="look at the firewall", writes=False, timeout=10)
+LOOK = Command(scripts.load("preflight/firewall"), about="read the firewall rules", writes=False, timeout=10)
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,63}")
 _TARGET = re.compile(r" -[jg] (\S+)")
 _PASSING = frozenset(("", "ACCEPT", "RETURN", "LOG", "NFLOG", "MARK", "CONNMARK"))
-"""Targets that are no chain: a later rule may still drop the packet."""
+"""Targets that are not chains: a later rule may still drop the packet."""
 _SERVICES = frozenset(("ufw", "firewalld"))
-"""Those that keep their rules in chains of their own."""
+"""Firewall services that keep their rules in their own chains."""
 
 
 @dataclass(frozen=True)
 class Rules:
-    """The rules of one host that concern what comes to it, and what leaves it."""
+    """One host's rules for incoming and outgoing packets."""
 
     tables: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """Lines as `iptables-save` writes them, by `iptables` or `ip6tables`."""
@@ -44,18 +44,18 @@ class Packet:
     source: str
     target: str
     port: int
-    """Of the one who is dialled."""
+    """The port on the host that accepts the connection."""
     answer: bool = False
 
     @property
     def tables(self) -> str:
-        """The program that rules such packets."""
+        """The program that filters such packets."""
         return "ip6tables" if ":" in self.source else "iptables"
 
 
 @dataclass(frozen=True)
 class End:
-    """One end of a connection: the host, which service rules its firewall, and what the rules are."""
+    """One end of a connection: the host, its active firewall services, and its rules."""
 
     node: str
     address: str
@@ -64,7 +64,7 @@ class End:
 
 
 def look(fleet: Fleet, nodes: Iterable[str]) -> dict[str, Rules]:
-    """Ask these hosts for their rules; one that does not tell has none."""
+    """Read the rules of these hosts. A host that fails is left out."""
 
     def ask(host: Host) -> Rules:
         return read(host.run(LOOK).text.splitlines())
@@ -74,7 +74,7 @@ def look(fleet: Fleet, nodes: Iterable[str]) -> dict[str, Rules]:
 
 
 def read(lines: Iterable[str]) -> Rules:
-    """Read what the script prints; names that are none of a chain are left out."""
+    """Parse the script's output. Invalid chain names are left out."""
     tables: dict[str, list[str]] = {}
     chains = []
     for line in lines:
@@ -108,7 +108,7 @@ def _words(packet: Packet) -> str:
 
 
 def _inserted(end: End, side: Side, packet: Packet) -> Iterator[str]:
-    """Each chain of nftables has to let it in: one that drops it has the last word."""
+    """Yield a command for every nftables chain, because a drop in any one of them is final."""
     family = "ip6" if ":" in packet.source else "ip"
     for kind, table, chain, hook in end.rules.chains:
         if hook == side and kind in ("inet", family) and not (table == "filter" and chain == side):

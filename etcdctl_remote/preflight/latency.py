@@ -1,7 +1,7 @@
 """Whether etcd's heartbeats and elections suit the network between the members. Pure.
 
-By etcd's tuning guide (etcd.io, "Tuning"): a heartbeat about every round trip to the farthest member, half of
-it at the least, and an election after ten of them.
+From etcd's tuning guide (etcd.io, "Tuning"): the heartbeat interval should be about one round trip to the farthest
+member, and at least half of one. The election timeout should be ten round trips.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ CHECK = "latency"
 BEAT, ELECTION = 100, 1000
 """etcd's defaults, in milliseconds."""
 LONGEST = 50_000
-"""Milliseconds; etcd takes no longer election timeout."""
+"""Milliseconds; the longest election timeout that etcd accepts."""
 STEP = 50
-"""Milliseconds; what is proposed is a multiple, a tenth above what was measured."""
+"""Milliseconds. The proposal is the measured time plus a tenth, rounded up to a multiple of this."""
 
 Trips = Mapping[tuple[str, str], float]
-"""By who dialled and who was dialled: the quickest round trip, in milliseconds."""
+"""By source and target: the fastest round trip, in milliseconds."""
 
 _NUMBER = r"([0-9]{1,9}(?:\.[0-9]{1,9})?)"
 _QUICKEST = re.compile(rf"(?<!\S)minrtt:{_NUMBER}")
@@ -46,19 +46,19 @@ def round_trips(lines: Iterable[str]) -> dict[Address, float]:
 
 
 def latency(cluster: ClusterSpec, trips: Trips) -> Iterator[Finding]:
-    """Propose both settings where the farthest members are too far for those they have; else nothing."""
+    """Propose both settings if the current ones are too short for the farthest members."""
     if not trips:
         return
     (one, other), took = max(trips.items(), key=lambda trip: trip[1])
     beat = min(_number(node.settings.get("heartbeat-interval"), BEAT) for node in cluster.nodes)
     election = min(_number(node.settings.get("election-timeout"), ELECTION) for node in cluster.nodes)
-    # A tenth is what a measurement may be off.
+    # The measurement may be off by a tenth.
     if beat >= took * 0.45 and election >= took * 9:
         return
     better = min(math.ceil(took * 1.1 / STEP) * STEP, LONGEST // 10)
     text = (
-        f"a round trip to {other} takes {took:.0f} ms: with heartbeat-interval {beat} and election-timeout {election} "
-        "healthy members may lose their leader; the lines below the table suit it, under `settings` in the inventory"
+        f"a round trip to {other} takes {took:.0f} ms: with heartbeat-interval {beat} and election-timeout {election}, "
+        "healthy members may lose their leader. Copy the `settings` below this table into the inventory"
     )
     lines = ("settings:", f"  heartbeat-interval: {better}", f"  election-timeout: {better * 10}")
     yield Finding(one, CHECK, Result.WARN, text, lines)

@@ -18,18 +18,18 @@ from ..remote.host import Command, Held, Host, Listener, Tunnel
 from .facts import Facts
 
 LIFE = 30
-"""Seconds after which the listeners end by themselves, whatever became of us."""
+"""Seconds after which the listeners exit by themselves, even if this run has died."""
 TLS_SECONDS = 3.0
 
 
 @dataclass
 class Listeners:
-    """The open ports of one node. `why` says of the others why they are not probed."""
+    """The open ports of one node. `why` says why each other port cannot be probed."""
 
     node: str
     open: dict[str, str] = field(default_factory=dict)
-    """By port kind: `tls` (ends at our TLS server), `plain` (TCP only), `etcd` (our running etcd), or `former`: that
-    one before it gets the certificates for the names by which it is dialled."""
+    """By port kind: `tls` (ends at our TLS server), `plain` (TCP only), `etcd` (our running etcd), or `former` (our
+    running etcd, whose certificates do not have its new names yet)."""
     why: dict[str, str] = field(default_factory=dict)
     _held: list[Held | Listener | Tunnel] = field(default_factory=list)
     _over: threading.Event = field(default_factory=threading.Event)
@@ -45,7 +45,7 @@ class Listeners:
 def open_listeners(
     host: Host, bind: str, ports: Mapping[str, int], facts: Facts, contexts: Contexts | None
 ) -> Listeners:
-    """Open every port of a node that nobody holds yet, nor may take at any moment: etcd goes first.
+    """Open each port of a node that is free and that etcd is not about to use.
 
     Without `contexts` no connection is answered.
     """
@@ -54,20 +54,22 @@ def open_listeners(
         if facts.serves(port, bind):
             listeners.open[kind] = "former" if facts.settled else "etcd"
         elif facts.strangers(port):
-            listeners.why[kind] = "the port is taken"
+            listeners.why[kind] = "the port is in use"
     wanted = {
         kind: port for kind, port in ports.items() if kind not in listeners.open and kind not in listeners.why
     }
     if wanted and facts.awaited:
-        why = "etcd is installed there, not listening now, and may start any moment"
+        why = "etcd is installed and not listening now, but may start at any moment"
         if facts.pid:
-            why = "etcd runs there and does not listen on it: it starts, or listens on other ports than the inventory's"
+            why = "etcd is running but not listening on it: it is still starting, or uses other ports than the inventory"
         if any(facts.serves(port) for port in wanted.values()):
-            why = f"etcd runs there and does not listen at {bind}: `readdress` takes it to where the inventory has it"
+            why = f"etcd is running but not listening at {bind}: `readdress` moves it to the address in the inventory"
         listeners.why |= dict.fromkeys(wanted, why)
         return listeners
     if "systemd-socket-activate" not in facts.have:
-        listeners.why |= dict.fromkeys(wanted, "there is no systemd-socket-activate to listen with")
+        listeners.why |= dict.fromkeys(
+            wanted, "the test needs systemd-socket-activate, which is not installed"
+        )
         return listeners
     try:
         _listen(listeners, host, bind, wanted, facts, contexts)
@@ -99,7 +101,7 @@ def _listen(
     command = Command(scripts.load("preflight/listen"), args, about=f"listen on {at}", timeout=10)
     held = host.hold(command)
     listeners._held.insert(0, held)
-    # The lines come in any order, so each that failed is told by its port.
+    # The lines come in any order, so each failure is matched by its port.
     failed = [untrusted.line(text, 200) for text in held.first_line.split("|")[1:] if text]
     for kind, port in wanted.items():
         why = next((text for text in failed if text.startswith(f"{at}:{port}:")), None)

@@ -18,7 +18,7 @@ Found = frozenset[Address]
 
 
 def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]:
-    """Judge what each host takes the advertised names for."""
+    """Check what the advertised names resolve to on each host."""
     wanted = host_names(cluster)
     members = [node for node in cluster.nodes if node.advertised in wanted]
     for host, seen in facts.items():
@@ -26,9 +26,9 @@ def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]
         odd = [*_unresolved(host, taken), *(one for node in members for one in _loopback(seen, node))]
         yield from odd
         if not wanted:
-            yield Finding(host, "names", Result.PASS, "not needed: all URLs are addresses")
+            yield Finding(host, "names", Result.PASS, "not needed: all URLs use IP addresses")
         elif not odd:
-            told = "; ".join(f"{name} is {_told(found)}" for name, found in taken.items())
+            told = "; ".join(f"{name} resolves to {_told(found)}" for name, found in taken.items())
             yield Finding(host, "names", Result.PASS, told)
 
 
@@ -40,8 +40,8 @@ def addresses(texts: Iterable[str]) -> Found:
 def _unresolved(host: str, taken: Mapping[str, Found]) -> Iterator[Finding]:
     lost = [name for name, found in taken.items() if not found]
     if lost:
-        fix = "mend DNS or /etc/hosts, or advertise an address"
-        yield Finding(host, "names", Result.FAIL, f"{', '.join(lost)} cannot be resolved here: {fix}")
+        fix = "fix DNS or /etc/hosts, or advertise an IP address"
+        yield Finding(host, "names", Result.FAIL, f"this host cannot resolve {', '.join(lost)}: {fix}")
 
 
 def _loopback(seen: Facts, node: NodeSpec) -> Iterator[Finding]:
@@ -50,13 +50,13 @@ def _loopback(seen: Facts, node: NodeSpec) -> Iterator[Finding]:
     found = addresses(seen.names.get(name, ()))
     if not found or found & addresses([node.bind]) or not all(address.is_loopback for address in found):
         return
-    where = f"{name} is {_told(found)} here{_line(seen, name, found)}"
-    fix = f"put {node.bind} in its place{_template(seen)}"
+    where = f"{name} resolves to {_told(found)} on this host{_line(seen, name, found)}"
+    fix = f"change the address to {node.bind}{_template(seen)}"
     if seen.node == node.name:
-        harm = "where etcd does not listen: `etcdctl endpoint health --cluster` fails on this host"
+        harm = "where etcd does not listen, so `etcdctl endpoint health --cluster` fails here"
         yield Finding(seen.node, "names", Result.WARN, f"{where}, {harm}; {fix}")
     else:
-        harm = f"this host itself: {node.name} is not found"
+        harm = f"a loopback address, so this host cannot reach {node.name}"
         yield Finding(seen.node, "names", Result.FAIL, f"{where}, {harm}; {fix}")
 
 
@@ -65,7 +65,7 @@ def _told(found: Found) -> str:
 
 
 def _line(seen: Facts, name: str, found: Found) -> str:
-    """Name the line of /etc/hosts that says so; nothing if it is a name server."""
+    """Name the line of /etc/hosts with this entry; empty if the answer came from DNS."""
     for number, text in seen.hosts:
         address, *known = text.partition("#")[0].split() or [""]
         if name.casefold() in map(str.casefold, known) and addresses([address]) <= found:
@@ -74,6 +74,6 @@ def _line(seen: Facts, name: str, found: Found) -> str:
 
 
 def _template(seen: Facts) -> str:
-    """Tell where else: cloud-init writes /etc/hosts anew at each boot, and says so in it."""
+    """Name cloud-init's template, if /etc/hosts says that cloud-init rewrites it at each boot."""
     path = next((text for number, text in seen.hosts if not number), "")
-    return f", also in {path}, from which cloud-init writes it at each boot" if path else ""
+    return f", also in {path}, from which cloud-init rewrites /etc/hosts at each boot" if path else ""

@@ -1,12 +1,12 @@
-"""The network as etcd will use it: every node dials every other before etcd exists.
+"""Test the network as etcd will use it: every node connects to every other, before etcd exists.
 
-From each node a TCP connection goes out by its sshd, so with its real source address through
-the real firewalls, to a listener on the other node; both TLS ends are ours, with the very
-certificates etcd will use. While all are open, the kernels' tables say under which address
-each node is seen: etcd turns away a peer whose certificate does not name it.
+Each node's sshd opens a TCP connection to a listener on the other node, so the connection has the real source
+address and passes the real firewalls. We run both TLS ends, with the certificates that etcd will use. While the
+connections are open, the kernels' tables show each node's source address. That matters because etcd rejects a
+peer whose certificate does not include that address.
 
-Each such handshake costs this computer 15 ms. So where there are many hosts, most ways are tried without TLS, by the
-hosts alone (see `connections.split`).
+Each handshake costs this computer 15 ms. So with many hosts, the hosts test most connections by themselves,
+without TLS (see `connections.split`).
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ class Probe:
 
 
 Attempt = Callable[[Sequence[Connection], Mapping[str, Listeners], ExitStack], list[Trial]]
-"""Tries these ways to open ports; what it connects stays open as long as the stack."""
+"""Tests these connections to open ports. They stay open as long as the stack."""
 
 
 def probe(
@@ -72,7 +72,7 @@ def probe(
     facts: Mapping[str, Facts],
     done: Callable[[], None] = lambda: None,
 ) -> Probe:
-    """Try every way between the nodes we have facts of. Takes some 0.3 s; failing ways take 2 s more.
+    """Test every connection between the nodes that we have facts of. Takes about 0.3 s, and 2 s more if some fail.
 
     `done` is called after each.
     """
@@ -107,7 +107,7 @@ def probe(
 
 
 def _astray(found: Probe) -> list[Connection]:
-    """List the ways that connect, and not with their target, as its table has it: TLS tells who answers there."""
+    """List the connections that succeeded but are missing from the target's table. TLS will show what responds."""
     ways = [trial.way for trial in found.trials if trial.outcome == "connected"]
     return [way for way in ways if (way.source, way.target) not in found.sources]
 
@@ -184,17 +184,17 @@ def _try_all(
 
 
 def _try(way: Connection, host: Host, listener: str, role: Contexts) -> Trial:
-    """Dial, then shake hands; the tunnel stays open for the tables to be read."""
+    """Connect, then do the TLS handshake. The tunnel stays open so that the tables can be read."""
     began = time.monotonic()
     try:
         tunnel = host.dial(way.host, way.port, DIAL_SECONDS)
     except PermissionError as error:
         return Trial(way, "unknown", str(error.strerror or error))
     except TimeoutError as error:
-        # Of two channels refused at the same moment paramiko tells only one why: that is quick.
+        # If two channels are refused at once, paramiko gives a reason for only one. The other fails quickly.
         late = time.monotonic() - began > DIAL_SECONDS * 0.9
         return (
-            Trial(way, "lost", f"no answer in {DIAL_SECONDS:g} s")
+            Trial(way, "lost", f"no response in {DIAL_SECONDS:g} s")
             if late
             else Trial(way, "unknown", str(error))
         )
@@ -214,7 +214,7 @@ def _try(way: Connection, host: Host, listener: str, role: Contexts) -> Trial:
         return Trial(
             way,
             "waiting" if listener in ("etcd", "former") else "broken",
-            "no answer to the TLS handshake",
+            "the TLS handshake got no response",
             tunnel,
         )
     except (OSError, EOFError) as error:

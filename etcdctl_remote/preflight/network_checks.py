@@ -1,4 +1,4 @@
-"""What the network probe saw means: what passes, what is blocked, and by whom. Pure."""
+"""Turn the network probe's results into findings: what works, what is blocked, and where. Pure."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .sockets import Source, admitted
 
 CHECK = "network"
 UNREAD = "ALERT_INTERNAL_ERROR"
-"""What OpenSSL calls the answer of an etcd that cannot read its own certificate: it does so at each handshake."""
+"""OpenSSL's name for the alert of an etcd that cannot read its own certificate, which it reads at each handshake."""
 SKIP_SAN = ("peer-skip-client-san-verification", "experimental-peer-skip-client-san-verification")
 
 
@@ -39,7 +39,7 @@ def _tried(node: str, probe: Probe) -> bool:
 
 
 def _good(node: str, probe: Probe) -> Finding:
-    """Say what a node whose every way works reaches, and as whom."""
+    """For a node whose connections all work, say which nodes it reaches and with which source address."""
     others, shook = (
         dict.fromkeys(
             trial.way.target
@@ -78,7 +78,7 @@ def blocked(cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[T
         what = (
             "drops the packets"
             if outcome == "lost"
-            else "rejects them, or the address leads to another machine"
+            else "rejects the connection, or the address belongs to another machine"
         )
         text = (
             f"port {port} of {target} ({ways[0].host}) cannot be reached from {who}: {seen.lower()}; a firewall "
@@ -94,12 +94,12 @@ def _ways_in(
     ways: Sequence[Connection],
     commands: Mapping[str, Sequence[str]],
 ) -> dict[str, str]:
-    """Say what opens a port, by host, which is told all of its `commands` at once; else as its firewall is told."""
+    """Say by host how to open a port, with all of that host's `commands`. Without any, fall back to `open_port`."""
     if not (nodes := _commands(cluster, facts, ways)):
         target, sources = ways[0].target, [cluster.node(way.source) for way in ways]
         return {target: open_port(facts.get(target), sources, ways[0].port)}
     saved = (
-        "then save the rules as that host does, or a reboot brings back the old ones. "
+        "then save the rules in that host's usual way, or a reboot restores the old ones. "
         "If the port stays closed, open it in the firewall between the hosts"
     )
     return {node: f"On {node}: `{'; '.join(commands[node])}`; {saved}" for node in nodes}
@@ -108,7 +108,7 @@ def _ways_in(
 def _commands(
     cluster: ClusterSpec, facts: Mapping[str, Facts], ways: Iterable[Connection]
 ) -> dict[str, list[str]]:
-    """List by host what opens these ways, in each chain that may close them."""
+    """List by host the commands that allow these connections in each chain that may block them."""
     found: dict[str, dict[str, None]] = {}
     for way in ways:
         source, target = _end(cluster, facts, way.source), _end(cluster, facts, way.target)
@@ -124,7 +124,7 @@ def _end(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> End:
 
 
 def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> str:
-    """Say how ufw or firewalld is told to let it in, if one of them is active."""
+    """Give the ufw or firewalld commands that open a port, if one of the two is active."""
     froms = [node.bind for node in sources]
     active = target.firewalls if target else frozenset()
     rich = "firewall-cmd --permanent --add-rich-rule='rule family={} source address={} port port={} protocol=tcp accept'"
@@ -140,8 +140,8 @@ def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> s
     if chosen:
         return f"On {where}: " + "; ".join(commands[chosen[0]])
     return (
-        f"No rule that closes it was found on {where}: open it in the firewall between the hosts, "
-        "or look at `nft list ruleset` and `iptables -S` there"
+        f"No rule that blocks the port was found on {where}: open it in the firewall between the hosts, "
+        "or check `nft list ruleset` and `iptables -S` on that host"
     )
 
 
@@ -149,24 +149,24 @@ def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> s
 
 
 def mistaken(trials: Iterable[Trial]) -> Iterator[Finding]:
-    """Find the ways at whose end somebody else answers, or etcd with certificates that are not taken."""
+    """Find connections that reach another process, or an etcd whose certificates are rejected."""
     for trial in trials:
         if trial.outcome == "certificate" and UNREAD in trial.seen.upper():
             text = (
-                f"{trial.way}: etcd answers there without a certificate: its files on {trial.way.target} are gone, or "
-                "it may not read them. Do not restart it: `deploy` puts them back"
+                f"{trial.way}: etcd responds without a certificate: its certificate files on {trial.way.target} are "
+                "missing or unreadable. Do not restart it. Run `deploy` to restore them"
             )
             yield Finding(trial.way.source, CHECK, Result.FAIL, text)
         elif trial.outcome == "certificate":
             text = (
-                f"{trial.way}: TLS failed: {trial.seen}. Another machine or process answers there, or an etcd with "
-                f"other certificates: see nodes.{trial.way.target} in the inventory, and `ss -ltnp` on that host"
+                f"{trial.way}: TLS failed: {trial.seen}. Another machine, another process or an etcd with other "
+                f"certificates responds there: check nodes.{trial.way.target} in the inventory, and `ss -ltnp` on that host"
             )
             yield Finding(trial.way.source, CHECK, Result.FAIL, text, tls=True)
         elif trial.outcome == "broken":
             text = (
-                f"{trial.way}: connected, but {trial.seen}: something in between takes connections "
-                "and does not pass them on (a proxy, a load balancer, or packets too big for the path: MTU)"
+                f"{trial.way}: connected, but {trial.seen}: something between the hosts accepts connections "
+                "but does not forward the data (a proxy, a load balancer, or an MTU problem)"
             )
             yield Finding(trial.way.source, CHECK, Result.FAIL, text)
 
@@ -175,7 +175,7 @@ def mistaken(trials: Iterable[Trial]) -> Iterator[Finding]:
 
 
 def _sources(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iterator[Finding]:
-    """Hold what acceptors see against the dialler's peer certificate, by etcd's own rule."""
+    """Compare each node's source address with its peer certificate, by etcd's own rule."""
     for name in dict.fromkeys(dialler for dialler, _ in probe.sources):
         names = generation.leaf(name, Kind.PEER).names
         strange: dict[str, list[str]] = {}
@@ -188,9 +188,9 @@ def _sources(cluster: ClusterSpec, generation: Generation, probe: Probe) -> Iter
             listed = ", ".join(sorted(one for one in names if not one.startswith("urn:")))
             text = (
                 f"{', '.join(acceptors)} {'sees' if len(acceptors) == 1 else 'see'} {name} as {seen}"
-                f"{'' if certain else ' (or one of these)'}, which its peer certificate ({listed}) does not name: "
-                f"etcd would turn it away. NAT, or another interface: set `nodes.{name}.names: [{seen}]`, "
-                "or mend the route or `address`"
+                f"{'' if certain else ' (uncertain)'}, which is not in its peer certificate ({listed}), so etcd "
+                f"would reject its connections. The cause is NAT or another interface: set `nodes.{name}.names: [{seen}]`, "
+                "or fix the route or `address`"
             )
             yield Finding(name, CHECK, Result.FAIL if certain else Result.WARN, text)
 
@@ -210,26 +210,26 @@ def _lenient(node: NodeSpec) -> bool:
 def _unprobed(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: Probe) -> Iterator[Finding]:
     ports = {"client": cluster.ports.client, "peer": cluster.ports.peer}
     for (node, kind), why in probe.unprobed.items():
-        text = f"port {ports[kind]} cannot be probed: {why}"
+        text = f"port {ports[kind]} cannot be tested: {why}"
         yield Finding(node, CHECK, Result.WARN, text)
     for node, why in probe.untold.items():
-        text = f"under which address others see it, and it sees them, cannot be probed: {why}"
+        text = f"the source addresses of connections from and to this host cannot be checked: {why}"
         yield Finding(node, CHECK, Result.WARN, text)
     for absent in cluster.nodes:
         if absent.name not in facts:
-            text = "cannot be probed: nothing is known of the host"
+            text = "cannot be tested: the host could not be inspected"
             yield Finding(absent.name, CHECK, Result.WARN, text)
     yield from _half(
-        probe, "waiting", "its etcd holds the port and does not answer yet (it waits for a quorum)"
+        probe, "waiting", "etcd has the port open but does not respond yet (it is waiting for a quorum)"
     )
-    yield from _half(probe, "tcp", "connected, but TLS cannot be probed: sshd forbids forwarding")
+    yield from _half(probe, "tcp", "connected, but TLS cannot be tested: sshd forbids forwarding")
     for trial in probe.trials:
         if trial.outcome == "unknown":
-            yield Finding(trial.way.source, CHECK, Result.WARN, f"{trial.way} cannot be probed: {trial.seen}")
+            yield Finding(trial.way.source, CHECK, Result.WARN, f"{trial.way} cannot be tested: {trial.seen}")
 
 
 def _half(probe: Probe, outcome: str, text: str) -> Iterator[Finding]:
-    """One warning for each node that dialled, naming all the ways it concerns."""
+    """Give one warning for each source node, naming all its connections with this outcome."""
     ways: dict[str, list[Trial]] = {}
     for trial in probe.trials:
         if trial.outcome == outcome:

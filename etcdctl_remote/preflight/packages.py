@@ -1,7 +1,7 @@
-"""Packages of the distribution that take etcd on a host for theirs: found by what their own scripts do there.
+"""Find distribution packages whose scripts would act on our etcd.
 
-A package that has the unit's name restarts or stops our etcd with each update, past the gate; some delete its data and
-its user when they are purged. Debian's does both, and once it is removed, the purge is still to come.
+A package with the same unit name restarts or stops our etcd at each update, bypassing the gate. Some delete its data
+and its user when they are purged. Debian's does both, and can still be purged after it was removed.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from ..remote.fleet import Fleet
 from ..remote.host import Command
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9+._:-]{0,99}")
-"""What a package may be called: it becomes part of a command that we advise."""
+"""Valid package names. The name becomes part of a command that we suggest."""
 _CALLS = re.compile(
     r"(systemctl|service|systemd-update-helper|deb-systemd-invoke|invoke-rc\.d)\s[^#]*(?<![\w@.-])etcd(?:\.service)?(?![\w@.-])"
 )
@@ -35,26 +35,28 @@ class Package:
     """Directories of ours, and `the user NAME`."""
 
     def __str__(self) -> str:
-        does = ["its updates restart our etcd past the gate, and its removal stops it"] * self.restarts
+        does = [
+            "updating it restarts etcd without a safety check, and removing it stops etcd"
+        ] * self.restarts
         if self.deletes:
             does.append(
-                f"its {'purge' if self.manager == 'dpkg' else 'removal'} deletes {' and '.join(self.deletes)}"
+                f"{'purging' if self.manager == 'dpkg' else 'removing'} it deletes {' and '.join(self.deletes)}"
             )
-        return f"the package {self.name} takes etcd here for its own: {'; '.join(does)}"
+        return f"the package {self.name} treats this cluster's etcd as its own: {'; '.join(does)}"
 
     @property
     def cure(self) -> str:
-        """Take it away without letting it do any of that."""
+        """Say how to remove the package without running its scripts."""
         if self.manager == "rpm":
-            return f"`sudo rpm -e --noscripts {self.name}` takes it away and leaves ours alone"
+            return f"`sudo rpm -e --noscripts {self.name}` removes the package without harming the cluster"
         return (
-            f"`sudo rm /var/lib/dpkg/info/{self.name}.p*` (its scripts), then `sudo apt-get purge {self.name}` takes it "
-            "away and leaves ours alone"
+            f"`sudo rm /var/lib/dpkg/info/{self.name}.p*` deletes the package's scripts. After that, "
+            f"`sudo apt-get purge {self.name}` removes the package without harming the cluster"
         )
 
 
 def read_packages(cluster: ClusterSpec, lines: Iterable[str]) -> tuple[Package, ...]:
-    """Read what `packaged` says: who would do what to this cluster's etcd."""
+    """Parse the `packaged` section: what each package would do to this cluster's etcd."""
     scripts: dict[tuple[str, str], list[str]] = {}
     for line in lines:
         manager, _, rest = line.partition(" ")
@@ -69,7 +71,7 @@ def read_packages(cluster: ClusterSpec, lines: Iterable[str]) -> tuple[Package, 
 
 
 def _deleted(cluster: ClusterSpec, does: Iterable[str]) -> Iterator[str]:
-    """Name what is ours of all that is removed there; a directory goes with the one it lies in."""
+    """Name our directories and user if the script removes them. Removing a parent directory counts too."""
     for line in does:
         if re.search(r"\brm\s", line):
             gone = [path.rstrip("/*") for path in re.findall(r"(?<![\w.])/[^\s;'\"|&)]+", line)]
@@ -89,11 +91,11 @@ def _places(paths: PathsSpec) -> tuple[str, ...]:
 def with_package_warnings(
     todo: Plan, cluster: ClusterSpec, fleet: Fleet, names: Collection[str] | None = None
 ) -> Plan:
-    """Add to a plan what packages would do to the etcd of these hosts, or of all; said once where several have it."""
+    """Add a note for each package that would act on etcd on these hosts (default: all). Hosts share a note."""
     command = Command(
         scripts.load("preflight/packages"),
         (cluster.paths.data,),
-        about="look for packages of etcd",
+        about="look for etcd packages",
         writes=False,
     )
     asked = {name: host for name, host in fleet.hosts.items() if names is None or name in names}

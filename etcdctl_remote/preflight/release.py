@@ -1,4 +1,4 @@
-"""Whether the wanted release can be had: asked of the laptop, which sends it to the hosts."""
+"""Check that the inventory's version is available to this computer, which uploads it to the hosts."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from ..observed.findings import Finding, Result
 from .facts import Facts
 
 LAPTOP = "laptop"
-"""Stands for a node in the findings that are about none."""
+"""The `node` of findings that are about this computer."""
 
 
 def obtainable(cluster: ClusterSpec, facts: Collection[Facts], cache: Path) -> list[Finding]:
-    """Look for the archive of every architecture that lacks the release: one finding, or none without a wish."""
+    """Look for the archive of each architecture that lacks the version. Returns at most one finding."""
     arches = {arch for seen in facts if not seen.installed and (arch := arch_of(seen.machine))}
     if facts and all(seen.installed for seen in facts):
         return [Finding(LAPTOP, "release", Result.PASS, f"every host has etcd {cluster.version}")]

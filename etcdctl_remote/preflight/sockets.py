@@ -1,4 +1,4 @@
-"""Read the kernel's TCP tables, and hold a peer's source address against its certificate. Pure."""
+"""Read the kernel's TCP tables, and compare a peer's source address with its certificate. Pure."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def grep(ports: Iterable[int], state: str = "") -> str:
 
 @dataclass(frozen=True)
 class Source:
-    """What the acceptor sees of one dialler. `certain` is false if it was told by elimination."""
+    """The source addresses that an acceptor sees for one dialler. `certain` is false if several are possible."""
 
     addresses: frozenset[Address]
     certain: bool = True
@@ -86,9 +86,10 @@ def source_of(dialled: Collection[End], accepted: Collection[End], explained: Co
     """Find the addresses under which an acceptor sees a dialler.
 
     `dialled`: the dialler's own ends of its connections to the acceptor. `accepted`: the far
-    ends the acceptor sees. `explained`: those that are some dialler's own end, unchanged. An
-    end that both tables show is no NAT; else it was rewritten on the way, and the ends nobody
-    else explains remain, those with the dialler's port first, as NAT keeps the port if it can.
+    ends that the acceptor sees. `explained`: the own ends of all diallers.
+
+    An end that is in both tables means no NAT. Otherwise it was rewritten on the way, and the unexplained
+    ends are the candidates. Those with the dialler's port come first, because NAT keeps the port if it can.
     """
     same = frozenset(dialled) & frozenset(accepted)
     if same:

@@ -1,4 +1,4 @@
-"""Under which address each node is seen by its peers, and how far away it is: what the kernels' tables say."""
+"""Read from the kernels' tables each node's source address, as its peers see it, and the round-trip times."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def tables(fleet: Fleet, hosts: Mapping[str, Host], port: int) -> dict[str, list
 def read(
     port: int, opened: Sequence[Connection], lines: Mapping[str, Sequence[str]], facts: Mapping[str, Facts]
 ) -> tuple[Sources, Trips]:
-    """Tell from the tables of both ends who is seen as whom, and the round trips."""
+    """Find the source addresses and the round-trip times in the tables of both ends."""
     far = {name: round_trips(table) for name, table in lines.items()}
     trips = {
         (way.source, way.target): far[way.source][address]

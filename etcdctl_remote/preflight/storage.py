@@ -1,4 +1,4 @@
-"""Whether a host has room for etcd, and whether what lies there may stay. Pure."""
+"""Check that a host has free space for etcd, and that the files already there may stay. Pure."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ QUOTA = 2 * GIB
 
 
 def data(host: CheckedHost) -> Iterator[Finding]:
-    """Empty, or this cluster's; the same for a WAL directory of its own."""
+    """The data directory must be empty or this cluster's, and so must a separate WAL directory."""
     facts, paths = host.facts, host.cluster.paths
     marked = facts.marker is not None
     found = (sent for sent in facts.sent if host.deployed and (sent.holds or facts.data == "member"))
@@ -35,58 +35,68 @@ def data(host: CheckedHost) -> Iterator[Finding]:
         if path is None:
             continue
         if holds == "other":
-            text = f"{path} holds files that are not etcd's: choose another `paths.data`"
+            text = f"{path} contains files that are not etcd's: choose another `paths.data`"
             yield host.says("data", Result.FAIL, text)
         elif holds is Data.NO_LOG and not host.deployed:
             yield host.says("data", Result.FAIL, f"{path} {HOLDS[holds]}, {NOT_OURS}")
         elif holds == "member" and not (host.deployed or host.kept):
-            whose = f"of the cluster {facts.marker}" if facts.marker else "of an etcd that is not ours"
+            whose = (
+                f"of the cluster {facts.marker}"
+                if facts.marker
+                else "of an etcd that etcdctl-remote did not install"
+            )
             text = f"{path} holds the data {whose}: {STAYS}"
             if not facts.marker:
-                text += "; if it was ours, and the host was installed anew, `plan` names the way back"
+                text += (
+                    ". If the data is this cluster's and the host was reinstalled, `plan` shows what to do"
+                )
             yield host.says("data", Result.FAIL, text)
         elif marked and holds != "member" and path == paths.data:
-            way = f"mount its disk, or `replace-node --name {facts.node}`"
-            text = f"{path} {HOLDS[holds]}, but a member lived here: {way}; never start it"
+            way = f"mount its disk, or run `replace-node --name {facts.node}`"
+            text = f"{path} {HOLDS[holds]}, but this host had a member: {way}. Never start the member without its data"
             yield host.says("data", Result.FAIL, text)
         elif facts.strange and facts.user_exists and holds == "member":
-            way = f"`sudo chown -R {host.cluster.user}: {path}`, then `deploy`"
-            text = f"{facts.strange[0]} is not {host.cluster.user}'s: {way}"
-            # It runs with them: a deploy may go on, the next start may not.
+            way = f"run `sudo chown -R {host.cluster.user}: {path}`, then `deploy`"
+            text = f"{facts.strange[0]} is not owned by {host.cluster.user}: {way}"
+            # A running member works with these files, so a deploy may continue. Its next start may fail.
             yield host.says("data", Result.WARN if facts.ours else Result.FAIL, text)
         else:
-            yield host.says("data", Result.PASS, f"{path} {HOLDS.get(holds, 'is this member’s')}")
+            yield host.says(
+                "data", Result.PASS, f"{path} {HOLDS.get(holds, 'holds the data of this member')}"
+            )
 
 
 def _sent_away(host: CheckedHost, away: DataDirOverride) -> Finding:
-    """Whoever looks at the wanted directory alone takes a member's data for gone, or for where etcd has it."""
+    """Report a data directory that differs from the inventory's. Checking only the inventory's would be misleading."""
     path, here = host.cluster.paths.data, host.facts.data == "member"
-    text = f"{away.by} sends etcd to {away.path}, and its data is in {path}"
+    text = f"{away.by} points etcd to {away.path}, but its data is in {path}"
     if here and away.holds:
-        text = f"{away.by} has etcd's data in {away.path}, and there is some in {path}, too"
+        text = f"{away.by} points etcd to the data in {away.path}, but {path} holds data too"
     if here:
-        return host.says("data", Result.WARN, f"{text}: `deploy` puts that right, or names what does")
-    text = f"{away.by} has etcd's data in {away.path}, the inventory in {path}"
+        return host.says("data", Result.WARN, f"{text}: `deploy` fixes this, or shows what to do")
+    text = f"{away.by} points etcd to the data in {away.path}, but the inventory says {path}"
     return host.says(
-        "data", Result.FAIL, f"{text}: put back `paths.data`; a cluster keeps it until its `destroy`"
+        "data",
+        Result.FAIL,
+        f"{text}: change `paths.data` back. It cannot change until you `destroy` the cluster",
     )
 
 
 def config(host: CheckedHost) -> Iterator[Finding]:
-    """A directory that others use keeps owner and mode: root's files have to be safe there, and etcd to get at them."""
+    """A shared directory keeps its owner and mode, so root's files must be safe there and etcd must be able to read them."""
     path, user = host.cluster.paths.config, host.cluster.user
     for place in host.facts.occupied:
         names = ", ".join(place.names[:3]) + (" and more" if len(place.names) > 3 else "")
-        seen = f"{place.path} is somebody else's, too: it holds {names}, and stays {place.rights}"
+        seen = f"{place.path} also holds other files ({names}), so it stays {place.rights}"
         if place.state.holds_files_for(user):
             yield host.says("config", Result.PASS, seen)
         else:
-            why = f"but our files in it have to be root's, and {user} has to get at them"
+            why = f"This cluster's files there must be controlled by root and readable by {user}"
             yield host.says(
-                "config", Result.FAIL, f"{seen}; {why}: choose a directory of etcd's own for `paths.config`"
+                "config", Result.FAIL, f"{seen}. {why}: choose a separate directory for `paths.config`"
             )
     if not host.facts.occupied:
-        yield host.says("config", Result.PASS, f"{path} is nobody else's")
+        yield host.says("config", Result.PASS, f"{path} is not used by anything else")
 
 
 def disk(host: CheckedHost) -> Iterator[Finding]:
@@ -102,7 +112,7 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
         ),
     ]
     if not host.facts.installed:
-        wanted.insert(0, (INSTALL_ROOT, INSTALL_SPACE, INSTALL_SPACE, "to install a release"))
+        wanted.insert(0, (INSTALL_ROOT, INSTALL_SPACE, INSTALL_SPACE, "to install etcd"))
     if paths.wal:
         wanted.append((paths.wal, DATA_SPACE, GIB // 2, "for the write-ahead log"))
     bad = [finding for wish in wanted for finding in _room(host, *wish)]
@@ -117,10 +127,10 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
 def _room(host: CheckedHost, path: str, least: int, enough: int, purpose: str) -> Iterator[Finding]:
     place = host.facts.places.get(path)
     if place is None:
-        yield host.says("disk", Result.WARN, f"the free space at {path} cannot be told")
+        yield host.says("disk", Result.WARN, f"the free space at {path} cannot be determined")
     elif place.free < least and path != INSTALL_ROOT and host.lives:
-        # A member has its log already, and a deploy may be what frees the space, or starts it: as `start` does.
-        text = f"only {size(place.free)} free on {place.mount} for {path}: free some {purpose}"
+        # Only a warning: the member already has its log, and a deploy may free the space or start it, as `start` would.
+        text = f"only {size(place.free)} free on {place.mount} for {path}: free up space {purpose}"
         yield host.says("disk", Result.WARN, text)
     elif place.free < least:
         text = f"only {size(place.free)} free on {place.mount} for {path}: {size(least)} are needed {purpose}"
@@ -129,12 +139,14 @@ def _room(host: CheckedHost, path: str, least: int, enough: int, purpose: str) -
         result = Result.WARN if path != INSTALL_ROOT and host.lives else Result.FAIL
         yield host.says("disk", result, f"only {place.inodes} inodes free on {place.mount} for {path}")
     elif place.free < enough:
-        text = f"{size(place.free)} free on {place.mount} for {path}: {size(enough)} would do {purpose}"
+        text = (
+            f"{size(place.free)} free on {place.mount} for {path}: {size(enough)} are recommended {purpose}"
+        )
         yield host.says("disk", Result.WARN, text)
 
 
 def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
-    """What the unit's sandbox would hide from etcd, or close to it, also where a link leads there."""
+    """Find directories that the unit's sandbox would hide or make read-only, also through symbolic links."""
     extra: dict[str, list[str]] = {}
     for option, value in host.facts.dropins:
         extra.setdefault(option, []).append(value)
@@ -145,10 +157,10 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
         found = [one for at in (path, real) if (one := sandbox.restriction(at, options, writes=writes))]
         if found:
             bad = True
-            where = f"{path} leads to {real}, and " if real != path else f"{path}: "
-            by = "in the drop-in of etcd.service.d" if found[0].option in extra else "under `service`"
+            where = f"{path} resolves to {real}, and " if real != path else f"{path}: "
+            by = "in the drop-in in etcd.service.d" if found[0].option in extra else "under `service`"
             way = "choose another directory under `paths`"
-            if found[0].option != "PrivateTmp":  # what lies there unused, systemd-tmpfiles deletes
+            if found[0].option != "PrivateTmp":  # systemd-tmpfiles deletes unused files there
                 way += f", or change {found[0].option} {by}"
             yield host.says("sandbox", Result.FAIL, f"{where}{found[0]}; {way}")
     if not bad:
@@ -156,30 +168,30 @@ def sandbox_findings(host: CheckedHost) -> Iterator[Finding]:
 
 
 def mounts(host: CheckedHost) -> Iterator[Finding]:
-    """File systems that cannot do what we want of them."""
+    """Find file systems whose type or mount options do not suit etcd."""
     paths, places = host.cluster.paths, host.facts.places
     bad = [finding for place in places.values() for finding in _mount(host, place)]
     yield from bad
     if not bad and places:
         kinds = ", ".join(dict.fromkeys(f"{places[p].type} at {p}" for p in (paths.data,) if p in places))
-        yield host.says("mounts", Result.PASS, f"writable, programs may run; {kinds}")
+        yield host.says("mounts", Result.PASS, f"writable, binaries can run; {kinds}")
 
 
 def _mount(host: CheckedHost, place: FileSystem) -> Iterator[Finding]:
     paths = host.cluster.paths
     if "ro" in place.options:
-        text = f"{place.mount} is mounted read-only: {place.path} cannot be written; choose another under `paths`"
+        text = f"{place.mount} is mounted read-only, so {place.path} is not writable: choose another directory under `paths`"
         yield host.says("mounts", Result.FAIL, text)
     if "noexec" in place.options and place.path == INSTALL_ROOT:
-        text = f"{place.mount} is mounted noexec: etcd in {INSTALL_ROOT} could not run; mount it with exec"
+        text = f"{place.mount} is mounted noexec, so etcd in {INSTALL_ROOT} cannot run: mount it with exec"
         yield host.says("mounts", Result.FAIL, text)
     if "noexec" in place.options and place.path == paths.bin:
-        text = f"{place.mount} is mounted noexec: etcdctl.sh in {paths.bin} will not run; choose another `paths.bin`"
+        text = f"{place.mount} is mounted noexec, so etcdctl.sh in {paths.bin} cannot run: choose another `paths.bin`"
         yield host.says("mounts", Result.WARN, text)
     if place.path in (paths.data, paths.wal):
         if place.type in ("tmpfs", "ramfs"):
-            text = f"{place.path} is in memory ({place.type}): a reboot takes this member's data"
+            text = f"{place.path} is in memory ({place.type}): this member loses its data at every reboot"
             yield host.says("mounts", Result.WARN, text)
         elif place.type.startswith(("nfs", "cifs", "smb", "fuse", "9p")):
-            text = f"{place.path} is on {place.type}: etcd wants a local disk, its locks and syncs are not safe there"
+            text = f"{place.path} is on {place.type}, where etcd's locks and syncs are not safe: use a local disk"
             yield host.says("mounts", Result.WARN, text)

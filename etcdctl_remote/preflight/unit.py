@@ -20,7 +20,7 @@ from .facts import Facts
 
 
 def customised(cluster: ClusterSpec, nodes: Collection[str]) -> tuple[str, ...]:
-    """Keep the nodes in whose unit the operator's own words are: ours alone is known to be good."""
+    """Keep the nodes whose unit the inventory customises. The default unit is known to be good."""
     return tuple(
         node.name for node in cluster.nodes if node.name in nodes and hostspec.customised(cluster, node)
     )
@@ -33,7 +33,7 @@ def lint(
     facts: Mapping[str, Facts],
     done: Callable[[], None] = lambda: None,
 ) -> list[Finding]:
-    """Lint the unit on each host we have facts of, one finding each, with the write's own judgement.
+    """Lint the unit on each host that we have facts of, by the same rules as when it is written. One finding each.
 
     `done` is called after each.
     """
@@ -64,26 +64,28 @@ def lint(
 
 
 def _passed(node: str, systemd: int | None, said: Collection[str]) -> Finding:
-    """Tell what the unit goes without: lines of ours that an old systemd does not know, and of a drop-in."""
+    """Report the lines that systemd ignores: a drop-in's, or ours that an old systemd does not know."""
     told = [untrusted.line(line) for line in said if line.startswith("/")]
     if told:
         return Finding(node, "unit", Result.WARN, f"systemd ignores lines of a drop-in: {'; '.join(told)}")
     missing = dict.fromkeys(line.removeprefix(units.WITHOUT).partition("=")[0] for line in said if line)
     if missing:
-        text = f"systemd {systemd} does not know {untrusted.line(', '.join(missing))}: etcd runs without them"
+        text = (
+            f"systemd {systemd} does not support {untrusted.line(', '.join(missing))}: etcd runs without them"
+        )
         return Finding(node, "unit", Result.PASS, text)
-    return Finding(node, "unit", Result.PASS, "systemd has nothing to say against it")
+    return Finding(node, "unit", Result.PASS, "systemd accepts the unit")
 
 
 def _judged(node: str, problem: CommandFailed | TimedOut) -> Finding:
     if isinstance(problem, CommandFailed) and problem.exit_status == units.MISFIT:
         said = untrusted.line("; ".join(problem.stderr.strip().split("\n")))
         return Finding(node, "unit", Result.FAIL, f"{said} → {units.MEND}")
-    return Finding(node, "unit", Result.WARN, f"cannot be linted: {problem.message}")
+    return Finding(node, "unit", Result.WARN, f"cannot be verified: {problem.message}")
 
 
 def _unit(cluster: ClusterSpec, generation: Generation, seen: Facts) -> bytes:
-    """Render the unit of a first deploy: what differs later is no line of its own."""
+    """Render the unit of a first deploy. Later units differ only within lines."""
     node = cluster.node(seen.node)
     membership = Membership(generation.token, "new", generation.node_files(node.name))
     spec = host_spec(cluster, node, membership, Platform(arch_of(seen.machine) or "amd64"))
