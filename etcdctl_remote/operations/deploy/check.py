@@ -1,4 +1,4 @@
-"""Preflight: look for everything that can spoil a deploy, before it does."""
+"""Preflight: look for everything that can make a deploy fail."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from ..progress import StageReporter
 from ..session import Session, cache_dir
 
 PARTS = 4
-"""Of a check, that take long: the hosts, the unit, the connections between them, the disks."""
+"""The slow parts of a check: the hosts, the unit, the connections and the disks."""
 
 
 def check(session: Session) -> tuple[Finding, ...]:
-    """Run every check on every node; an unreachable node is a finding, not the end."""
+    """Run every check on every node. An unreachable node is a finding, and the others are still checked."""
     lost = tuple(
         Finding(name, "owner" if isinstance(problem, NotOurs) else "ssh", Result.FAIL, _line(name, problem))
         for name, problem in session.unreachable.items()

@@ -4,7 +4,7 @@ Dangers, and what is done about them:
 
 - A host may hold another cluster's data, or a member may have lost its own. Both are refused before
   anything is planned (`rollout/safety_checks`).
-- A restart takes a member away. Each one waits behind the quorum gate, and new certificates, links and
+- A restart makes a member unavailable. Each one waits behind the quorum gate, and new certificates, links and
   settings are tried before the first.
 - The run may be killed anywhere. Certificates are saved before a host gets them, and the next run
   plans the rest from what it observes.
@@ -43,7 +43,7 @@ def deploy(session: Session, consent: Consent) -> Plan:
 
     apply.check(session, want, now, todo)
     consent.given(todo)  # raises if the answer is no
-    if want.generation.pending:  # the plan had stand-ins: the CA's key is opened only after a yes
+    if want.generation.pending:  # the plan had placeholders: the CA's key is decrypted only after a yes
         want = apply.signed(session, want)
         todo = _plan(session, want, now)
         apply.check_leaves(session, want, now, todo)

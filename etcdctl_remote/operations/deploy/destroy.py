@@ -1,8 +1,8 @@
 """Take a cluster down for good: stop it and remove what deploy installed.
 
-Data directories are moved aside with a date, so that a mistake can be undone by a rename;
-only `delete_data` deletes them. The CAs on the laptop stay; the cluster token does not, so
-that no member left over can ever join what is deployed next.
+Data directories are moved aside with a date, so that a rename can undo a mistake; only `delete_data`
+deletes them. The CAs on this computer stay. The cluster token is replaced, so that a leftover member
+can never join the next cluster.
 """
 
 from __future__ import annotations
@@ -27,11 +27,11 @@ from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.uninstall import OURS, installed, kept_log_files, uninstall_steps
 from ..session import Session
 
-STRANGE = {Data.OTHER: "files that are not etcd"}
+STRANGE = {Data.OTHER: "files that are not etcd's"}
 
 
 def destroy(session: Session, consent: Consent, *, confirm: str, delete_data: bool) -> Plan:
-    """Destroy, after the operator has named the cluster; look again before saying that it is gone."""
+    """Destroy the cluster after the operator has typed its name. Observe again before reporting success."""
     cluster, held = session.cluster, require_certificates(session)
 
     def planned(now: ClusterState) -> Plan:
@@ -44,36 +44,41 @@ def destroy(session: Session, consent: Consent, *, confirm: str, delete_data: bo
         todo = replace(todo, notes=(_forgotten(cluster, held),))
     elif not todo:
         return todo
-    cost = f"this stops {cluster.name} for good and removes it from {len(cluster.nodes)} hosts"
+    cost = f"this permanently stops {cluster.name} and removes it from {len(cluster.nodes)} hosts"
     if not consent.given_by_name(todo, confirm, cluster.name, cost):
         return todo
     if todo:
         session.execute(todo)
     if left := planned(session.observe(installed(cluster))):
         steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
-        raise Failed("not everything is gone", "run it again; it goes on from here", steps)
+        raise Failed("not everything was removed", "run the task again to remove the rest", steps)
     session.save(held.with_new_token())
     return todo
 
 
 def _forgotten(cluster: ClusterSpec, held: Generation) -> str:
-    """Say what is left to do where no host has anything: the laptop still takes the cluster for alive."""
+    """Say what is left to do if the hosts are clean but the certificate store still records the cluster."""
     formed = f" ({held.formed})" if held.formed else ""
-    return f"no host has anything of it; certs/{cluster.name} forgets it{formed}: the next deploy makes a new one"
+    return (
+        f"no host has anything of this cluster; its record{formed} is removed from certs/{cluster.name}, so the next "
+        "deploy creates a new cluster"
+    )
 
 
 def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, delete_data: bool) -> Plan:
-    """Stop first, everywhere; then take away: data first, what says whose it is last."""
+    """Stop all members first. Then remove the data, and last the files that say which cluster a host belongs to."""
     refuse_unreachable(now)
     mine = {name: host for name, host in sorted(now.hosts.items()) if ours(cluster, host, token)}
     strangers = {
-        name: f"runs or keeps an etcd that is not of this {cluster.name} ({host.unit.fragment or cluster.paths.data})"
+        name: f"has an etcd that is not part of this {cluster.name} cluster ({host.unit.fragment or cluster.paths.data})"
         for name, host in now.hosts.items()
         if name not in mine and (host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG, Data.OTHER))
     }
     if strangers:
         raise Refused(
-            "this inventory does not own every etcd it names", "take those nodes out of it", strangers
+            "some hosts in the inventory have an etcd that is not this cluster's",
+            "remove those nodes from the inventory",
+            strangers,
         )
     _refuse_moved(cluster, mine)
     stamp = f"{at:%Y%m%dT%H%M%S}"
@@ -88,7 +93,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
     note = (
         "data directories are DELETED"
         if delete_data
-        else "data directories are moved aside with a date; the CAs on this laptop stay"
+        else "data directories are moved aside with a date; the CAs on this computer are kept"
     )
     notes = (
         note,
@@ -103,24 +108,22 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
 
 
 def _refuse_moved(cluster: ClusterSpec, mine: Mapping[str, HostState]) -> None:
-    """What lies elsewhere than the inventory says would stay: private keys, and whose member the host is."""
+    """Refuse paths that differ from the inventory: private keys and the member's marker would be left behind."""
     if elsewhere := {name: what for name, host in mine.items() if (what := moved(cluster, host, links=True))}:
         raise Refused(
-            f"destroy would not find all there is of {cluster.name}; nothing was changed",
-            "each line names what to do; where only some hosts moved yet, `deploy` first",
+            f"destroy would miss some files of {cluster.name}; nothing was changed",
+            "follow the advice for each host above. If only some hosts have the new paths yet, run `deploy` first",
             elsewhere,
         )
 
 
 def _staying(cluster: ClusterSpec, host: HostState) -> list[str]:
-    """Name what stays because it may be somebody else's, and what cannot be kept."""
+    """Name the directories that stay because they may not be ours, and the data that cannot be kept."""
     notes = [
-        f"{host.node}: {path} stays: it holds {STRANGE.get(data, data)}"
+        f"{host.node}: {path} is kept: it holds {STRANGE.get(data, data)}"
         for path, data in data_paths(cluster, host)
         if data not in (Data.ABSENT, *OURS)
     ]
     if runs_without_data(cluster, host):
-        notes.append(
-            f"{host.node} runs, but {gone(cluster, host)}: its data ends with it, none of it is kept"
-        )
+        notes.append(f"{host.node} is running, but {gone(cluster, host)}: all its data is lost when it stops")
     return notes

@@ -1,4 +1,4 @@
-"""Backups of a cluster whose hosts are blank: `deploy` and `status` name them before anything new begins."""
+"""Backups of a cluster whose hosts are blank: `deploy` and `status` mention them before a new cluster is created."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from ...errors import Problem
 
 
 def backups_note(cluster: ClusterSpec) -> str:
-    """Say that there are backups on this computer of a cluster that is nowhere; empty where there are none."""
+    """Mention backups on this computer of a cluster that no host has; empty if there are none."""
     from ...backups.listing import look as list_backups
     from ...backups.open import store_of
 
@@ -21,7 +21,7 @@ def backups_note(cluster: ClusterSpec) -> str:
             continue
         if found:
             return (
-                f"{place} has backups of {cluster.name}, the newest of {found[0].taken_at:%Y-%m-%d %H:%M} UTC: "
-                "`restore --from latest` brings one back (`backup.list` shows them), `deploy` begins with nothing"
+                f"{place} has backups of {cluster.name}, the newest from {found[0].taken_at:%Y-%m-%d %H:%M} UTC: "
+                "`restore --from latest` restores one (`backup.list` shows them), while `deploy` creates an empty cluster"
             )
     return ""

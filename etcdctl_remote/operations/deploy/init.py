@@ -1,4 +1,4 @@
-"""Write an inventory, never over a file that is there."""
+"""Write a new inventory. An existing file is never overwritten."""
 
 from __future__ import annotations
 
@@ -24,16 +24,16 @@ def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, user: s
         _create(target, text)
     except FileExistsError as error:
         raise UsageError(
-            f"{target} is there already; nothing was written", "choose another --inventory"
+            f"{target} already exists; nothing was written", "choose another path with --inventory"
         ) from error
     except OSError as error:
-        hint = "choose another --inventory, in a folder that exists and that you may write to"
+        hint = "choose another path with --inventory, in a folder that exists and is writable"
         raise UsageError(f"{target} cannot be written: {error.strerror}", hint) from error
     return target
 
 
 def _create(target: Path, text: str) -> None:
-    """Write it all, or leave nothing: half an inventory would stand in the way of the next `init`."""
+    """Write the whole file or nothing: a partial inventory would block the next `init`."""
     target.touch(exist_ok=False)
     try:
         target.write_text(text, encoding="utf-8")

@@ -1,10 +1,10 @@
-"""Restart members one by one: the leader last, after handing leadership over.
+"""Restart members one by one. The leader goes last, after it has transferred leadership.
 
 Dangers, and what is done about them:
 
-- A member without its data, programs or certificates runs on, but would not start again: it is refused.
-- A member that reaches its peers over old connections only would be cut off by a restart: new ones are tried first.
-- A second member that is away costs the quorum: the gate is asked before each restart.
+- A member without its data, binaries or certificates keeps running, but would not start again: it is refused.
+- A member that reaches its peers only over old connections would be isolated by a restart: new ones are tested first.
+- A second unavailable member costs the quorum: the gate is asked before each restart.
 
 Nothing is remembered: after an interrupted run, the next one restarts every member again.
 """
@@ -65,23 +65,23 @@ def plan(want: DesiredState, now: ClusterState, nodes: Sequence[str]) -> Plan:
     ]
     lost = [name for name in wanted if name not in now.hosts]
     return Plan(
-        f"restart {', '.join(todo) or 'nobody'} of {want.cluster.name}",
+        f"restart {', '.join(todo) or 'no member'} of {want.cluster.name}",
         tuple(stage for stage in stages if stage.steps),
-        (*_notes(now), *(f"{name} is left out: {now.unreachable[name]}" for name in lost)),
+        (*_notes(now), *(f"{name} is skipped: {now.unreachable[name]}" for name in lost)),
         left_out=tuple(lost),
         incomplete=bool(lost),
     )
 
 
 def _restarted(before: HostState) -> Gate:
-    """Another process runs than before, serves, and has caught up."""
+    """Return the gate that waits until a new process runs, is healthy, and has caught up."""
     return gates.restarted(before.node, lambda unit: unit.pid == before.unit.pid)
 
 
 def _notes(now: ClusterState) -> Iterable[str]:
     waiting = [name for name, host in now.hosts.items() if host.unit.running and host.unit.needs_reload]
     if waiting:
-        yield f"{', '.join(waiting)}: systemd has not read its unit since it was changed; `plan` shows what is to come"
+        yield f"{', '.join(waiting)}: systemd has not reloaded the changed unit; `plan` shows the pending changes"
 
 
 def _refuse_unfit(want: DesiredState, now: ClusterState, nodes: Collection[str]) -> None:
@@ -89,18 +89,20 @@ def _refuse_unfit(want: DesiredState, now: ClusterState, nodes: Collection[str])
     wrong = {name: why for name in nodes if (why := _unfit(want, now.hosts[name]))}
     if wrong:
         raise Refused(
-            "not every member can be restarted; nothing was changed", "each line names what to do", wrong
+            "not every member can be restarted; nothing was changed",
+            "follow the advice for each host above",
+            wrong,
         )
 
 
 def _refuse_too_few(want: DesiredState, now: ClusterState) -> None:
-    """Refuse where so many are stopped that nobody can serve: who restarts would be waited for in vain."""
+    """Refuse if too many members are stopped for a quorum: a restarted member would never become healthy."""
     voters = now.size(len(want.cluster.nodes))
     stopped = [name for name, host in sorted(now.hosts.items()) if not host.unit.running]
     if not now.has_quorum and voters - len(stopped) < quorum(voters):
         raise Refused(
-            f"{want.cluster.name} has no quorum, and {', '.join(stopped)} must run for one; nothing was changed",
-            "`start` brings back who is stopped",
+            f"{want.cluster.name} has no quorum while etcd is stopped on {', '.join(stopped)}; nothing was changed",
+            "run `start` to start the stopped members",
         )
 
 
@@ -108,16 +110,14 @@ def _unfit(want: DesiredState, host: HostState) -> str:
     if host.unit.enabled == "masked":
         return MASKED
     if host.data is not Data.MEMBER or gone(want.cluster, host):
-        return (
-            f"{gone(want.cluster, host) or 'its data cannot be seen'}: it would not come back: see `status`"
-        )
+        return f"{gone(want.cluster, host) or 'its data cannot be read'}, so it would not start again: see `status`"
     if host.missing:
-        return f"{', '.join(host.missing)} is missing there: it would not come back; `deploy` puts it back"
-    return "" if host.unit.running else "etcd does not run there: `start`"
+        return f"it would not start again without {', '.join(host.missing)}: run `deploy` to restore what is missing"
+    return "" if host.unit.running else "etcd is not running: run `start`"
 
 
 def _verify(todo: Plan, before: ClusterState, now: ClusterState) -> None:
-    """Fail unless every member of the plan has another process than before, and serves."""
+    """Fail unless every member of the plan has a new process and is healthy."""
     serve = gates.every(*(_restarted(before.hosts[name]) for name in todo.hosts))
     if reason := serve(now):
-        raise Failed(f"the restarts ran, but {reason}", "`health` and `logs` say more; then run it again")
+        raise Failed(f"the restarts ran, but {reason}", "check `health` and `logs`, then run the task again")

@@ -1,4 +1,4 @@
-"""Start or stop all members. Stopping all stops whatever depends on etcd: it is asked for."""
+"""Start or stop all members. Stopping them stops everything that depends on etcd, so it needs confirmation."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ from ..rollout.stability import settled
 from ..session import Session
 
 UP = ("active", "activating")
-"""What systemd says of a unit that runs, or is started again and again."""
+"""systemd's states for a unit that is running, or that keeps being restarted."""
 DEADLINE = 300.0
 """Seconds for all members to serve again: large databases take their time to load."""
 
@@ -51,9 +51,9 @@ def start(session: Session, consent: Consent) -> Plan:
 
 
 def stop(session: Session, consent: Consent) -> Plan:
-    """Stop every member that runs. Nothing is lost; nothing is answered until `start`.
+    """Stop every running member. No data is lost, but the cluster is unavailable until `start`.
 
-    The question may have stood unanswered for minutes, so what would be lost is looked for again.
+    The operator may take minutes to confirm, so the check for data loss runs again afterwards.
     """
     todo = plan_stop(session.cluster, *_seen(session))
     if todo and consent.given(todo):
@@ -63,7 +63,7 @@ def stop(session: Session, consent: Consent) -> Plan:
 
 
 def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Generation | None]:
-    """Observe, and read the certificates, whose token says whose a host is; None without any here."""
+    """Observe, and load the certificates (None if there are none). Their token identifies this cluster's hosts."""
     held, nodes = session.held(), session.cluster.nodes
     paths = {
         node.name: (identity_path(session.cluster), restore_note_path(session.cluster)) for node in nodes
@@ -74,15 +74,15 @@ def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Gene
 
 
 MAJORITY = (
-    "each line names what to do; a majority of the data lost for good: "
-    f'{page("docs/operations.md")}, "A lost quorum"'
+    "follow the advice for each host above. If most members have lost their data permanently, see "
+    f'{page("docs/troubleshooting.md")}, "The cluster has no quorum"'
 )
 
 
 def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None = None) -> Plan:
-    """Start who can be: a majority is enough, and a host that cannot be reached must not prevent it.
+    """Start every member that can start. A majority is enough, so an unreachable host must not block this.
 
-    A member without its data is never started: it could bootstrap, or join having forgotten.
+    A member without its data is never started: it could bootstrap a new cluster, or rejoin without its log.
     """
     if not now.hosts:
         refuse_unreachable(now)
@@ -103,13 +103,13 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     }
     if not able and not voting:
         fresh = len(never_deployed(now)) == len(now.hosts)
-        hint = "`deploy`" if fresh else "each line names what to do"
+        hint = "run `deploy`" if fresh else "follow the advice for each host above"
         raise Refused(f"no node of {cluster.name} has a member to start", hint, left_out)
     count, size = len(able) + len(voting), now.size(len(cluster.nodes))
     if not now.has_quorum and count < quorum(size):
         raise Refused(
-            f"only {count} of {size} members of {cluster.name} could run: that is no quorum",
-            f"make {' and '.join(unseen)} reachable; lost for good? {INSTEAD}, then `recover`"
+            f"only {count} of {size} members of {cluster.name} could run, which is not a quorum",
+            f"make {' and '.join(unseen)} reachable. If a host is lost permanently, {INSTEAD}, then run `recover`"
             if unseen
             else MAJORITY,
             left_out,
@@ -136,51 +136,51 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
 
 
 def _refuse_moved(cluster: ClusterSpec, now: ClusterState) -> None:
-    """Refuse where members run in vain at addresses that the inventory does not have any more."""
+    """Refuse if members run without a quorum at addresses that are no longer in the inventory."""
     if majority_readdressed(cluster, now) and all(
         now.hosts[name].unit.active in UP for name in moved(cluster, now)
     ):
         raise Refused(
-            f"the members of {cluster.name} run at the addresses that they had, and have no quorum; nothing was changed",
+            f"the members of {cluster.name} still use their old addresses and have no quorum; nothing was changed",
             advise_start(cluster, now),
-            {name: f"its unit says {peer_of(now.hosts[name])}" for name in moved(cluster, now)},
+            {name: f"its unit has the peer URL {peer_of(now.hosts[name])}" for name in moved(cluster, now)},
         )
 
 
 def _left_out(name: str, why: str, now: ClusterState, *, runs: bool) -> str:
-    """Say of a node why it is not started, and what to do."""
+    """Say why a node is not started, and what to do."""
     if runs:
-        return f"{name} runs, but {why}; it will not come back after a restart"
+        return f"{name} is running, but {why}; it will not come back after a restart"
     if name in now.unreachable and name not in now.theirs:
-        why += "; whether it runs is not known: mend the way there, then `start` again"
+        why += "; it may or may not be running. Make the host reachable, then run `start` again"
     return f"{name} is not started: {why}"
 
 
 def _unsafe(cluster: ClusterSpec, host: HostState, token: str | None, *, listed: bool) -> str:
-    """Say why a member must not be started; `listed`: whether others know it as one that was ready once."""
+    """Say why a member must not be started. `listed`: whether the member list shows that it has started before."""
     if host.unit.enabled == "masked":
         return MASKED
     if way := unmounted(host):
         return way
     if what := gone(cluster, host):
         if host.marker is None and listed:
-            return f"{what}, and the others list it as a member: `replace-node --name {host.node}`"
+            return f"{what}, but it is in the member list: run `replace-node --name {host.node}`"
         if host.marker is None:
-            return (
-                f"etcd {'was never ready' if host.told else 'is not installed'} there, and {what}: `deploy`"
-            )
+            return f"etcd {'was never ready' if host.told else 'is not installed'} there, and {what}: run `deploy`"
         return f"{what}: a member without its data must be replaced, never started ({GUIDE})"
     if host.data is not Data.MEMBER:
-        return f"what its data directory holds is {host.data}: look there, then `start` again"
+        return (
+            f"the contents of its data directory are {host.data}: check the directory, then run `start` again"
+        )
     if host.missing and not host.unit.running:
         return f"it would not start: {lacking(host)}"
     if host.told is None:
-        return "there is data, but no etcd of ours: `deploy` installs it, or names what helps"
-    return "" if ours(cluster, host, token) else f"the etcd that is installed there is not {cluster.name}'s"
+        return "the host has data, but this cluster's etcd is not installed: `deploy` installs it, or shows what to do"
+    return "" if ours(cluster, host, token) else f"the etcd installed there does not belong to {cluster.name}"
 
 
 def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None = None) -> Plan:
-    """Stop all: no order keeps a quorum when everybody goes."""
+    """Stop all members. No order can keep the quorum, because all of them stop."""
     token = held.token if held else None
     refuse_unreachable(now)
     up = {
@@ -189,24 +189,26 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
         if host.unit.active not in ("inactive", "failed")
     }
     strangers = {
-        name: f"runs an etcd that is not {cluster.name}'s ({host.unit.fragment})"
+        name: f"runs an etcd that does not belong to {cluster.name} ({host.unit.fragment})"
         for name, host in up.items()
         if not ours(cluster, host, token)
     }
     if strangers:
         raise Refused(
-            "this inventory does not own every etcd it names", "take those nodes out of it", strangers
+            "some hosts in the inventory have an etcd that is not this cluster's",
+            "remove those nodes from the inventory",
+            strangers,
         )
     _refuse_hollow(cluster, now)
     note = (
-        f"every client of {cluster.name} stops working: a Kubernetes control plane turns read-only "
-        "or dead, Patroni demotes its primary; nothing is lost, and `start` brings it back"
+        f"every client of {cluster.name} stops working: a Kubernetes control plane becomes read-only or "
+        "unavailable, and Patroni demotes its primary. No data is lost, and `start` starts the cluster again"
     )
     return Plan(f"stop {cluster.name}", tuple(stop_all_stages(cluster, up, now)), (note,) if up else ())
 
 
 def _refuse_hollow(cluster: ClusterSpec, now: ClusterState) -> None:
-    """Stop nobody for good: a member whose data was removed under it does not come back."""
+    """Refuse to stop a member whose data was removed while it ran: it would not start again."""
     found = {
         name: gone(cluster, host) for name, host in now.hosts.items() if runs_without_data(cluster, host)
     }
@@ -214,10 +216,10 @@ def _refuse_hollow(cluster: ClusterSpec, now: ClusterState) -> None:
         return
     size = now.size(len(cluster.nodes))
     left = sum(host.data is Data.MEMBER and name not in found for name, host in now.hosts.items())
-    lost = f": only {left} of {size} could, which is no quorum" if left < quorum(size) else ""
+    lost = f", which leaves {left} of {size} members and no quorum" if left < quorum(size) else ""
     raise Refused(
-        f"stopped, {', '.join(sorted(found))} would not start again{lost}; nothing was changed",
-        f"`backup`, then `replace-node --name {next(iter(found))}`, one at a time while the cluster serves; to stop all the "
-        "same: `sudo systemctl stop etcd` on each host",
-        {name: f"runs, but {what}" for name, what in found.items()},
+        f"{', '.join(sorted(found))} would not start again after a stop{lost}; nothing was changed",
+        f"while the cluster is still running, run `backup`, then `replace-node --name {next(iter(found))}`, one member at "
+        "a time. To stop anyway, run `sudo systemctl stop etcd` on each host",
+        {name: f"is running, but {what}" for name, what in found.items()},
     )

@@ -1,4 +1,4 @@
-"""Releases that hide from us how their members fare, where etcd's own auth is on: asked before anybody runs one."""
+"""With etcd's auth enabled, some versions hide the members' status from us. Check this before any member runs one."""
 
 from __future__ import annotations
 
@@ -15,28 +15,32 @@ from ..session import Session
 
 
 def refuse_status_denied(session: Session, now: ClusterState, stops: Collection[Version]) -> None:
-    """Refuse a release on the way that would deny us the status: its first member would be seen by nobody."""
+    """Refuse a version on the path that would deny us the status: we could not observe its first member."""
     hiding = [version for version in stops if advisories.hides_status(version)]
     told = {name: host.told for name, host in now.hosts.items() if host.told}
     if not hiding or not told:
         return
     said = session.fleet.each(
-        lambda host: _denied(host, told[host.name]), tuple(told), doing="asking for our rights in etcd"
+        lambda host: _denied(host, told[host.name]), tuple(told), doing="checking permissions in etcd"
     )
     denied = {name: why for name, why in sorted(said.items()) if why}
     if denied:
         better = versions.newest(hiding[0].line)
-        other = "" if advisories.hides_status(better) else f"; or go to etcd {better}, which denies less"
+        other = (
+            ""
+            if advisories.hides_status(better)
+            else f"; or choose etcd {better}, which does not have this problem"
+        )
         raise Refused(
-            f"etcd's auth is enabled, and etcd {hiding[0]} would deny `endpoint status` to who is no root user "
-            f"({advisories.HIDDEN}): nobody would see how its members fare; nothing was changed",
+            f"etcd's authentication is enabled, and etcd {hiding[0]} denies `endpoint status` to users without the root "
+            f"role ({advisories.HIDDEN}), so the health of its members could not be checked; nothing was changed",
             f"{auth.advise_users(denied, session.cluster.paths.etcdctl)}{other}",
-            {name: f"{auth.user(name)} is no root user ({why})" for name, why in denied.items()},
+            {name: f"{auth.user(name)} does not have the root role ({why})" for name, why in denied.items()},
         )
 
 
 def _denied(host: Host, told: UnitConfig) -> str:
-    """Return etcd's words where our certificate is no root user's; only such a one may list users, in any release."""
+    """Return etcd's error if our certificate lacks the root role. In every version, only that role may list users."""
     try:
         host.run(
             Command(

@@ -1,15 +1,15 @@
-"""Take a cluster back one line while it serves: 3.7 to 3.6, 3.6 to 3.5.
+"""Downgrade a running cluster by one minor version: 3.7 to 3.6, or 3.6 to 3.5.
 
-The older release is installed and tried, and a snapshot is saved. Then the cluster is told to go back, and the
-members restart with the older release, the leader last.
+The older version is installed and tested, and a snapshot is saved. Then the downgrade is enabled in etcd, and the
+members restart with the older version, the leader last.
 
 Dangers, and what is done about them:
 
-- An older release cannot read the newer format: no member restarts before each says that it has changed
-  the format of its data. Features of the newer line are gone from then on.
-- etcd goes back neither two lines at once nor from 3.5 to 3.4: refused.
-- The older release does not start on a node: the member is put back on the newer one (`put_back`).
-- The run is killed: the downgrade stays under way. The same command goes on; `upgrade` cancels it.
+- An older version cannot read the newer format: no member restarts until all report that they have converted
+  their data. From then on, the newer version's features are gone.
+- etcd cannot downgrade two minor versions at once, or from 3.5 to 3.4: refused.
+- The older version does not start on a node: the member is rolled back to the newer one (`put_back`).
+- The run is killed: the downgrade stays in progress. The same command continues it; `upgrade` cancels it.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ from .steps import (
 
 
 def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
-    """Go back to the line of `newest`: to the release of it that members still run, or else to that one."""
+    """Downgrade to the minor version of `newest`: to the patch that members still run, or else to `newest`."""
     cluster = resolved(session.cluster)
     change = ReleaseChange(cluster, certificates(session))
     want = change.desired(newest)
@@ -86,12 +86,12 @@ def downgrade(session: Session, consent: Consent, newest: Version) -> Plan:
 
 
 def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
-    """Plan all of it: what comes `first`, then the restarts."""
+    """Plan the whole downgrade: the `first` stages, then the restarts."""
     (target,) = change.releases
     restarts = rolling(change.desired(target), as_installed(now, change.releases))
     highest = max(running_releases(change.cluster, now).values())
     way_back = (
-        "until the last member runs the older release this can be taken back: "
+        "until the last member runs the older version, you can undo this with "
         f"`upgrade --to {highest}`, which cancels the downgrade first"
     )
     return Plan(
@@ -102,10 +102,10 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
 
 
 def _preparation(change: ReleaseChange, target: Version, now: ClusterState) -> Plan:
-    """Plan what comes before the first restart, the announcement of the downgrade last.
+    """Plan the stages before the first restart. The last one enables the downgrade in etcd.
 
-    After half an upgrade the cluster still is of the older line and takes its binaries; etcd would refuse
-    the announcement.
+    After a half-done upgrade that stage is left out. The cluster version is still the older one, so the older
+    binaries work, and etcd would refuse to enable a downgrade.
     """
     first = preparation(change, now, datetime.now(UTC))
     running = running_releases(change.cluster, now)
@@ -114,7 +114,7 @@ def _preparation(change: ReleaseChange, target: Version, now: ClusterState) -> P
     newer = [name for name, version in running.items() if version.line != target.line]
     node, etcdctl = newest_etcdctl(change.cluster, now)
     announce = Stage(
-        f"Go back to the format of {target.line}",
+        f"Convert the data to the format of {target.line}",
         (EnableDowngrade(node, target.line, etcdctl),),
         until=gates.every(
             version_gates.agreed_on(target.line, change.nodes), version_gates.stored_as(target.line, newer)

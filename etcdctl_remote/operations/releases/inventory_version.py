@@ -13,18 +13,20 @@ from ..session import Session
 
 
 def refuse_unfit_inventory(path: Path, stops: Sequence[Version]) -> None:
-    """Refuse an inventory that one of these releases would not take, or whose `version` cannot be written."""
+    """Refuse an inventory that is invalid for one of these versions, or whose `version` cannot be written."""
     if mistakes := reader.mistakes_at(path, stops):
         way = " → ".join(map(str, stops))
-        raise UsageError("\n".join(mistakes), f"mend those lines for the way over {way}; nothing was changed")
+        raise UsageError(
+            "\n".join(mistakes), f"fix those lines so that they are valid for etcd {way}; nothing was changed"
+        )
     try:
         for version in stops:
             editing.set_version(path, version, trial=True)
     except Failed as problem:
         raise UsageError(
             f"{problem.message}; nothing was changed on any host",
-            "the inventory's `version` has to change with the cluster: make the file yours to change, write that "
-            "line plainly (no `>`, `|`, alias or `<<`), then run the task again",
+            "this task must update `version` in the inventory: make the file writable, write that "
+            "line as a plain value (no `>`, `|`, alias or `<<`), then run the task again",
         ) from problem
 
 
@@ -36,8 +38,8 @@ def record_version(session: Session, version: Version) -> None:
         changed = editing.set_version(path, version)
     except Problem as problem:
         raise Failed(
-            f"the cluster runs etcd {version}, but {path} could not be changed: {problem.message}",
-            f'write `version: "{version}"`',
+            f"the cluster runs etcd {version}, but {path} could not be updated: {problem.message}",
+            f'set `version: "{version}"` in the inventory by hand',
         ) from problem
     if changed:
         session.ui.tell(f"{path} now says {version}")

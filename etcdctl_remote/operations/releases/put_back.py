@@ -1,11 +1,11 @@
-"""Put a member back on its former release when it does not start with the new one.
+"""Roll a member back to its previous version when it does not start with the new one.
 
-The run that restarted the member does it, once. If that run was killed, `replace-node` helps. A later run puts
-the member back only where that task cannot help: without a quorum, during a downgrade, and for the last
-member of the old line.
+The run that restarted the member does this, once. If that run was killed, `replace-node` fixes the member. A later
+run rolls the member back only if `replace-node` cannot help: without a quorum, during a downgrade, and for the last
+member on the old minor version.
 
-The former release starts only until the cluster has agreed on the new line. A member that runs and reaches no
-peer is left as it is: no other release would open its ports. So is one whose host is shutting down.
+The previous version can start only until the cluster version changes. A member that runs but reaches no peer is
+left as it is, because another version would not open its ports. So is a member whose host is shutting down.
 """
 
 from __future__ import annotations
@@ -49,14 +49,14 @@ class Fallback:
 
 
 def fallback(change: ReleaseChange, new: Version, now: ClusterState, node: str) -> Fallback:
-    """Note what a member runs with, before its files are overwritten."""
+    """Record the files that a member runs with, before they are overwritten."""
     old = installed(change.cluster, now)[node]
     proven = _files_in_use(change.spec(new, now, node), now.hosts[node], old)
     return Fallback(new, old, proven or change.spec(old, now, node))
 
 
 def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: Problem) -> NoReturn:
-    """End a run whose restart failed with `problem`; first put the member back if the new release is the cause."""
+    """End a run whose restart failed with `problem`. If the new version is the cause, roll the member back first."""
     now = _observe(session, change, back)
     host = now.hosts.get(back.node)
     if host is None or host.halting or host.serving:
@@ -66,7 +66,7 @@ def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: P
     refuse_partitioned(session, change.generation, now)
     if why := _too_late(now, back):
         raise Failed(
-            f"{back.node} does not come back with etcd {back.new}, and cannot be put back on {back.old}: {why}; "
+            f"{back.node} did not come back with etcd {back.new}, and cannot be rolled back to {back.old}: {why}; "
             f"{problem.message}",
             _advice(change, now, back.node),
             rerun=True,
@@ -75,10 +75,10 @@ def put_back(session: Session, change: ReleaseChange, back: Fallback, problem: P
 
 
 def stranded(session: Session, change: ReleaseChange, now: ClusterState, target: Version) -> Fallback | None:
-    """Find a member that a killed run left on a release with which it fails, if `replace-node` cannot help.
+    """Find a member that a killed run left on a version that fails, if `replace-node` cannot help.
 
-    It cannot help the last member of the old line: the removal would raise the cluster version for good, and
-    the host would have to join with the release that fails there.
+    It cannot help the last member on the old minor version: removing that member would raise the cluster version
+    permanently, and the host would have to join with the version that fails there.
     """
     back = _left_down(change, now, target)
     if back is None or not replaceable(change.cluster, now):
@@ -88,10 +88,10 @@ def stranded(session: Session, change: ReleaseChange, now: ClusterState, target:
 
 
 def _left_down(change: ReleaseChange, now: ClusterState, target: Version) -> Fallback | None:
-    """Find a member that fails with another release than the inventory's.
+    """Find a member that fails with a version other than the inventory's.
 
-    It goes back to the inventory's release, the last that all members ran. That may be a newer one only
-    in a downgrade: otherwise it was written there in advance, and only a whole upgrade may go to it.
+    It goes back to the inventory's version, the last one that all members ran. That version may be newer only in a
+    downgrade. Otherwise the operator wrote it there in advance, and only a full upgrade may go to it.
     """
     old = change.cluster.version
     for node, has in installed(change.cluster, now).items():
@@ -106,13 +106,13 @@ def _left_down(change: ReleaseChange, now: ClusterState, target: Version) -> Fal
 
 
 def put_back_stranded(session: Session, consent: Consent, change: ReleaseChange, back: Fallback) -> Plan:
-    """Show the plan for a `stranded` member and ask; unless it is a dry run, the run ends with what came of it."""
+    """Show the rollback plan for a `stranded` member and ask. Unless it is a dry run, the run ends with the result."""
     now = _observe(session, change, back)
     refuse_unreachable(now)
-    note = f"{back.node} does not start with etcd {back.new}: it is put back; then {GO_ON}"
+    note = f"{back.node} does not start with etcd {back.new} and will be rolled back. Afterwards, {GO_ON}"
     todo = replace(plan(change, back, now), notes=(note,))
     if consent.given(todo):
-        problem = Failed(f"`logs --node {back.node}` says why")
+        problem = Failed(f"`logs --node {back.node}` shows why")
         _start_old(session, replace(change, agreed=risks(todo)), back, now, problem)
     return todo
 
@@ -123,7 +123,7 @@ def plan(change: ReleaseChange, back: Fallback, now: ClusterState) -> Plan:
     stayed = data_stayed(change.desired(back.old), now, [node])
     restarted = gates.restarted(node, lambda unit: unit.digest != back.spec.digest)
     stages = restart_stages(node, now, files(back.spec, now.hosts[node]), stayed, restarted)
-    return Plan(f"put {node} back on etcd {back.old}", tuple(stage for stage in stages if stage.steps))
+    return Plan(f"roll {node} back to etcd {back.old}", tuple(stage for stage in stages if stage.steps))
 
 
 def _start_old(
@@ -131,33 +131,34 @@ def _start_old(
 ) -> NoReturn:
     """Restart the member with its former release, and end the run with both results."""
     node, new, old = back.node, back.new, back.old
-    session.ui.tell(f"{node} does not come back with etcd {new}; it is put back on {old}")
+    session.ui.tell(f"{node} did not come back with etcd {new}; rolling it back to {old}")
     try:
         session.execute(within(plan(change, back, now), change.agreed))
     except Interrupted:
         raise
     except Problem as second:
         recovered = not replaceable(change.cluster, now) and _start_new(session, change, back)
-        serves = f"; it serves with {new} by now" if recovered else ""
+        serves = f"; it is now healthy on {new}" if recovered else ""
         raise Failed(
-            f"{node} did not come back with etcd {new}: {problem.message}; nor on {old}: {second.message}{serves}",
+            f"{node} did not come back with etcd {new}: {problem.message}; the rollback to {old} failed too: "
+            f"{second.message}{serves}",
             GO_ON if serves else _advice(change, now, node),
             rerun=True,
         ) from problem
     raise Failed(
-        f"{node} did not come back with etcd {new}, was put back on {old}, and serves: {problem.message}",
-        f"mend what stands there, then {GO_ON}",
+        f"{node} was rolled back to {old} and is healthy. It did not come back with etcd {new}: {problem.message}",
+        f"fix the cause, then {GO_ON}",
         rerun=True,
     ) from problem
 
 
 def _start_new(session: Session, change: ReleaseChange, back: Fallback) -> bool:
-    """Give a member the new release again after the old one failed too; say whether it serves.
+    """Give a member the new version again after the old one failed too; return whether it is healthy.
 
-    If the cluster version has risen unseen, the old release never starts again, while the new one does as soon
-    as the cause is gone. And with the new one the member is `stranded`: the next run tries again.
+    If the cluster version has risen unnoticed, the old version never starts again, but the new one starts as soon
+    as the cause is fixed. With the new version the member also counts as `stranded`, so the next run tries again.
     """
-    session.ui.tell(f"{back.node} does not come up with etcd {back.old}; it gets {back.new} again")
+    session.ui.tell(f"{back.node} did not come back with etcd {back.old} either; trying {back.new} again")
     try:
         now = _observe(session, change, back)
         if back.node not in now.hosts:
@@ -176,13 +177,13 @@ def _observe(session: Session, change: ReleaseChange, back: Fallback) -> Cluster
 
 
 def _advice(change: ReleaseChange, now: ClusterState, node: str) -> str:
-    """Say how to go on with a member that stays down."""
-    other = f"`replace-node --name {node}`" if replaceable(change.cluster, now) else "mend the inventory"
-    return f"`logs --node {node}` says why; mend the host and `start`, or {other}; then {GO_ON}"
+    """Say what to do about a member that stays down."""
+    other = f"run `replace-node --name {node}`" if replaceable(change.cluster, now) else "fix the inventory"
+    return f"`logs --node {node}` shows why. Fix the host and run `start`, or {other}. Then {GO_ON}"
 
 
 def _tried(host: HostState, new: Version, wanted: HostSpec) -> bool:
-    """Whether the new release was started there: it runs, or nothing does, or what ended while it was looked at."""
+    """Whether the new version was started there: it runs, nothing runs, or the process exited while it was observed."""
     ended = host.unit.program is None or host.unit.digest is None
     return ended or f"/v{new}/" in (host.unit.program or "") or not stale(wanted, host.unit)
 
@@ -193,17 +194,17 @@ def _too_late(now: ClusterState, back: Fallback) -> str:
     if back.old.line == back.new.line or not others:
         return ""
     if not any(others):
-        return "the others do not tell which version the cluster has agreed on"
+        return "the other members do not report the cluster version"
     highest = max(Version.parse(version) for version in others if version)
     risen = highest.line != back.old.line and highest > back.old
-    return f"the cluster has agreed on {highest}" if risen else ""
+    return f"the cluster version is already {highest}" if risen else ""
 
 
 def _files_in_use(spec: HostSpec, host: HostState, version: Version) -> HostSpec | None:
-    """Say how a host is before `spec` is written over it; None where that is not what its etcd was started with.
+    """Describe a host's files before `spec` overwrites them; None if its etcd was not started with these files.
 
-    The inventory may have changed since: what it says now was never tried with this release. Certificates and
-    keys have no text here, and need none: each set has a directory of its own, which stays.
+    The inventory may have changed since then, and its new settings were never tested with this version. The content
+    of certificates and keys is not needed: each set has its own directory, which stays.
     """
     seen = host.paths
     files = [
@@ -229,7 +230,7 @@ def _files_in_use(spec: HostSpec, host: HostState, version: Version) -> HostSpec
 
 
 def _has_flags_of(text: str, process: UnitState) -> bool:
-    """Whether a unit has the command line of the process: edited by hand it still has our digest."""
+    """Whether a unit has the process's command line. The digest cannot tell: it survives an edit by hand."""
     if process.flags is None:
         return True
     written = (line.strip().removesuffix(" \\") for line in text.splitlines())

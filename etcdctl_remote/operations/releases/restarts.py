@@ -1,4 +1,4 @@
-"""Restart the members with another release, one at a time; verify the end, or say how far it got."""
+"""Restart the members with another version, one at a time. Verify the result, or report how far it got."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ from .put_back import fallback, put_back
 from .steps import GO_ON, ReleaseChange, installed, refuse_unsafe_change, running_releases
 
 AGREEMENT = 60.0
-"""Seconds for the members to agree on a cluster version: the leader looks every four."""
+"""Seconds for the members to agree on a cluster version. The leader checks every four seconds."""
 
 
 def restart_members(session: Session, change: ReleaseChange, version: Version) -> bool:
     """Bring each member to a release, the leader last; False if the run paused before the last one.
 
-    Each restart is planned from a new observation. A member that does not come back is put back, and the run ends.
+    Each restart is planned from a new observation. A member that does not come back is rolled back, and the run ends.
     """
     last: Plan | None = None
     while True:
@@ -51,7 +51,7 @@ def restart_members(session: Session, change: ReleaseChange, version: Version) -
 
 
 def observe_serving(session: Session, change: ReleaseChange, version: Version) -> ClusterState:
-    """Observe again in the middle of a change; Refused unless all members serve and it is safe to go on."""
+    """Observe again during a change; Refused unless all members are healthy and it is safe to continue."""
     want = change.desired(version)
     now = apply.observe(session, want, links=True)
     refuse_unsafe_change(want, now)
@@ -60,13 +60,13 @@ def observe_serving(session: Session, change: ReleaseChange, version: Version) -
 
 
 def await_cluster_version(session: Session, change: ReleaseChange, version: Version) -> None:
-    """Wait until the members have agreed on the line of a release, and no downgrade is under way."""
+    """Wait until the cluster version matches this version, and no downgrade is in progress."""
     gate = gates.every(version_gates.agreed_on(version.line, change.nodes), version_gates.no_downgrade)
     awaited(lambda: session.observe(dials=change.nodes), gate, AGREEMENT, f"all members run {version}")
 
 
 def verify(session: Session, change: ReleaseChange, version: Version) -> None:
-    """Prove that the cluster is of this release, every member serves, and a deploy has nothing to do."""
+    """Verify that the cluster runs this version, every member is healthy, and a deploy has nothing to do."""
     await_cluster_version(session, change, version)
     refuse_silent(converge(change.desired(version), session, change.agreed))
 
@@ -84,7 +84,7 @@ def _next_restart(change: ReleaseChange, version: Version, now: ClusterState) ->
 
 @contextmanager
 def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterState) -> Iterator[None]:
-    """Add to an error which member runs which release by then, unless all is as it was `before`."""
+    """Add each member's current version to an error, unless nothing has changed since `before`."""
     try:
         yield
     except (Locked, Interrupted):
@@ -103,9 +103,9 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
         refused = isinstance(problem, Refused | UsageError)
         said = f"a later step was refused ({problem.what})" if refused else problem.what
         raise kind(
-            f"{said}; by now it is "
+            f"{said}; current state: "
             + _by_release(installed(cluster, now), now.unreachable)
-            + (f", and a downgrade to {back} is under way" if back else ""),
+            + (f", and a downgrade to {back} is in progress" if back else ""),
             problem.with_rerun(GO_ON),
             problem.hosts,
             rerun=True,
@@ -117,7 +117,7 @@ def _link(cluster: ClusterSpec) -> str:
 
 
 def _releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, tuple[Version | None, str | None]]:
-    """Name what each host that is seen runs, and what it would start next."""
+    """Return the version that each observed host runs, and the binary that it would start next."""
     runs = installed(cluster, now)
     links = {name: host.paths.get(_link(cluster)) for name, host in now.hosts.items()}
     return {name: (runs.get(name), link.target if link else None) for name, link in links.items()}
@@ -129,13 +129,16 @@ def _by_release(runs: Mapping[str, Version], unseen: Collection[str]) -> str:
         version: [name for name in sorted(runs) if runs[name] == version] for version in sorted(runs.values())
     }
     said = [f"etcd {version} on {' '.join(names)}" for version, names in by.items()]
-    return ", ".join([*said, *(f"{name} is not seen" for name in sorted(unseen))])
+    return ", ".join([*said, *(f"{name} is unreachable" for name in sorted(unseen))])
 
 
 def _refuse_repeated(todo: Plan, last: Plan | None) -> None:
-    """End a run whose last turn has left all that it did to be done again: it would go on for ever."""
+    """End the run if the same steps are needed again right after they ran: it would loop forever."""
     if last and [stage.steps for stage in todo.stages] == [stage.steps for stage in last.stages]:
         steps = {step.host: str(step) for stage in todo.stages for step in stage.steps}
         raise Failed(
-            "what was done did not last", f"see who changes it back; then {GO_ON}", steps, rerun=True
+            "the changes were reverted right after they were made",
+            f"find out what reverts them, then {GO_ON}",
+            steps,
+            rerun=True,
         )

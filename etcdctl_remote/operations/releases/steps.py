@@ -31,11 +31,11 @@ from ..rollout.safety_checks import refuse_unsafe
 from ..session import Session
 
 SNAPSHOTS = "snapshots"
-"""Folder beside the inventory; one below it for each cluster."""
+"""A folder next to the inventory, with a subfolder for each cluster."""
 STAMP = "%Y%m%dT%H%M%SZ"
 RECENT = timedelta(days=1)
-"""How old the snapshot may be with which an upgrade goes on that was cut off or paused."""
-GO_ON = "run the same command again: it goes on from here"
+"""The maximum age of the snapshot that an interrupted or paused upgrade reuses."""
+GO_ON = "run the same command again: it continues where it stopped"
 
 
 @dataclass(frozen=True)
@@ -74,63 +74,65 @@ def certificates(session: Session) -> Generation:
     found = session.prepare()
     if found.issued or found.pending:
         raise Refused(
-            f"certificates of {session.cluster.name} are to be issued first; nothing was changed",
-            "`deploy` or `rotate-certs`, then run the task again",
-            dict.fromkeys(found.news, "to be issued"),
+            f"{session.cluster.name} needs new certificates first; nothing was changed",
+            "run `deploy` or `rotate-certs`, then run the task again",
+            dict.fromkeys(found.news, "needs new certificates"),
         )
     return found
 
 
 def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
-    """Name what each member runs; Refused where one does not serve, or does not tell."""
+    """Return each member's version; Refused if a member is unhealthy or its version is unknown."""
     if hosts := {name: why for name in sorted(now.hosts) if (why := gates.silence(now, name))}:
         way = (
-            " and ".join(f"`replace-node --name {name}`" for name in hosts)
+            "run " + " and ".join(f"`replace-node --name {name}`" for name in hosts)
             if replaceable(cluster, now)
-            else "the command that gave it that release puts it back on the inventory's `version`, which has to "
-            "name the last release that all members ran"
+            else "repeat the command that installed that version. This rolls the member back to the inventory's "
+            "`version`, which must be the last version that all members ran"
         )
         raise unchanged(
             Refused(
-                f"not every member of {cluster.name} serves",
-                f"`health` and `logs` say more; `start` starts who is down; if it does not start with its release: {way}. "
-                "Then run the task again",
+                f"not every member of {cluster.name} is healthy",
+                "check `health` and `logs`, and run `start` to start stopped members. If a member does not start with its "
+                f"etcd version, {way}. Then run the task again",
                 hosts,
                 rerun=True,
             )
         )
     if learners := [name for name, host in now.hosts.items() if host.learns]:
-        ways = ", ".join(f"`add-node --name {name}` goes on with it" for name in learners)
+        ways = " and ".join(f"`add-node --name {name}`" for name in learners)
         raise unchanged(
             Refused(
-                f"{', '.join(learners)} is a learner still",
-                f"{ways}, `remove-node` gives it up; then run the task again",
+                f"{', '.join(learners)} {'is still a learner' if len(learners) == 1 else 'are still learners'}",
+                f"finish with {ways}, or cancel with `remove-node`; then run the task again",
             )
         )
     found = installed(cluster, now)
-    if unknown := {name: "its release cannot be told" for name in now.hosts if name not in found}:
-        raise unchanged(Refused(f"what {cluster.name} runs is not known", "`status`", unknown))
+    if unknown := {name: "its etcd version cannot be determined" for name in now.hosts if name not in found}:
+        raise unchanged(
+            Refused(f"the etcd version of some members of {cluster.name} is unknown", "see `status`", unknown)
+        )
     return found
 
 
 def replaceable(cluster: ClusterSpec, now: ClusterState) -> bool:
     """Whether `replace-node` can help a member that is down: the others are a quorum, and no downgrade is half done.
 
-    During a downgrade etcd takes no new member ("incompatible with current running cluster": seen with 3.6.14).
-    Members of 3.5 do not tell of a downgrade: there a line below the inventory's shows it.
+    During a downgrade etcd accepts no new member ("incompatible with current running cluster": seen with 3.6.14).
+    3.5 members do not report a downgrade, so a minor version below the inventory's counts as one.
     """
     below = any(has.minor < cluster.version.minor for has in installed(cluster, now).values())
     return now.has_quorum and len(cluster.nodes) > 2 and not (below or version_gates.going_back(now))
 
 
 def installed(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
-    """Name what each member runs, or would start with where it is down; not of those that do not tell."""
+    """Return the version that each member runs, or would start with if it is down. Unknown ones are left out."""
     found = {name: version_of(f"{cluster.paths.bin}/etcd", host) for name, host in now.hosts.items()}
     return {name: version for name, version in found.items() if version}
 
 
 def refuse_unsafe_change(want: DesiredState, now: ClusterState) -> None:
-    """Refuse what makes any change unsafe, but for the release that is to be changed."""
+    """Refuse whatever makes any change unsafe, except a version that differs from the inventory's."""
     refuse_unsafe(want, now, any_release=True)
     if now.denied:
         raise denied(want, now)
@@ -138,16 +140,16 @@ def refuse_unsafe_change(want: DesiredState, now: ClusterState) -> None:
 
 
 def _refuse_alarmed(now: ClusterState) -> None:
-    """Refuse to begin while an alarm is raised: the cluster takes no writes, and another release mends none."""
+    """Refuse to start while an alarm is active: the cluster accepts no writes, and another version fixes no alarm."""
     found = rows.raised(now)
     if found:
         names = {host.member_id: name for name, host in now.hosts.items()}
         kinds = sorted({kind for each in found.values() for kind in each})
         raise Refused(
-            f"the alarm {' and '.join(kinds)} is raised; nothing was changed",
-            "`status` says what to do about it; then run the task again",
+            f"the alarm {' and '.join(kinds)} is active; nothing was changed",
+            "follow the advice of `status`, then run the task again",
             {
-                names.get(id) or (f"{id:x}" if id else "nobody in particular"): ", ".join(each)
+                names.get(id) or (f"{id:x}" if id else "no specific member"): ", ".join(each)
                 for id, each in found.items()
             },
         )
@@ -173,20 +175,24 @@ def preparation(change: ReleaseChange, now: ClusterState, clock: datetime) -> Pl
         for step in trial_starts(change.desired(release), now, change.nodes)
     ]
     stages = [
-        Stage("Bring the releases to all hosts", tuple(_installs(change, now))),
-        Stage("Ask the new releases, while the old ones serve", (*trials, *_v2_checks(change, running))),
+        Stage("Upload etcd to all hosts", tuple(_installs(change, now))),
+        Stage(
+            "Test the new binaries while the old ones keep running", (*trials, *_v2_checks(change, running))
+        ),
     ]
     if earlier := _earlier_snapshot(change.cluster, running, clock):
-        note = f"members are on their way: the snapshot from before stays ({earlier}), no other is saved"
+        note = f"version change in progress: keeping the snapshot taken at its start ({earlier}); no new one is saved"
     else:
         _refuse_alarmed(now)
-        stages.append(Stage("Save what there is", (snapshot(change.cluster, now, clock),)))
+        stages.append(Stage("Save a snapshot", (snapshot(change.cluster, now, clock),)))
         note = left_out(now)
-    return Plan("make ready", tuple(stage for stage in stages if stage.steps), (note,) if note else ())
+    return Plan(
+        "prepare the version change", tuple(stage for stage in stages if stage.steps), (note,) if note else ()
+    )
 
 
 def _installs(change: ReleaseChange, now: ClusterState) -> Iterator[Step]:
-    """Bring all releases to every host first: nothing is fetched while a member is down."""
+    """Upload all versions to every host first, so that nothing is downloaded while a member is down."""
     for version in change.releases:
         for name, host in now.hosts.items():
             if str(version) not in host.releases:
@@ -195,7 +201,7 @@ def _installs(change: ReleaseChange, now: ClusterState) -> Iterator[Step]:
 
 
 def _v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterator[Step]:
-    """Look for v2 data in members that come to 3.6 from below."""
+    """Look for v2 data in members that are upgraded to 3.6."""
     if not any(release.line == "3.6" for release in change.releases):
         return
     cluster = change.cluster
@@ -215,13 +221,13 @@ def snapshot(cluster: ClusterSpec, now: ClusterState, clock: datetime) -> SaveSn
             path = _snapshots(cluster) / f"{clock:{STAMP}}-etcd-{installed(cluster, now)[node]}.db"
             return SaveSnapshot(node, host.told.argv, path, size=host.endpoint.db_size)
     raise Refused(
-        f"no member of {cluster.name} can be asked for a snapshot; nothing was changed",
-        "`health` and `status` say more; then run the task again",
+        f"no member of {cluster.name} can provide a snapshot; nothing was changed",
+        "check `health` and `status`, then run the task again",
     )
 
 
 def _earlier_snapshot(cluster: ClusterSpec, running: Mapping[str, Version], clock: datetime) -> Path | None:
-    """Find the snapshot that a half-done change began with: the newest, if it is recent and of a running release."""
+    """Find the snapshot from the start of a half-done change: the newest, if it is recent and of a running version."""
     releases = set(map(str, running.values()))
     newest = max(_snapshots(cluster).glob("[0-9]*Z-etcd-*.db"), default=None)
     if len(releases) == 1 or newest is None:
@@ -236,7 +242,7 @@ def _snapshots(cluster: ClusterSpec) -> Path:
 
 
 def as_installed(now: ClusterState, releases: Iterable[Version]) -> ClusterState:
-    """Imagine that every host has the releases."""
+    """Return the state as if every host had these versions installed."""
     there = frozenset(map(str, releases))
     return replace(
         now,
@@ -245,13 +251,13 @@ def as_installed(now: ClusterState, releases: Iterable[Version]) -> ClusterState
 
 
 def newest_etcdctl(cluster: ClusterSpec, now: ClusterState) -> tuple[str, tuple[str, ...]]:
-    """Return a node with the newest running release, the leader if it has, and the etcdctl of that release.
+    """Return a node with the newest running version, preferably the leader, and that version's etcdctl.
 
-    Only 3.6 and newer can begin or cancel a downgrade.
+    Only 3.6 and newer can start or cancel a downgrade.
     """
     running = running_releases(cluster, now)
     node = max(running, key=lambda name: (running[name], name == now.leader))
     told = now.hosts[node].told
     if told is None:
-        raise Failed(f"{node}: no etcd of ours is installed there")
+        raise Failed(f"{node}: this cluster's etcd is not installed there")
     return node, (f"{release_dir(running[node])}/etcdctl", *told.argv[1:])

@@ -1,18 +1,18 @@
-"""Bring a cluster to a newer release, over all that lie between, while it serves.
+"""Upgrade a running cluster to a newer version, through all intermediate versions.
 
-No member stops before every host has every release, each release has accepted its settings on each host,
-and a snapshot is on this computer. Then the members restart, release by release, the leader last.
+No member stops before every host has every version, each version has accepted its settings on each host,
+and a snapshot is on this computer. Then the members restart, version by version, the leader last.
 
 Dangers, and what is done about them:
 
-- A release does not start on a node: the member is put back on the old one (`put_back`). That is possible
-  until all members run the new line.
-- 3.6 reads its members from where older patches kept them badly: all members run 3.5.32 or newer first, and
-  then write them down anew (`RewriteMembers`).
+- A version does not start on a node: the member is rolled back to the old one (`put_back`). That is possible
+  until all members run the new minor version.
+- Older patches stored the member list incompletely where 3.6 reads it: all members run 3.5.32 or newer first,
+  and then write the list again (`RewriteMembers`).
 - 3.6 does not start on data of the v2 API: the preparation looks for it.
 - 3.7 cannot read what 3.5 wrote into the log: the members write a snapshot first (`checkpoint`).
-- With etcd's auth on, some releases deny us the status of their members: refused (`auth_check`).
-- The run is killed: the next one sees what each member runs, and goes on if all serve.
+- With etcd's auth on, some versions deny us the status of their members: refused (`auth_check`).
+- The run is killed: the next one sees what each member runs, and continues if all are healthy.
 """
 
 from __future__ import annotations
@@ -62,13 +62,13 @@ class Request:
     pause: bool = False
     """Whether to stop after each member."""
     older_patch: bool = False
-    """Whether the target is an older patch of the line: to etcd that is a change like any other."""
+    """Whether the target is an older patch of the same minor version, which etcd treats like an upgrade."""
 
 
 def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
-    """Upgrade, or go on where a former run stopped; return all that was planned.
+    """Upgrade, or continue where an earlier run stopped; return the whole plan.
 
-    The plan that is shown is a forecast. Each restart is planned anew, within the risks that were agreed to.
+    The plan that is shown is a forecast. Each restart is planned again, within the risks that were agreed to.
     """
     cluster, target = resolved(session.cluster), request.target
     change = ReleaseChange(cluster, certificates(session), pause=request.pause)
@@ -93,7 +93,7 @@ def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
     if todo and consent.insisting(advisories.cost(target)).given(todo):
         change = replace(change, agreed=risks(todo))
         with with_canary(session, todo, on=now.has_quorum), progress_reported(session, cluster, now):
-            refuse_unready(session, change, now, todo)  # as late as can be: it compares live data
+            refuse_unready(session, change, now, todo)  # as late as possible: it compares live data
             session.execute(first)
             for release in releases:
                 _enter_line(session, change, release)
@@ -108,7 +108,7 @@ def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
 
 
 def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
-    """Plan all of it: what comes `first`, then each release as if those before it were reached."""
+    """Plan the whole upgrade: the `first` stages, then each version as if the earlier ones were reached."""
     name, releases = change.cluster.name, change.releases
     if not releases:
         return replace(first, title=f"upgrade {name}")
@@ -129,13 +129,13 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
 
 
 def _preparation(change: ReleaseChange, now: ClusterState) -> Plan:
-    """Plan what comes before the first restart; a downgrade under way is cancelled, also if none follows."""
-    first = preparation(change, now, datetime.now(UTC)) if change.releases else Plan("nobody stops")
+    """Plan the stages before the first restart. A downgrade in progress is cancelled, even if no restart follows."""
+    first = preparation(change, now, datetime.now(UTC)) if change.releases else Plan("no member restarts")
     if version_gates.no_downgrade(now) is None:
         return first
     lowest = min(running_releases(change.cluster, now).values())
     cancel = Stage(
-        "Give up the downgrade that is under way",
+        "Cancel the downgrade in progress",
         (CancelDowngrade(*newest_etcdctl(change.cluster, now)),),
         until=version_gates.agreed_on(lowest.line, change.nodes),
         dials=change.nodes,
@@ -144,27 +144,27 @@ def _preparation(change: ReleaseChange, now: ClusterState) -> Plan:
 
 
 def _notes(change: ReleaseChange, now: ClusterState) -> Iterator[str]:
-    """Tell why each stop-over is needed, what is known of the target, and what else the restarts bring."""
+    """Explain each intermediate version, the target's known issues, and other changes that the restarts apply."""
     running, target = running_releases(change.cluster, now), change.releases[-1]
     for release, why in upgrade_path.stop_overs(running, change.releases).items():
-        yield f"stop-over {release}, because {why}"
+        yield f"intermediate version {release}, because {why}"
     if target > (known := versions.newest(target.line)):
-        yield f"etcd {target} is newer than what is known here ({known}): its faults are not known either"
+        yield f"etcd {target} is newer than etcdctl-remote knows ({known}), so its known issues cannot be listed"
     yield from filter(None, (advisories.cost(target), *advisories.known(target)))
-    yield "who leads, and so restarts last, is looked at anew before each restart"
+    yield "the leader restarts last; the order changes if another member becomes the leader"
     edited = [
         name for name, runs in running.items() if stale(change.spec(runs, now, name), now.hosts[name].unit)
     ]
     if edited:
-        yield f"what the inventory has changed since the last `deploy` comes with these restarts ({', '.join(edited)})"
+        yield f"these restarts also apply the inventory changes made since the last `deploy` ({', '.join(edited)})"
 
 
 def _enter_line(session: Session, change: ReleaseChange, release: Version) -> None:
-    """Do what the line of `release` needs before a member starts with it."""
+    """Do what the minor version of `release` needs before a member starts with it."""
     now = observe_serving(session, change, release)
     running = running_releases(change.cluster, now).values()
     if len({version.line for version in running}) == 1:
-        # A killed run may not have waited for it. Until then etcd refuses the next line, and begins no downgrade.
+        # A killed run may not have waited for it. Until then etcd refuses the next minor version and any downgrade.
         await_cluster_version(session, change, max(running))
     if _enters_3_6(release, running):
         session.execute(_listing_anew(now))
@@ -181,13 +181,13 @@ def _enters_3_7(release: Version, running: Collection[Version]) -> bool:
 
 
 def _listing_anew(now: ClusterState) -> Plan:
-    """Have the members of 3.5 write their list of members where 3.6 reads it."""
+    """Make the 3.5 members write their member list where 3.6 reads it."""
     step = RewriteMembers(*membership.voter_to_ask(now))
-    return Plan("list the members anew", (Stage("Write down the members for etcd 3.6", (step,)),))
+    return Plan("rewrite the member list", (Stage("Rewrite the member list for etcd 3.6", (step,)),))
 
 
 def _pass_stop_over(session: Session, change: ReleaseChange, release: Version) -> bool:
-    """Write a stop-over into the inventory, and say whether the run goes on. A failed write is repeated at the end."""
+    """Write an intermediate version into the inventory; return whether to continue. A failed write is retried at the end."""
     try:
         record_version(session, release)
     except Failed as problem:
@@ -198,4 +198,4 @@ def _pass_stop_over(session: Session, change: ReleaseChange, release: Version) -
 
 
 def _paused(todo: Plan) -> Plan:
-    return replace(todo, title=f"{todo.title} (paused: the same command goes on)")
+    return replace(todo, title=f"{todo.title} (paused: run the same command to continue)")
