@@ -32,10 +32,10 @@ from .verify import converge, paths, refuse_silent
 def observe(
     session: Session, want: DesiredState, before: DesiredState | None = None, *, links: bool = False
 ) -> ClusterState:
-    """Observe the hosts and the paths whose state decides anything, once they stand still.
+    """Observe the hosts and all paths that matter to a plan, once their state is stable.
 
-    Whoever also plans for what was wanted `before` has to see the paths of that. With `links` the
-    members' links are seen, too: by them a gate may find risks that a plan should show.
+    Pass `before` to also observe the paths of an earlier desired state. With `links` the members' links are
+    observed too, so that the plan can show the risks that a gate would find in them.
     """
     asked = paths(want)
     if before:
@@ -56,24 +56,24 @@ def with_archives(session: Session, want: DesiredState, now: ClusterState, *, dr
 
 
 def check(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
-    """Refuse a plan that would fail: try its leaves, hosts, network and settings. Not for a dry run."""
+    """Refuse a plan that would fail: test its certificates, hosts, network and settings. Not for a dry run."""
     check_leaves(session, want, now, todo)
     _refuse_unready(session, want, now, todo)
 
 
 def check_leaves(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
-    """Refuse leaves that running members would reject. Stand-ins cannot be tried: call again once signed."""
+    """Refuse certificates that running members would reject. Stand-ins cannot be tested: call again once signed."""
     if not want.generation.pending:
         refuse_rejected_leaves(session, want, now, switching(todo), restarting(todo))
 
 
 def signed(session: Session, want: DesiredState) -> DesiredState:
-    """Have the stand-in certificates really signed. Call it after consent: a declined plan opens no key."""
+    """Sign the stand-in certificates. Call it after consent, so that a declined plan decrypts no key."""
     return replace(want, generation=session.signed(want.generation))
 
 
 def execute(session: Session, want: DesiredState, now: ClusterState, todo: Plan) -> None:
-    """Save the certificates, then run the plan behind its gates: no host gets what the store lacks."""
+    """Run the plan behind its gates. The certificates are saved first, so no host gets what the store lacks."""
     session.remember(want.generation, now)
     session.save(want.generation)
     if todo:
@@ -81,7 +81,7 @@ def execute(session: Session, want: DesiredState, now: ClusterState, todo: Plan)
 
 
 def verify(session: Session, want: DesiredState, todo: Plan) -> ClusterState:
-    """Observe again, and do what has come up meanwhile; fail unless then nothing is left and every member serves."""
+    """Observe again and apply what has changed meanwhile. Fail if steps remain or a member is unhealthy."""
     now = converge(want, session, risks(todo))
     session.remember(want.generation, now)
     refuse_silent(now)
@@ -115,9 +115,9 @@ def all_archives(
     dry_run: bool,
     why: Mapping[Version, str] | None = None,
 ) -> dict[tuple[str, Version], Archive]:
-    """Get each release for every architecture that some host still lacks it for; UsageError names all that are not there.
+    """Get the archive of each version for every architecture that needs it. UsageError names all missing ones.
 
-    `why` says of those that nobody asked for what they are needed for.
+    `why` explains each intermediate version, which the operator did not ask for.
     """
     found: dict[tuple[str, Version], Archive] = {}
     absent: list[UsageError] = []
@@ -125,7 +125,11 @@ def all_archives(
         try:
             there = archives(session, version, now, dry_run)
         except UsageError as error:
-            about = f"stop-over {version}, because {why[version]}: " if why and why.get(version) else ""
+            about = (
+                f"intermediate version {version} is required because {why[version]}: "
+                if why and why.get(version)
+                else ""
+            )
             absent.append(UsageError(f"{about}{error.message}", error.hint))
         else:
             found |= {(arch, version): archive for arch, archive in there.items()}
@@ -134,13 +138,13 @@ def all_archives(
 
 
 def _unpublished(session: Session, version: Version, arch: str) -> UsageError | None:
-    """Say that a release is not there; one that only cannot be asked for now is told, and the plan stands."""
+    """Return the error if a release does not exist. If that cannot be checked now, only warn."""
     try:
         look(session.cluster.release, version, arch, cache_dir(), session.ui.tell)
     except UsageError as error:
         return error
     except Problem as problem:
-        session.ui.tell(f"whether etcd {version} can be had is not known: {problem.message}")
+        session.ui.tell(f"could not check whether etcd {version} is available: {problem.message}")
     return None
 
 

@@ -1,10 +1,10 @@
-"""See a plan as applications see it: write and read all the time while it runs, and say what came of it.
+"""Measure what applications see of a plan: write and read continuously while it runs, then report.
 
-One writer and one linearizable reader, as client libraries do it: a connection to every member that is kept,
-and the next member where one does not answer. What is written lies below a prefix of its own on a lease: it
-goes with that lease, at the end or by itself where a run is killed. Nothing is ever deleted by name, since a
-member that stalls may carry out a request long after another has answered it: that would take writes that
-were acknowledged meanwhile. Nothing here can fail a task: all of it is in daemon threads.
+There is one writer and one linearizable reader. Like client libraries, they keep a connection to every member and
+move to the next member when one does not respond. The keys have their own prefix and a lease, which is revoked at the
+end or expires if the run is killed. Keys are never deleted by name: a stalled member may execute a request long after
+another member answered it, and would then delete writes that were acknowledged meanwhile.
+Everything runs in daemon threads, so nothing here can fail a task.
 """
 
 from __future__ import annotations
@@ -35,32 +35,32 @@ PAUSE = 0.05
 READ = 0.2
 """Seconds between two reads."""
 LOOK = 0.05
-"""Seconds between two questions to members how they are, all of them together."""
+"""Seconds between two status requests, over all members together."""
 MANY = 20_000
-"""Writes at full pace; a task of hours does not fill a database."""
+"""Writes slow down around this count, so that a task of several hours does not fill the database."""
 TTL = 300
 """Seconds the lease outlives a run that was killed."""
 FIRST = 2.0
-"""Seconds for the first write, and for a first answer of every member: what comes before is not seen."""
+"""Seconds to wait for the first write and each member's first answer. Nothing before that is measured."""
 END = 5.0
 """Seconds for reading back and cleaning up."""
 PAGE = 1000
 """Keys read back at once."""
 GRANTED, GONE = "lease already exists", "requested lease not found"
-"""What etcd says to a request that has been carried out already: the first answer was not waited for."""
-EXPIRED = "the lease of what was written ran out: nobody kept it, while this laptop slept, say"
+"""What etcd answers to a repeated request, when we did not wait for the first answer."""
+EXPIRED = "the lease of the test keys expired, perhaps because this computer was asleep"
 
 Role = Literal["write", "read", "look"]
 
 
 class Member:
-    """A member, and a connection for each of who asks it; whoever looks at it keeps them open."""
+    """A member, with one connection for each role. The thread that watches the member keeps them open."""
 
     def __init__(self, name: str, connect: Callable[[], Gateway]) -> None:
         self.name, self._connect = name, connect
         self._open: dict[Role, Gateway] = {}
         self.error = ""
-        """What was wrong last."""
+        """The last error."""
 
     def tend(self, *roles: Role) -> None:
         """Make the connections that are missing."""
@@ -73,10 +73,10 @@ class Member:
         return role in self._open
 
     def ask(self, role: Role, path: str, body: Mapping[str, object]) -> dict[str, Any]:
-        """Ask over the role's connection, which trouble closes; ConnectionError if there is none now."""
+        """Send a request over the role's connection, and close it on an error. ConnectionError if there is none."""
         gateway = self._open.get(role)
         if gateway is None:
-            raise ConnectionError(self.error or "no connection could be made yet")
+            raise ConnectionError(self.error or "not connected yet")
         try:
             return gateway.ask(path, body)
         except TROUBLE as error:
@@ -112,7 +112,7 @@ class Canary:
         self._why, self._expired = "", False
         self._writer = threading.Thread(target=self._write, daemon=True, name="canary-write")
         self.report: Report | None = None
-        """What it saw, once it has ended; None where there was none."""
+        """The result after `stop`; None if the canary never ran."""
 
     @property
     def acknowledged(self) -> int:
@@ -125,7 +125,7 @@ class Canary:
         return self._why or next((member.error for member in self._members if member.error), "")
 
     def start(self) -> None:
-        """Begin, and wait until it sings: for a moment at most."""
+        """Start the threads, and wait briefly for the first results."""
         self._writer.start()
         threading.Thread(target=self._read, daemon=True, name="canary-read").start()
         for member in self._members:
@@ -136,12 +136,12 @@ class Canary:
             time.sleep(PAUSE / 5)
 
     def _sings(self) -> bool:
-        """Whether a write was acknowledged, or is refused for good, and every member has answered or has trouble."""
+        """Whether writes work or are permanently refused, and every member has responded or failed."""
         looked = all(member.error or self._tally.knows(member.name) for member in self._members)
         return bool(self._why) or (looked and self._tally.acknowledged > 0)
 
     def stop(self) -> None:
-        """End: read back and clean up, unless the run is being interrupted and has no connections any more."""
+        """Stop, read back and clean up. An interrupted run has no connections left, so it skips the last two."""
         self._over.set()
         if not self._session.fleet.stopping.is_set():
             self._writer.join(END + 1)
@@ -220,7 +220,7 @@ class Canary:
     # -- requests ------------------------------------------------------------------------------
 
     def _anywhere(self, role: Role, path: str, body: Mapping[str, object]) -> dict[str, Any]:
-        """Ask the member that answered last, or else the next that does; the last one's trouble if none does."""
+        """Try the members in turn, starting with the last that responded. If all fail, raise the last error."""
         trouble: Exception = ConnectionError("there is no member")
         for _ in self._members:
             member = self._members[self._turn[role] % len(self._members)]
@@ -232,7 +232,7 @@ class Canary:
         raise trouble
 
     def _once(self, path: str, body: Mapping[str, object], carried_out: str) -> None:
-        """Ask for what etcd does once; that it has been `carried_out` already is as good."""
+        """Send a request that etcd executes only once. The error `carried_out` counts as success."""
         try:
             self._anywhere("write", path, body)
         except ConnectionError as answer:
@@ -249,7 +249,7 @@ class Canary:
         return {"key": encoded(self._prefix + name), "value": encoded(name), "lease": self._lease}
 
     def _end(self, number: int) -> None:
-        """Read back what was acknowledged, then have it go with its lease."""
+        """Read back the acknowledged writes, then revoke their lease."""
         end = time.monotonic() + END
         while time.monotonic() < end and not self._done.is_set():
             try:
@@ -282,9 +282,9 @@ class Canary:
 
 
 def connect(session: Session, name: str) -> Gateway:
-    """Connect to a member from its own host, with the certificates that this laptop holds just now.
+    """Connect to a member from its own host, with the current certificates on this computer.
 
-    By the loopback, where it listens as well: its address may be another one by the end of the plan.
+    Use the loopback address, because the plan may change the member's other address.
     """
     return Gateway.to(
         session.fleet.hosts[name],
@@ -306,9 +306,9 @@ def disturbs(todo: Plan) -> bool:
 
 @contextmanager
 def with_canary(session: Session, todo: Plan, *, on: bool = True) -> Iterator[Canary]:
-    """Have a canary sing while a plan runs that disturbs; `on` is whether there is a quorum that could be missed.
+    """Run a canary during a plan that disturbs members. Pass `on=False` if there is no quorum to lose.
 
-    What it saw goes to the screen and to the journal, however the plan ends.
+    Its report goes to the screen and the journal, however the plan ends.
     """
     canary = Canary(session)
     if not (on and session.ui.canary and disturbs(todo)):

@@ -1,7 +1,7 @@
-"""Try new leaves before anybody uses them: each is held against all that will meet it.
+"""Test new certificates against every member that will see them, before they are installed.
 
-Whom a running member trusts was decided at its start, whatever its disk says now: so every one of
-them is dialled with the new certificate, from the host that will dial it.
+A running member trusts the CAs that it started with, whatever is on its disk now. So we connect to each member with
+the new certificate, from the host that will use it.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ def refuse_rejected_leaves(
     nodes: Collection[str],
     restarting: Collection[str] = (),
 ) -> None:
-    """Refuse leaves of `nodes` that would not fit: all of them at once, each with what is wrong.
+    """Refuse new certificates of `nodes` that would not work. One error lists all of them.
 
-    Who is `restarting` may have to because of what others trust: tried only where its leaves change.
+    A node in `restarting` may restart only to trust other CAs, so it is tested only if its certificates change.
     """
     every = (*nodes, *restarting)
     refuse_invalid_leaves(want, now, every)
@@ -45,13 +45,13 @@ def refuse_rejected_leaves(
         return _tried(want, held, now, host)
 
     if hosts := [name for name in dict.fromkeys(every) if name in now.hosts]:
-        _refuse(session.fleet.each(tried_on, hosts=hosts, doing="try the new certificates"))
+        _refuse(session.fleet.each(tried_on, hosts=hosts, doing="test the new certificates"))
 
 
 def refuse_invalid_leaves(
     want: DesiredState, now: ClusterState, nodes: Collection[str] | None = None
 ) -> None:
-    """Refuse leaves that are wrong by themselves, or by the clock of their node; dials nobody."""
+    """Refuse certificates that are invalid, in themselves or by their node's clock. Makes no connection."""
     hosts = {name: host for name, host in now.hosts.items() if nodes is None or name in nodes}
     if hosts:
         refuse_wrong_clock(now)
@@ -61,47 +61,53 @@ def refuse_invalid_leaves(
 def _refuse(wrong: Mapping[str, list[str]]) -> None:
     if seen := {name: "; ".join(lines) for name, lines in wrong.items() if lines}:
         raise Refused(
-            "new certificates would not fit; nothing was installed",
-            "each line names what to mend; a CA is replaced with `rotate-certs --ca`. Is this certs folder an older "
-            "copy? Then put the newer one here",
+            "the new certificates would not work; nothing was installed",
+            "fix the problem shown for each host. To replace a CA, use `rotate-certs --ca`. If this certs folder is "
+            "an old copy, replace it with the newer one",
             seen,
         )
 
 
 def _unfit(want: DesiredState, name: str, host: HostState) -> Iterator[str]:
-    """Say what is wrong with a node's leaves by themselves, and by its clock."""
+    """List what is wrong with a node's certificates, in themselves or by its clock."""
     profiles = node_profiles(want.cluster, want.cluster.node(name))
     clock = _clock(host)
     for kind in Kind:
         leaf, credential = want.generation.leaf(name, kind), want.generation.credential(name, kind)
         yield from (f"{kind.value}: {what}" for what in _wrong(leaf, credential, clock))
         if lacking := sorted(profiles[kind].names - leaf.names):
-            yield f"{kind.value}: it does not name {', '.join(lacking)}"
+            yield f"{kind.value}: the certificate is not valid for {', '.join(lacking)}"
         bundle = want.generation.peer_ca_bundle if kind is Kind.PEER else want.generation.ca_bundle
         if not chain.leads_to(leaf.certificate, credential.carried, chain.load(bundle)):
-            yield f"{kind.value}: no CA of the bundle has signed it"
+            yield f"{kind.value}: the certificate is not signed by a CA in the bundle"
 
 
 def _wrong(leaf: Leaf, credential: Credential, clock: datetime) -> Iterator[str]:
     if not key_matches(leaf.certificate, credential.key_pem):
-        yield "its key is another certificate's"
+        yield "the key does not match the certificate"
     if clock < leaf.not_before:
-        yield f"it begins at {leaf.not_before:%Y-%m-%d %H:%M:%S} UTC, and there it is {clock:%Y-%m-%d %H:%M:%S}"
+        yield (
+            f"not valid before {leaf.not_before:%Y-%m-%d %H:%M:%S} UTC, but the host's clock shows "
+            f"{clock:%Y-%m-%d %H:%M:%S}"
+        )
     if clock >= leaf.not_after:
-        yield f"it ends at {leaf.not_after:%Y-%m-%d %H:%M:%S} UTC, and there it is {clock:%Y-%m-%d %H:%M:%S}"
+        yield (
+            f"not valid after {leaf.not_after:%Y-%m-%d %H:%M:%S} UTC, but the host's clock shows "
+            f"{clock:%Y-%m-%d %H:%M:%S}"
+        )
 
 
 def _clock(host: HostState) -> datetime:
-    """Tell what the node's clock says now; this machine's if it was not asked."""
+    """Return the time on the node's clock, or on this computer's if the node's is unknown."""
     ahead = host.clock - host.asked_at if host.clock and host.asked_at else 0.0
     return datetime.now(UTC) + timedelta(seconds=ahead)
 
 
 def _tried(want: DesiredState, held: Generation | None, now: ClusterState, host: Host) -> list[str]:
-    """Dial everybody who serves from one host, with its new leaves; say who refuses them.
+    """Connect from one host to every healthy member with its new certificates, and list the rejections.
 
-    Who refuses the present one as well (it has expired, say) is no witness against the new. A member
-    whose ports cannot be dialled from its own host could not be seen to show the new one.
+    A rejection does not count if the present certificate is rejected too, for example because it has expired.
+    A member that its own host cannot connect to is a failure: we could not verify the switch afterwards.
     """
     wrong = []
     for address, port, kind, who in _connections(want, now, host.name):
@@ -111,17 +117,17 @@ def _tried(want: DesiredState, held: Generation | None, now: ClusterState, host:
             continue
         if not served.refused:
             if kind is Kind.CLIENT:
-                wrong.append(f"what it shows to new connections cannot be seen: {served.error}")
+                wrong.append(f"cannot check which certificate it serves: {served.error}")
             continue
         present = held.credentials.get((host.name, kind)) if held else None
         if present not in (None, new) and not shown(host, address, port, present, "/version")[0].accepted:
             continue
-        wrong.append(f"{who} refuses its new {kind.value} certificate: {served.error}")
+        wrong.append(f"{who} rejects the new {kind.value} certificate: {served.error}")
     return wrong
 
 
 def _shown_already(want: DesiredState, now: ClusterState, host: Host) -> bool:
-    """Whether a member shows its wanted leaves to new connections, on both ports."""
+    """Whether a member already serves its desired certificates on both ports."""
     own = as_running(want.cluster, now.hosts[host.name])
     ports = {Kind.SERVER: own.ports.client, Kind.PEER: own.ports.peer}
     bind = own.node(host.name).bind
@@ -133,7 +139,7 @@ def _shown_already(want: DesiredState, now: ClusterState, host: Host) -> bool:
 
 
 def _connections(want: DesiredState, now: ClusterState, name: str) -> Iterator[tuple[str, int, Kind, str]]:
-    """List what a node dials with which leaf: its own client port, and every other's peer port."""
+    """List a node's connections and the certificate of each: its own client port, and the others' peer ports."""
     for other in [node.name for node in want.cluster.nodes]:
         host = now.hosts.get(other)
         if host is None or not host.serving:

@@ -1,8 +1,8 @@
-"""Members that a restart would not bring back: their peers are not reached by new connections.
+"""Refuse to restart members that could not reconnect to their peers.
 
-One that does not serve for that costs no quorum, so no gate stands in its way; but the run would wait for it in
-vain. One that serves does so by connections from before the port was closed, or a certificate ran out: it would be
-the restart that cuts it off.
+If such a member is already unhealthy, the gate allows its restart, but the run would wait for it in vain. If it is
+healthy, it still uses connections from before a port was closed or a certificate expired. The restart would
+disconnect it.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from ...pki.generation import Generation
 from ...preflight import checks
 from ..session import Session
 
-RENEW = " (`rotate-certs` where certificates have run out)"
+RENEW = " (`rotate-certs` renews expired certificates)"
 
 
 def refuse_partitioned(session: Session, generation: Generation, now: ClusterState) -> None:
-    """Refuse while a silent member and its peers do not reach each other; asks the hosts only if one is.
+    """Refuse if an unhealthy member and its peers cannot reach each other. Free if all members are healthy.
 
-    `now` has settled: a member that was restarted just now serves by then.
+    `now` must be stable, so that a member that has just restarted is healthy again.
     """
     names = silent(now)
     if not names:
@@ -42,9 +42,9 @@ def refuse_unreachable_peers(
     *,
     leaves: bool = True,
 ) -> None:
-    """Refuse to restart `nodes` that serve, where they or their peers would not be let in again. Takes some 0.3 s.
+    """Refuse to restart healthy `nodes` if they and their peers could not reconnect. Takes about 0.3 s.
 
-    `leaves`: whether the certificates stay as they are; else those of today are no reason.
+    `leaves`: whether the certificates stay the same. If not, problems with the present ones are ignored.
     """
     serving = [name for name, host in now.hosts.items() if host.serving]
     restarting = [name for name in nodes if name in serving]
@@ -54,9 +54,9 @@ def refuse_unreachable_peers(
     if found:
         raise unchanged(
             Refused(
-                f"members of {session.cluster.name} speak by connections that they could not make anew: a restart would "
-                "cut them off",
-                f"mend what each line names{RENEW if any(each.tls for each in found) else ''}, then run the "
+                f"members of {session.cluster.name} could not reconnect to each other after a restart: only their "
+                "existing connections still work",
+                f"fix the problem shown for each host{RENEW if any(each.tls for each in found) else ''}, then run the "
                 "task again",
                 _told(found),
             )
@@ -64,10 +64,10 @@ def refuse_unreachable_peers(
 
 
 def judge(before: ClusterState, found: Iterable[Finding], after: ClusterState) -> Refused | None:
-    """Tell who is cut off by the closed ports `found` between two observations, if anybody.
+    """Return a refusal if the closed ports, `found` between two observations, disconnect a member.
 
-    A process that ends closes its port as a firewall does: only one that ran all along, and
-    does not serve even now, is cut off.
+    A port also closes when its process exits. So a member counts only if the same process ran in both observations
+    and is still unhealthy.
     """
     names = sorted(dict(_silent(before).items() & _silent(after).items()))
     if not names:
@@ -75,8 +75,8 @@ def judge(before: ClusterState, found: Iterable[Finding], after: ClusterState) -
     one = len(names) == 1
     return unchanged(
         Refused(
-            f"{', '.join(names)} {'runs and does' if one else 'run and do'} not serve: cut off from "
-            f"{'its' if one else 'their'} peers, and a restart would not mend that",
+            f"{', '.join(names)} {'is' if one else 'are'} running but disconnected from "
+            f"{'its' if one else 'their'} peers, and a restart would not fix that",
             "open the ports between them, then run the task again",
             _told(found),
         )
@@ -84,7 +84,7 @@ def judge(before: ClusterState, found: Iterable[Finding], after: ClusterState) -
 
 
 def _told(found: Iterable[Finding]) -> dict[str, str]:
-    """Join what is to be said of each node."""
+    """Join the messages of each node."""
     seen: dict[str, str] = {}
     for finding in found:
         seen[finding.node] = "; ".join(filter(None, (seen.get(finding.node), finding.message)))
@@ -92,5 +92,5 @@ def _told(found: Iterable[Finding]) -> dict[str, str]:
 
 
 def _silent(now: ClusterState) -> Mapping[str, int]:
-    """Return the processes of members that run, are not being stopped, and do not serve."""
+    """Return the process id of each member that is running but unhealthy."""
     return {name: now.hosts[name].unit.pid for name in silent(now)}

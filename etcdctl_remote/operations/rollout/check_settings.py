@@ -1,4 +1,4 @@
-"""Have etcd start with its settings for an instant, as its unit will have it, before anybody depends on it."""
+"""Test new settings by starting etcd briefly, as its unit would, before any member depends on them."""
 
 from __future__ import annotations
 
@@ -29,26 +29,26 @@ WHO = (
     ),
     *("listen-peer-urls", "listen-client-urls"),
 )
-"""Flags that say who a member is, and where: a trial is nobody."""
+"""Flags for a member's identity and addresses. A trial start must not use them."""
 UNSEEN = ("peer-skip-client-san-verification", "experimental-peer-skip-client-san-verification")
-"""From which address members come is the network's matter: that is looked at by `preflight`."""
+"""Flags about the source address of peers. A trial start ignores that: `preflight` checks the network."""
 
 
 @dataclass(frozen=True)
 class TrialHost:
-    """On whose host the settings of a node are tried."""
+    """The host on which a node's settings are tested."""
 
     node: NodeSpec
     certificates: tuple[FileSpec, ...] = ()
-    """What it is to have of them, and has not."""
+    """The desired certificates that it does not have yet."""
     first: bool = False
-    """Whether all was just installed there, and no etcd ever ran."""
+    """Whether everything was just installed there, and etcd never ran."""
 
 
 def trial_starts(
     want: DesiredState, now: ClusterState, names: Collection[str], places: Mapping[str, str] | None = None
 ) -> Iterator[TrialStart]:
-    """Have the wanted release take the settings of these nodes, each on its own host, or in the place named for it."""
+    """Yield a trial start for each of these nodes, on its own host or on the one that `places` names for it."""
     for node in want.cluster.nodes:
         if node.name in names:
             there = want.cluster.node((places or {}).get(node.name, node.name))
@@ -58,16 +58,16 @@ def trial_starts(
 
 
 def installed(want: DesiredState, now: ClusterState, spec: HostSpec) -> TrialStart:
-    """Have etcd take its settings where all of it was just installed, and none ever ran."""
+    """Return the trial start for a host where everything was just installed, and etcd never ran."""
     return _start(want, now, spec, TrialHost(want.cluster.node(spec.node), first=True))
 
 
 def refuse_unstartable(
     session: Session, want: DesiredState, now: ClusterState, names: Collection[str]
 ) -> None:
-    """Refuse settings that etcd itself does not take, before anybody is touched.
+    """Refuse settings that etcd rejects, before any member is touched.
 
-    A host that has not got the release or the user yet is asked for by one that has; without one nobody is.
+    If a host lacks the version or the user, another host tests its settings. If no host has both, nothing is tested.
     """
     version = str(want.cluster.version)
     able = [name for name, host in now.hosts.items() if version in host.releases and host.user_exists]
@@ -80,7 +80,7 @@ def refuse_unstartable(
         for step in asked[host.name]:
             step.run(host, lambda done, total: None)
 
-    session.fleet.each(ask, tuple(asked), doing="asking etcd whether it takes its settings")
+    session.fleet.each(ask, tuple(asked), doing="checking that etcd accepts its settings")
 
 
 def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHost) -> TrialStart:
@@ -114,13 +114,13 @@ def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHo
 
 
 def given_first(spec: HostSpec, host: HostState) -> set[str]:
-    """Name the directories that etcd's user is given before it starts: a new disk is root's, say."""
+    """Name the directories that are given to etcd's user before the start, such as a new disk that root owns."""
     seen = ((each, host.paths.get(each.path)) for each in spec.dirs)
     return {each.path for each, there in seen if there and there.owner != each.owner}
 
 
 def _unit(spec: HostSpec, missing: Collection[str] | None) -> str:
-    """Return the text of its unit, in which directories that may be `missing` need not be there: None means any."""
+    """Return the unit's text with the `missing` directories made optional. None means all of them."""
 
     def line(found: re.Match[str]) -> str:
         paths = (
@@ -134,7 +134,7 @@ def _unit(spec: HostSpec, missing: Collection[str] | None) -> str:
 
 
 def _apart(flags: Mapping[str, str], place: NodeSpec) -> Iterator[str]:
-    """Spell the settings for a start in the working directory, as nobody."""
+    """Return the flags for a start in the working directory, without the member's identity."""
     apart = {
         "data-dir": "data",
         "wal-dir": "wal",
@@ -144,14 +144,14 @@ def _apart(flags: Mapping[str, str], place: NodeSpec) -> Iterator[str]:
         "initial-cluster-token": "rehearsal",
     }
     if flags.get("enable-log-rotation") == "true":
-        apart["log-outputs"] = "stderr,log"  # rotation takes a file, or etcd ends at once
+        apart["log-outputs"] = "stderr,log"  # rotation needs a file, or etcd exits at once
     for name, value in sorted(flags.items()):
         if name not in WHO and name not in UNSEEN:
             yield f"--{name}={apart.get(name, value)}"
 
 
 def _alone(version: Version, flags: Mapping[str, str]) -> tuple[str, ...]:
-    """Spell what lets a member serve alone at once, and tell what goes wrong."""
+    """Return the flags that let a single member become ready at once and log its errors."""
     unseen = next(name for name in UNSEEN if settings.flags()[name].known_to(version))
     form = ("--log-format=json",) if "log-format" in flags else ()
     quick = ("--heartbeat-interval=10", "--election-timeout=100")
@@ -159,7 +159,7 @@ def _alone(version: Version, flags: Mapping[str, str]) -> tuple[str, ...]:
 
 
 def _lacking(want: DesiredState, name: str, host: HostState) -> tuple[FileSpec, ...]:
-    """Return the certificates that a host is to have and has not; what nobody has signed yet trusts itself."""
+    """Return the desired certificates that a host lacks. Unsigned stand-ins get a bundle that trusts them."""
     files = want.generation.node_files(name)
     current = f"{want.cluster.paths.config}/pki/current"
     link = host.paths.get(current)
@@ -179,7 +179,7 @@ def _trusting(want: DesiredState, file: str, content: bytes | Secret) -> bytes |
 
 
 def _serving(want: DesiredState, now: ClusterState, but: str) -> Iterator[str]:
-    """List where the other members that serve speak to their peers."""
+    """List the peer URLs of the other healthy members."""
     for node in want.cluster.nodes:
         host = now.hosts.get(node.name)
         if host and host.serving and node.name != but:

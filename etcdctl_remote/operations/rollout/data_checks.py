@@ -1,8 +1,8 @@
-"""Whether all members hold the same: who is a member, and etcd's own hash of keys and history at one revision.
+"""Check that all members have the same member list, and the same hash of keys and history at one revision.
 
-Another release would only carry a difference along, and a member that has parted from the others looks well.
-A member takes no write while it hashes (`hashByRev` holds the lock of its read transaction), so one
-is asked after the other, and no big database.
+A member whose data has diverged looks healthy, and a change of version would only keep the difference.
+A member accepts no writes while it hashes (`hashByRev` holds the lock of its read transaction). So members are
+asked one at a time, and large databases are skipped.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from ...remote.host import Command, Host
 from ..session import Session
 
 LARGEST = 1 << 28
-"""Bytes of a database that is hashed: 65 MB took 0.1 s here, 860 MB of small keys up to twelve on a busy machine."""
+"""The largest database to hash, in bytes. 65 MB took 0.1 s; 860 MB of small keys took up to 12 s on a busy machine."""
 AT_NOW = 0
 """The revision that each member has when it is asked."""
 WHOLE = 600
@@ -30,7 +30,7 @@ WHOLE = 600
 
 @dataclass(frozen=True)
 class Hash:
-    """What a member says it holds. Hashes tell something only at one revision, compacted to one revision."""
+    """A member's hash. Two hashes are comparable only if their revisions and compacted revisions are equal."""
 
     revision: int
     compacted: int
@@ -38,18 +38,18 @@ class Hash:
 
 
 def left_out(now: ClusterState) -> str:
-    """Say why nothing is compared; empty where it is."""
+    """Explain why the data is not compared; empty if it is."""
     whole = max((host.endpoint.db_size for host in now.hosts.values() if host.endpoint), default=0)
     if whole <= LARGEST:
         return ""
     return (
-        f"the database has {size(whole)}: what the members hold is not compared, as none takes a write meanwhile; "
-        "at a quiet hour `etcdctl -c 'endpoint hashkv --cluster'` does"
+        f"the members' data is not compared: the database is large ({size(whole)}), and a member accepts no writes "
+        "during the check. To compare it at a quiet time, run `etcdctl -c 'endpoint hashkv --cluster'`"
     )
 
 
 def refuse_hash_mismatch(session: Session, now: ClusterState) -> None:
-    """Refuse to go on where members hold different data; what could not be compared is told, and stops nobody."""
+    """Refuse if members hold different data. If it cannot be compared, only warn."""
     asked = {
         name: host.told for name, host in now.hosts.items() if host.serving and host.told and host.endpoint
     }
@@ -68,29 +68,29 @@ def refuse_hash_mismatch(session: Session, now: ClusterState) -> None:
         if len({(one.revision, one.compacted) for one in found.values()}) == 1:
             _refuse_different(session.cluster.name, found)
             return
-        why = "they are never at one revision"
-    session.ui.tell(f"what the members hold could not be compared: {why}")
+        why = "they were not at the same revision"
+    session.ui.tell(f"the members' data could not be compared: {why}")
 
 
 def refuse_list_mismatch(cluster: ClusterSpec, now: ClusterState) -> None:
-    """Refuse to go on where members disagree on who is one.
+    """Refuse if members have different member lists.
 
-    3.6 reads the list from where older patches of 3.5 kept it badly: whom it removed may be back there, and whom it
-    promoted a learner again (etcd-io/etcd#19557, #20793).
+    3.6 reads the list from a place that older patches of 3.5 did not keep up to date. A removed member may be back
+    there, and a promoted one may be a learner again (etcd-io/etcd#19557, #20793).
     """
     lists = {name: _listed(host.members) for name, host in now.hosts.items() if host.serving and host.members}
     differ = minority(lists)
     if not differ:
         return
     raise Refused(
-        f"the members of {cluster.name} do not agree on who is one",
-        f"if that stays so: {advise_resync(differ, lists, cluster.name)}. Then run the task again",
+        f"the members of {cluster.name} have different member lists",
+        f"if the difference persists, {advise_resync(differ, lists, cluster.name)}. Then run the task again",
         {name: f"lists {', '.join(sorted(found))}" for name, found in lists.items()},
     )
 
 
 def held(session: Session, now: ClusterState) -> dict[str, Hash]:
-    """Ask all who serve for the hash of all that each has, whatever its size: for a cluster that takes no writes."""
+    """Ask every healthy member for its hash, whatever the size. Meant for a cluster that rejects writes anyway."""
     asked = {
         name: host.told for name, host in now.hosts.items() if host.serving and host.told and host.endpoint
     }
@@ -112,18 +112,18 @@ def hashed(host: Host, told: UnitConfig, revision: int, wait: int = 30) -> Hash:
         "-w",
         "json",
     )
-    about = "hash what it holds"
+    about = "compute the hash of its data"
     result = host.run(
         Command(scripts.load("etcdctl/read"), words, about=about, writes=False, timeout=wait + 30.0)
     )
     try:
         return _hash(result.text, revision)
     except ValueError as error:
-        raise Failed(f"{host.name}: `endpoint hashkv` gave no hash: {result.text[:200]!r}") from error
+        raise Failed(f"{host.name}: `endpoint hashkv` returned no hash: {result.text[:200]!r}") from error
 
 
 def _hash(text: str, revision: int) -> Hash:
-    """Read an answer of `endpoint hashkv -w json` for one endpoint; what stands before it are warnings."""
+    """Read the output of `endpoint hashkv -w json` for one endpoint, skipping the warnings before it."""
     at, compacted, value = etcdctl.hashed(text[text.index("[") :])
     return Hash(revision or at, compacted, value)
 
@@ -142,7 +142,7 @@ def _refuse_different(cluster: str, found: Mapping[str, Hash]) -> None:
 
 
 def minority(words: Mapping[str, Hashable]) -> list[str]:
-    """Name the members whose word differs from what most say; nobody where all say the same."""
+    """Name the members whose answer differs from the most common one."""
     if not words:
         return []
     ((most, _),) = Counter(words.values()).most_common(1)
@@ -150,11 +150,11 @@ def minority(words: Mapping[str, Hashable]) -> list[str]:
 
 
 def advise_resync(differ: Collection[str], words: Mapping[str, Hashable], cluster: str) -> str:
-    """Say how those that differ get what the others have."""
+    """Advise how the members that differ get the data of the others."""
     if 2 * len(differ) >= len(words):
         return (
-            "no majority agrees: look at each member (`etcdctl --node N`), and compare with what applications know, before "
-            "one is replaced"
+            "check each member (`etcdctl --node N`) against what your applications expect before you replace one, "
+            "because no majority agrees"
         )
-    ways = " then ".join(f"`replace-node --name {name} --confirm {cluster}`" for name in differ)
-    return f"{ways}: it takes what the others hold"
+    ways = ", then ".join(f"`replace-node --name {name} --confirm {cluster}`" for name in differ)
+    return f"run {ways} to copy the data from the other members"

@@ -1,4 +1,4 @@
-"""What a deploy wants, and what it imagines: pure."""
+"""The desired state of a deploy, and how it compares with what runs. Pure."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ class DesiredState:
     archives: Mapping[str, Archive] = field(default_factory=dict)
     """The release archive by architecture; only where a host lacks it."""
     moving: frozenset[str] = frozenset()
-    """Nodes whose members go to other addresses; to another port anybody's does."""
+    """Nodes whose members may move to another address. Any member may move to another port."""
     defer_replacements: bool = False
-    """Whether members that have to be replaced stay as they are until this has brought back the others."""
+    """Whether to leave members that must be replaced untouched until the others are back."""
 
     def spec(self, node: NodeSpec, now: HostState, *, formed: bool) -> HostSpec:
         """Say what the host should look like: before its member's first start, or from then on."""
@@ -44,13 +44,13 @@ class DesiredState:
         return host_spec(self.cluster, node, membership, Platform(now.arch, now.systemd, now.dropins_hash))
 
     def _founded(self, now: HostState) -> bool:
-        """Whether the host keeps the unit of its first start: with the marker, that says `existing` by itself."""
+        """Whether the host keeps the unit of its first start. With the marker, that unit means `existing`."""
         unit, marker = now.paths.get(UNIT_PATH), now.paths.get(f"{self.cluster.paths.config}/member")
         marked = marker is not None and marker.target == "identity"
         return marked and unit is not None and FOUNDING in (unit.text or "")
 
     def _marker(self, node: NodeSpec, now: HostState) -> bytes:
-        """Remember the ids the member reports; before it runs, those bootstrap will give it."""
+        """Return the marker with the member's ids: those it reports, or those that bootstrap will give it."""
         if now.cluster_id is not None and now.member_id is not None:
             ids = now.cluster_id, now.member_id
         elif now.marker:
@@ -67,10 +67,10 @@ class DesiredState:
 
 
 def stale(spec: HostSpec, unit: UnitState) -> bool:
-    """Whether the running process was started with something else than is wanted.
+    """Whether the running process was started with something other than the desired state.
 
-    Observed, never remembered: the digest in its own environment, and its command line. A unit
-    that was edited by hand carries our digest for flags that are not ours.
+    This is observed, never remembered: from the digest in its environment, and from its command line. The digest
+    alone is not enough, because a unit that was edited by hand still has our digest.
     """
     if unit.flags is None:
         return unit.digest != spec.digest
@@ -78,12 +78,12 @@ def stale(spec: HostSpec, unit: UnitState) -> bool:
 
 
 def without_bootstrap_flags(flags: Iterable[str]) -> set[str]:
-    """Leave out what only a bootstrap reads: it changes in units, and no member restarts for it."""
+    """Drop the flags that only a bootstrap reads. They change in units, but need no restart."""
     return {flag for flag in flags if flag.partition("=")[0].lstrip('"-') not in BOOTSTRAP_ONLY}
 
 
 def as_paths(spec: HostSpec) -> dict[str, PathState]:
-    """Say how an observation sees a host that is exactly as wanted."""
+    """Return the paths as they would be observed on a host in the desired state."""
     paths = {d.path: PathState("directory", d.mode, d.owner, d.group) for d in spec.dirs}
     for link in spec.links:
         paths[link.path] = PathState("link", 0o777, "root", "root", target=link.target)

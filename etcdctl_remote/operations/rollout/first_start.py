@@ -1,8 +1,8 @@
 """Clear unfinished first starts: no record in the log, and no marker. Pure.
 
-Nothing was acknowledged in them and no vote given, so they are moved aside and started again. systemd
-restarts a failing unit every few seconds, so the unit is stopped first. Right before the move the host
-itself checks that the log has no record, and that no etcd runs or is about to (`SetAside`).
+Such a member acknowledged no write and gave no vote, so its files are moved aside and it starts again. systemd
+restarts a failing unit every few seconds, so the unit is stopped first. Right before the move the host itself checks
+that the log has no record, and that no etcd is running or about to run (`SetAside`).
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def started_without_log(now: ClusterState) -> tuple[str, ...]:
 
 
 def failing(now: ClusterState, waiting: Collection[str]) -> tuple[str, ...]:
-    """Name those of `waiting` that systemd restarts in vain. One that runs is left alone: a quorum brings it up."""
+    """Name those of `waiting` that keep failing to start. A running one is left alone: it only needs a quorum."""
     hosts = {name: now.hosts[name] for name in waiting}
     return tuple(
         name
@@ -57,8 +57,8 @@ def set_aside_stages(
     )
     stop = tuple(map(StopEtcd, stopping))
     return (
-        Stage("Stop first starts that do not get on", stop, gate=over(stop, also=may_stop)),
-        Stage("Set unfinished first starts aside", aside),
+        Stage("Stop first starts that are stuck", stop, gate=over(stop, also=may_stop)),
+        Stage("Move the files of unfinished first starts aside", aside),
     )
 
 
@@ -67,7 +67,7 @@ def still_unformed(later: ClusterState) -> str | None:
 
 
 def as_stopped(now: ClusterState, nodes: Collection[str]) -> ClusterState:
-    """Imagine `nodes` stopped: what the stages after it start from."""
+    """Return the state as if `nodes` were stopped, for planning the later stages."""
     hosts = {
         name: replace(host, unit=replace(host.unit, active="inactive", sub="dead", pid=0, digest=None))
         if name in nodes
@@ -78,5 +78,5 @@ def as_stopped(now: ClusterState, nodes: Collection[str]) -> ClusterState:
 
 
 def went_on(before: HostState, after: HostState, token: str) -> bool:
-    """Whether what is new in a data directory is its own etcd's, in a first start."""
+    """Whether new files in a data directory come from the first start of this cluster's etcd."""
     return token_of(after) == token and (after.unit.running or not idle(before))

@@ -12,16 +12,18 @@ from ...observed.state import ClearedKey, ClusterState, Data, HostState
 from ..ownership import ours, token_of
 from .desired_state import DesiredState
 
-MASKED = "etcd.service is masked there: see why, then `sudo systemctl unmask etcd`, and `deploy`"
+MASKED = (
+    "etcd.service is masked: find out why, then run `sudo systemctl unmask etcd` on that host, and `deploy`"
+)
 FIRST_START_KEYS = ("ExecStartPre", "EnvironmentFile")
 """The keys by which a founding member's unit tells etcd that its cluster is new."""
 
 
 def data_is_link(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """A data directory behind a link: what it holds and what is renamed would be two things."""
+    """If the data directory is a link, moving it aside would move the link and not the data."""
     places = [path for path in (want.cluster.paths.data, want.cluster.paths.wal) if path]
     return {
-        name: f"{path} is a symbolic link to {host.paths[path].target}: name the directory itself in `paths`"
+        name: f"{path} is a symbolic link to {host.paths[path].target}: set the real directory in `paths`"
         for name, host in now.hosts.items()
         for path in places
         if path in host.paths and host.paths[path].kind == "link"
@@ -29,13 +31,13 @@ def data_is_link(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 
 def digest_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """Without the digest in its environment nobody knows what a process was started with.
+    """Without the digest in its environment, we cannot know what a process was started with.
 
-    Only a ready process counts: one that fails again and again may have ended before its environment was read.
+    Only a ready process counts: one that keeps failing may have exited before its environment was read.
     """
     return {
-        name: f"etcd runs without ETCDCTL_REMOTE_DIGEST in its environment: a drop-in clears it "
-        f"({' '.join(host.dropins)}); take the empty `Environment=` out of it"
+        name: f"etcd runs without ETCDCTL_REMOTE_DIGEST in its environment, because a drop-in clears it "
+        f"({' '.join(host.dropins)}). Remove the empty `Environment=` line from the drop-in"
         for name, host in now.hosts.items()
         if host.unit.running
         and host.unit.active == "active"
@@ -46,18 +48,18 @@ def digest_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 
 def guard_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """A member that nothing marks, or whose marker is not looked at, would start without its data."""
+    """A member whose marker is not written or not checked could start without its data."""
     return {
-        name: f"a drop-in clears what keeps a member without its data from starting: {_take_out(lines)}"
+        name: f"a drop-in disables the check that keeps a member from starting without its data: {_take_out(lines)}"
         for name, host in now.hosts.items()
         if (lines := [line for line in host.emptied if _guards(line.key, host)])
     }
 
 
 def first_start_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """A founding member that is not told of its first start looks for a cluster to join, and finds none."""
+    """Without this setting, a founding member looks for a cluster to join and finds none."""
     return {
-        name: f"a drop-in clears what tells etcd that this is its first start: {_take_out(lines)}"
+        name: f"a drop-in clears the setting that etcd needs for its first start: {_take_out(lines)}"
         for name, host in now.hosts.items()
         if host.data is not Data.MEMBER and not host.marker
         if (lines := [line for line in host.emptied if line.key in FIRST_START_KEYS])
@@ -70,22 +72,20 @@ def _guards(key: str, host: HostState) -> bool:
 
 
 def _take_out(lines: list[ClearedKey]) -> str:
-    return (
-        f"take {' and '.join(map(str, lines))} out of it (lines that are added need no empty one before them)"
-    )
+    return f"remove the empty setting {' and '.join(map(str, lines))} (it is not needed for adding lines)"
 
 
 def masked(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """Somebody does not want etcd to start here: writing the unit would undo that without a word."""
+    """etcd was masked on purpose, and writing the unit would silently undo that."""
     return {name: MASKED for name, host in now.hosts.items() if host.unit.enabled == "masked"}
 
 
 def user_missing(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """A user that is made anew may get another number, and etcd loses its files while it runs."""
+    """A user that is created again may get another id, and the running etcd would lose access to its files."""
     user = want.cluster.user
     return {
-        name: f"etcd runs there, and its user or group {user} cannot be found: a directory service may be away "
-        f"(`getent passwd {user}; getent group {user}`). If they were deleted, make them with the numbers that "
+        name: f"etcd is running, but its user or group {user} cannot be found. A directory service may be down: check "
+        f"with `getent passwd {user}; getent group {user}`. If they were deleted, create them with the ids that "
         f"`ps -o gid=,uid= -C etcd` prints: `sudo groupadd -r -g GID {user}; sudo useradd -r -u UID -g GID {user}`"
         for name, host in now.hosts.items()
         if host.unit.running and not host.user_exists
@@ -93,7 +93,7 @@ def user_missing(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 
 def log_directory_unwritable(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """Where etcd cannot make its log it does not start, and others' directories are not ours to change."""
+    """etcd does not start if it cannot create its log file, and we do not change other programs' directories."""
     user = want.cluster.user
     found = [
         (node.name, path, seen)
@@ -103,15 +103,15 @@ def log_directory_unwritable(want: DesiredState, now: ClusterState) -> dict[str,
         if (seen := host.paths.get(path)) and not seen.takes_files_of(user)
     ]
     return {
-        name: f"{path} is {seen.owner}:{seen.group} {seen.mode:04o}, and {user} cannot make its log there: name another "
-        f"directory in `log-outputs`; or, if only etcd is to log there, `sudo rmdir {path}` (deploy makes it anew) or, with "
-        f"logs of etcd in it, `sudo chown -R {user}: {path}`"
+        name: f"the user {user} cannot create a log file in {path} ({seen.owner}:{seen.group} {seen.mode:04o}). Set "
+        f"another directory in `log-outputs`. Or, if the directory is only for etcd, run `sudo rmdir {path}` (deploy "
+        f"creates it again), or `sudo chown -R {user}: {path}` if it already holds etcd's logs"
         for name, path, seen in found
     }
 
 
 def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """Where others had files before us a directory stays as it is: so it has to do for ours as well."""
+    """We do not change a directory that already holds other files, so it must suit our files as it is."""
     config, user, token = want.cluster.paths.config, want.cluster.user, want.generation.token
     found = [
         (name, path, seen)
@@ -121,10 +121,11 @@ def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, s
         if (seen := host.paths.get(path)) and seen.others and not (seen.orphan or seen.holds_files_for(user))
     ]
     return {
-        name: f"{path} has files of others in it ({', '.join(seen.others)}), so it stays {seen.owner}:{seen.group} "
-        f"{seen.mode:04o}, and our files in it have to be root's, and {user} has to get at them: "
+        name: f"{path} holds other files ({', '.join(seen.others)}), so etcdctl-remote does not change its owner and "
+        f"mode ({seen.owner}:{seen.group} {seen.mode:04o}). It must be owned by root, writable only by root, and "
+        f"accessible to {user}: "
         + (
-            "`sudo chown root:` and `sudo chmod 755` it"
+            f"run `sudo chown root: {path}` and `sudo chmod 755 {path}`"
             if path == INSTALL_ROOT
             else "choose another `paths.config`"
         )

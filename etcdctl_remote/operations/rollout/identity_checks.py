@@ -27,7 +27,7 @@ from .membership import lost_data
 
 def undeployed(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return {
-        name: "no etcd of ours is installed there: `deploy` first"
+        name: "etcdctl-remote has not installed etcd on this host: run `deploy` first"
         for name, host in now.hosts.items()
         if host.told is None
     }
@@ -44,7 +44,8 @@ def foreign_process(want: DesiredState, now: ClusterState) -> dict[str, str]:
             and host.unit.digest is None
             and token_of(host) != want.generation.token
             and (
-                what := f"etcd runs from a unit that is not ours ({host.unit.fragment}, {host.unit.program})"
+                what := "etcd runs from a unit that etcdctl-remote did not install "
+                f"({host.unit.fragment}, {host.unit.program})"
             )
         )
     }
@@ -55,9 +56,9 @@ def foreign_data(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 
 def foreign_to_restore(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """Say of hosts that are another cluster's, or nobody knows whose, what lies there.
+    """Describe the data on hosts that belong to another cluster, or to an unknown one.
 
-    On a blank host a restore that was cut off leaves data, its note, and perhaps no unit yet.
+    An interrupted restore onto a blank host leaves data and its note, but perhaps no unit yet.
     """
     token, cluster = want.generation.token, want.cluster
     strange = {
@@ -71,12 +72,12 @@ def foreign_to_restore(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 
 def _foreign(want: DesiredState, now: ClusterState, name: str) -> str:
-    """Say what lies on a host that is not, or may not be, ours, and what to do about it."""
+    """Describe data on a host that is not, or may not be, ours, and what to do about it."""
     return _reinstalled(want, now, name) or foreign(want.cluster, now.hosts[name], want.generation.token)
 
 
 def _reinstalled(want: DesiredState, now: ClusterState, name: str) -> str:
-    """Name the way back of a member whose host was installed anew, and has data that is not that member's."""
+    """Give the advice for a member whose host was reinstalled and has data that is not that member's."""
     host, peer = now.hosts[name], want.cluster.peer_url(want.cluster.node(name))
     listed = now.has_quorum and any(peer in member.peer_urls for member in now.members)
     if not listed or host.data is not Data.MEMBER or host.told or host.marker or host.foreign:
@@ -88,8 +89,8 @@ def _reinstalled(want: DesiredState, now: ClusterState, name: str) -> str:
         for path, what in old.items()
     )
     return (
-        f"the cluster has a member there, and what lies in {' and '.join(old)} is another's, or an older one's: keep it "
-        f"aside, `sudo sh -c '{aside}'`, then `replace-node --name {name}`"
+        f"the cluster has a member on this host, but the data in {' and '.join(old)} belongs to another or an older "
+        f"member. Move it aside with `sudo sh -c '{aside}'`, then run `replace-node --name {name}`"
     )
 
 
@@ -100,20 +101,20 @@ def other_cluster(want: DesiredState, now: ClusterState) -> dict[str, str]:
         marker = host.marker
         if marker and not marker.cluster:
             seen[name] = (
-                f"{identity} is gone or unreadable, so nobody knows whose member it is: put the file back, or write it anew "
-                "with the ids that `status` shows"
+                f"{identity} is missing or unreadable, so the cluster of this member is unknown. Put the file back, or "
+                "write it again with the ids that `status` shows"
             )
         elif marker and marker.cluster != want.cluster.name:
             seen[name] = other_cluster_reason(want.cluster, host, None)
         elif marker and marker.name != name:
             seen[name] = (
-                f"is the member {marker.name}, not {name}: {advise_name(want.cluster, name, marker.name)}"
+                f"is member {marker.name}, not {name}: {advise_name(want.cluster, name, marker.name)}"
             )
         elif marker and not _known(want, now, name) and [host.cluster_id] != [marker.cluster_id]:
             seen[name] = (
-                f"answers as cluster {host.cluster_id:x}, {identity} says {marker.cluster_id:x}: if it was restored "
-                f"from a snapshot, `sudo sed -i s/{marker.cluster_id:x}/{host.cluster_id:x}/ {identity}` there; "
-                "if not, stop etcd there and move its data aside"
+                f"reports cluster id {host.cluster_id:x}, but {identity} has {marker.cluster_id:x}. If it was restored "
+                f"from a snapshot, run `sudo sed -i s/{marker.cluster_id:x}/{host.cluster_id:x}/ {identity}` on {name}. "
+                f"If not, stop etcd on {name} and move its data aside"
             )
         elif not fresh and (whose := other_cluster_reason(want.cluster, host, want.generation.token)):
             seen[name] = whose
@@ -121,7 +122,7 @@ def other_cluster(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 
 def _known(want: DesiredState, now: ClusterState, name: str) -> bool:
-    """Whether the one cluster that answers on a host is known for ours by others: its own note is put right then."""
+    """Whether other evidence shows that the host's cluster is ours. The deploy then corrects the host's marker."""
     id, held = now.hosts[name].cluster_id, want.generation.formed
     others = {host.marker.cluster_id for other, host in now.hosts.items() if host.marker and other != name}
     return list(now.cluster_ids) != [id] or (held is not None and held.cluster_id == id) or others == {id}
@@ -136,7 +137,7 @@ def two_clusters(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 
 def former_member(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """A member that was removed, or whose data is gone, does not come back as it was."""
+    """A member that was removed or has lost its data cannot rejoin under its old id."""
     seen = {}
     for name, host in ((name, now.hosts[name]) for name in names):
         mine = next(
@@ -145,19 +146,19 @@ def former_member(names: Collection[str], want: DesiredState, now: ClusterState)
         marked = host.marker.member_id if host.marker else host.member_id
         if host.data is Data.MEMBER and marked is not None and (mine is None or mine.id != marked):
             seen[name] = (
-                f"holds the data of member {marked:x}, which is not listed (any more): "
-                f"`replace-node --name {name}` moves that aside and adds it anew"
+                f"has the data of member {marked:x}, which is not in the member list: run "
+                f"`replace-node --name {name}` to move this data aside and add it as a new member"
             )
         elif mine and lost_data(mine, host):
             seen[name] = (
-                f"was member {mine.id:x}, but {gone(want.cluster, host)}: `replace-node --name {name}`; if its disk is "
-                "only not mounted, mount it"
+                f"was member {mine.id:x}, but {gone(want.cluster, host)}. Run `replace-node --name {name}`. If its disk "
+                "is just not mounted, mount it instead"
             )
     return seen
 
 
 def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """Members whose data or log is gone: by their own marker, or, reinstalled, by the member list."""
+    """Find members that lost their data or log. A reinstalled host has no marker, so the member list counts too."""
     paths, seen = want.cluster.paths, {}
     for name, host in now.hosts.items():
         lost = [(paths.data, host.data)] if host.data is not Data.MEMBER else []
@@ -166,20 +167,20 @@ def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
         if lost and runs_without_data(want.cluster, host):
             seen[name] = runs_without_data_advice(name, gone(want.cluster, host))
         elif lost and (way := unmounted(host)):
-            seen[name] = f"was a member, and {way}"
+            seen[name] = f"was a member, but {way}"
         elif lost and id is not None:
             what = " and ".join(f"{path} {HOLDS[data]}" for path, data in lost)
-            way = f"be replaced, never started (`replace-node --name {name}`)"
+            way = f"Replace it with `replace-node --name {name}`"
             if not (now.has_quorum or now.uncertain):
-                way = f"never be started; get the quorum back first: {advise_start(want.cluster, now)}"
+                way = f"Get the quorum back first: {advise_start(want.cluster, now)}"
             seen[name] = (
-                f"was member {id:x}, but {what}: a member without its data must {way}; if its disk is only not mounted, "
-                "mount it"
+                f"was member {id:x}, but {what}. Never start it without its data. {way}. If its disk is just not "
+                "mounted, mount it instead"
             )
     return seen
 
 
 def _published(want: DesiredState, now: ClusterState, name: str) -> int | None:
-    """Return the id of a node's listed member, wherever that is listed, if it has ever been ready."""
+    """Return the id of a node's member in the member list, at any address, if it has ever been ready."""
     member = member_of(want.cluster, now, want.cluster.node(name))
     return member.id if member and member.started else None

@@ -1,6 +1,6 @@
-"""How an operator comes back to the certificates of a cluster that exists, where the folder with them is gone.
+"""Advise how to get back the certificates of an existing cluster when their folder is gone.
 
-A copy is best: it has the keys of the CAs. Without one the hosts have all the rest.
+A copy is best, because it has the keys of the CAs. The hosts have everything else.
 """
 
 from __future__ import annotations
@@ -25,39 +25,39 @@ FROM_HOSTS = "`certs.restore --from-hosts`"
 
 
 NEW_KEYS = (
-    "`rotate-certs --ca` makes new CAs, trusted beside the old ones, and stops before each step that would cut off "
-    "applications: it says what they need first"
+    "`rotate-certs --ca` creates new CAs, which are trusted alongside the old ones. It stops before each step that "
+    "would lock applications out, and shows what they need first"
 )
 
 
 def advise_restore(cluster: ClusterSpec) -> str:
-    """Name the copy that is on this computer; where none is, what the hosts hold."""
+    """Advise restoring from a copy on this computer, or else from the hosts."""
     if there := _copy(cluster):
-        return f"{there} puts the copy back that is there"
+        return f"run {there} to restore the certificates from their backup"
     return (
-        f"if the folder certs/{cluster.name} was moved, or there is a copy of it, put it back. Only if there is none: "
-        f"{FROM_HOSTS} takes them from the hosts, all but the keys of the CAs (`certs.restore --from FILE` takes them from "
-        "a file of `certs.backup`)"
+        f"if the folder certs/{cluster.name} was moved, or you have a copy of it, put it back. Only if there is no "
+        f"copy, run {FROM_HOSTS} to get everything except the CA keys from the hosts "
+        "(`certs.restore --from FILE` restores a file written by `certs.backup`)"
     )
 
 
 def require_certificates(session: Session) -> Generation:
-    """Return the certificates this laptop has; Refused if it has none."""
+    """Return the certificates on this computer; raises Refused if there are none."""
     return required(session.cluster, session.held())
 
 
 def required(cluster: ClusterSpec, held: Generation | None) -> Generation:
-    """Return what a store has loaded; Refused, with the way to get them back, if it has no certificates."""
+    """Return the loaded certificates; raises Refused, with advice, if there are none."""
     if held is None:
         raise Refused(
-            f"there are no certificates of {cluster.name} here, in certs/{cluster.name}; nothing was changed",
-            f"{advise_restore(cluster)}; for a new cluster `certs.init` makes them, or `deploy`",
+            f"the certificates of {cluster.name} are not in certs/{cluster.name}; nothing was changed",
+            f"{advise_restore(cluster)}. For a new cluster, `certs.init` or `deploy` creates them",
         )
     return held
 
 
 def keyless(session: Session) -> bool:
-    """Whether certificates are here, and of a CA that should sign here no key."""
+    """Whether the certificates are here, but the key of a CA that signs here is lost."""
     with suppress(Problem):
         held = session.held()
         return held is not None and held.authorities.client.key_lost
@@ -72,7 +72,7 @@ def gone(session: Session) -> bool:
 
 
 def deployed(cluster: ClusterSpec) -> bool:
-    """Whether this inventory's journal tells of steps on hosts, after the last `destroy` that ended well."""
+    """Whether this inventory's journal has steps on hosts after the last successful `destroy`."""
     tasks: dict[str, object] = {}
     found = False
     for entry in entries(lines(beside(cluster.source))):
@@ -86,7 +86,7 @@ def deployed(cluster: ClusterSpec) -> bool:
 
 
 def refuse_lacking(cluster: ClusterSpec, held: Generation) -> None:
-    """Refuse new CAs while a node has no certificates here: the CA that would have to sign them first has lost its key."""
+    """Refuse new CAs while a node has no certificates here, and the old CA that must sign them has lost its key."""
     lacking = [
         node.name
         for node in cluster.nodes
@@ -95,16 +95,16 @@ def refuse_lacking(cluster: ClusterSpec, held: Generation) -> None:
     ]
     if names := list(dict.fromkeys(lacking)):
         raise Refused(
-            f"the certificates of {', '.join(names)} are not here, and the key that could sign others is lost; nothing was "
-            "changed",
-            f"{FROM_HOSTS} takes them from a host that has them. One that has none has to wait for the new CAs: "
-            f"{', '.join(f'`remove-node --name {name}`' for name in names)}, then `rotate-certs --ca`; once that is done "
-            "put it back into the inventory, and `add-node`",
+            f"the certificates of {', '.join(names)} are not on this computer, and the CA key to sign new ones is lost; "
+            "nothing was changed",
+            f"run {FROM_HOSTS} if the hosts still have them. Otherwise remove those nodes until the new CAs are in "
+            f"place: run {', '.join(f'`remove-node --name {name}`' for name in names)}, then `rotate-certs --ca`. "
+            "When that has finished, put the nodes back into the inventory and run `add-node`",
         )
 
 
 def refuse_lost(want: DesiredState, now: ClusterState) -> None:
-    """Refuse a new CA for a cluster that exists: it would lock everybody out."""
+    """Refuse to create a CA for an existing cluster: it would lock out every member and client."""
     cluster = want.cluster
     members = [
         name
@@ -114,13 +114,13 @@ def refuse_lost(want: DesiredState, now: ClusterState) -> None:
     if want.generation.new_authorities and members:
         raise Refused(
             f"{', '.join(members)} {'is a member' if len(members) == 1 else 'are members'} of {cluster.name}, but there is "
-            "no CA on this laptop; nothing was changed",
+            "no CA on this computer; nothing was changed",
             advise_restore(cluster),
         )
 
 
 def _copy(cluster: ClusterSpec) -> str:
-    """Spell the command for the newest copy in the places where `certs.backup` and `backup --with-pki` leave them."""
+    """Return the command that restores the newest copy from `certs.backup` or `backup --with-pki`."""
     folder = cluster.source.absolute().parent / "certs"
     if found := sorted(folder.glob(f"{cluster.name}-*T*Z.tar.age")):
         return f"`certs.restore --from {shlex.quote(str(found[-1]))}`"

@@ -28,12 +28,12 @@ def claimed_ids(host: HostState | None) -> set[int]:
 
 
 def lost_data(member: Member, host: HostState) -> bool:
-    """Whether a member had data once, and its host has none: the leader counts on entries that it has lost."""
+    """Whether a member had data, and its host now has none. The leader still counts on the lost entries."""
     return host.data is not Data.MEMBER and (member.started or member.id in claimed_ids(host))
 
 
 def marker_paths(cluster: ClusterSpec) -> tuple[str, str]:
-    """Name what says on a host which member it is: the marker, and the file it points to."""
+    """Name the files that identify a host's member: the marker, and the file it points to."""
     return f"{cluster.paths.config}/member", identity_path(cluster)
 
 
@@ -63,9 +63,9 @@ def refuse_no_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
         }
         why |= now.unreachable
         raise Refused(
-            f"{cluster.name}: no member answers a linearizable read, so nobody can tell who is a member; "
+            f"{cluster.name}: no member responds to a linearizable read, so the member list is unknown; "
             "nothing was changed",
-            f"`status` says what is wrong; get the quorum back first: {data_loss.advise_start_or_replace(cluster, now)}",
+            f"`status` shows what is wrong. Get the quorum back first: {data_loss.advise_start_or_replace(cluster, now)}",
             why,
         )
 
@@ -76,7 +76,7 @@ def refuse_no_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
 def confirmed(
     now: ClusterState, check: Callable[[Sequence[Member]], str | None], but: str = ""
 ) -> str | None:
-    """Say why a majority of the voters, each by its own linearizable read, does not confirm a check."""
+    """Return why a majority of the voters does not confirm a check, or None. Each makes its own linearizable read."""
     told = {
         name: host.members
         for name, host in now.hosts.items()
@@ -84,10 +84,10 @@ def confirmed(
     }
     for name, members in sorted(told.items()):
         if reason := check(members):
-            return f"by {name}: {reason}"
+            return f"according to {name}, {reason}"
     voters = max((sum(not m.learner for m in members) for members in told.values()), default=0)
     if not told or len(told) < quorum(voters):
-        return f"only {len(told)} of {voters} voters say what the member list is"
+        return f"only {len(told)} of {voters} voters report the member list"
     return None
 
 
@@ -96,7 +96,7 @@ def absent(member: Member, name: str) -> Gate:
 
     def check(members: Sequence[Member]) -> str | None:
         still = any(each.id == member.id for each in members)
-        return f"{name} ({member.id:x}) is listed" if still else None
+        return f"{name} ({member.id:x}) is still in the member list" if still else None
 
     return lambda now: confirmed(now, check, but=name)
 
@@ -107,8 +107,8 @@ def voter_at(url: str, name: str) -> Gate:
     def check(members: Sequence[Member]) -> str | None:
         found = at(members, url)
         if found is None:
-            return f"{name} is not listed at {url}"
-        return f"{name} is a learner still" if found.learner else None
+            return f"{name} is not in the member list at {url}"
+        return f"{name} is still a learner" if found.learner else None
 
     return lambda now: confirmed(now, check)
 
@@ -117,7 +117,7 @@ def listed_at(url: str, name: str, now: ClusterState) -> Gate:
     """A majority, of the others where there are any, lists a member at a peer URL."""
 
     def check(members: Sequence[Member]) -> str | None:
-        return None if at(members, url) else f"{name} is not listed at {url} yet"
+        return None if at(members, url) else f"{name} is not yet in the member list at {url}"
 
     return lambda later: confirmed(later, check, but=name if len(now.voters) > 1 else "")
 
@@ -128,8 +128,8 @@ def not_leading(name: str, member: int | None) -> Gate:
     def gate(now: ClusterState) -> str | None:
         leaders = {host.endpoint.leader for host in now.hosts.values() if host.endpoint} - {0}
         if not leaders:
-            return "no leader is seen"
-        return f"{name} leads still" if member in leaders else None
+            return "no member reports a leader"
+        return f"{name} is still the leader" if member in leaders else None
 
     return gate
 
@@ -143,7 +143,7 @@ def voter_to_ask(now: ClusterState, but: Collection[str] = ()) -> tuple[str, tup
     told = now.hosts[able[0]].told if able else None
     if told is None:
         raise Refused(
-            "no other member answers, so nobody can be told of the change; nothing was changed",
+            "no other member responds, so the request cannot be sent; nothing was changed",
             "see `status`",
         )
     return able[0], told.argv
@@ -168,4 +168,4 @@ def verify_done(left: Plan, message: str) -> None:
     """Fail if a plan that was made after the change still has steps."""
     if left:
         steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
-        raise Failed(message, "run it again; it goes on from here", steps)
+        raise Failed(message, "run the task again to continue", steps)

@@ -1,4 +1,4 @@
-"""Where inventory and member list do not agree, and the task that puts each difference right. Pure."""
+"""Differences between the inventory and the member list, and the task that fixes each. Pure."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def undeployable(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 
 def moving(want: DesiredState, now: ClusterState) -> dict[str, Member]:
-    """Find the voters that a plan gives another peer URL: those it is about, and all whose port changes."""
+    """Find the voters that get a new peer URL: those in `want.moving`, and all whose port changes."""
     return {
         name: member
         for name, member in misplaced_voters(want.cluster, now).items()
@@ -54,29 +54,29 @@ def misplaced_voters(cluster: ClusterSpec, now: ClusterState) -> dict[str, Membe
 
 
 def refuse_misplaced(cluster: ClusterSpec, now: ClusterState) -> None:
-    """Refuse while voters are not where the inventory has them: a new member would not find them."""
+    """Refuse while voters are not at their inventory addresses: a new member would not find them."""
     if away := misplaced_voters(cluster, now):
         raise Refused(
-            f"{', '.join(away)}: the inventory has another address; nothing was changed",
+            f"the inventory has a new address for {', '.join(away)}; nothing was changed",
             "; ".join(
                 dict.fromkeys(advise_peer_url(cluster, cluster.node(name), away[name]) for name in away)
             ),
-            {name: f"is at {' '.join(member.peer_urls)}" for name, member in away.items()},
+            {name: f"is still at {' '.join(member.peer_urls)}" for name, member in away.items()},
         )
 
 
 def misnamed(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
-    """Find the nodes whose hosts are this cluster's members of other names."""
+    """Find the nodes whose hosts run a member of this cluster with another name."""
     marks = {name: host.marker for name, host in now.hosts.items() if host.marker}
     return {
-        name: f"is the member {mark.name}, not {name}: {advise_name(cluster, name, mark.name)}"
+        name: f"is member {mark.name}, not {name}: {advise_name(cluster, name, mark.name)}"
         for name, mark in marks.items()
         if mark.cluster == cluster.name and mark.name not in ("", name)
     }
 
 
 def differences(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """Say of nodes that are no members, members of no node, and members at other URLs what to do."""
+    """Give advice for nodes that are not members, members that are not nodes, and members at other URLs."""
     if not now.members:
         return {}
     cluster, displaced = want.cluster, _displaced(want, now)
@@ -88,17 +88,18 @@ def differences(want: DesiredState, now: ClusterState) -> dict[str, str]:
             seen[name] = what
         elif own := displaced.get(name):
             seen[name] = (
-                f"the inventory gives it {peer}, its membership says {' '.join(own.peer_urls)}: "
+                f"its peer URL is {peer} in the inventory, but {' '.join(own.peer_urls)} in the member list: "
                 f"{advise_peer_url(cluster, node, own)}"
             )
         elif at(now.members, peer) is None:
-            seen[name] = f"{peer} is no member of the cluster: `{_task(now, name)} --name {name}`"
+            seen[name] = f"{peer} is not in the member list: run `{_task(now, name)} --name {name}`"
     wanted = {cluster.peer_url(node) for node in cluster.nodes}
     for member in others:
         name = member.name or f"{member.id:x}"
         if peer := next((url for url in member.peer_urls if url not in wanted), ""):
             seen[name] = (
-                f"member {member.id:x} at {peer} is in no inventory: put it there, or `remove-node --name {name}`"
+                f"member {member.id:x} at {peer} is not in the inventory: add it there, or run "
+                f"`remove-node --name {name}`"
             )
     return seen
 
@@ -108,8 +109,8 @@ def _unfit(want: DesiredState, now: ClusterState, node: NodeSpec, member: Member
     host = now.hosts[node.name]
     if removed := _former(now, host):
         return (
-            f"is listed as member {member.id:x}, and has the data of member {removed:x}, which was removed for good: "
-            f"`replace-node --name {node.name}` moves that aside and adds it anew"
+            f"is member {member.id:x} in the member list, but has the data of the removed member {removed:x}: run "
+            f"`replace-node --name {node.name}` to move this data aside and add it as a new member"
         )
     blank = host.data is not Data.MEMBER and host.marker is None
     return _unstarted(want, now, node.name, member) if blank and not member.started else ""
@@ -130,13 +131,13 @@ def _unstarted(want: DesiredState, now: ClusterState, name: str, member: Member)
     cluster, founding = want.bootstrap_ids(want.cluster.node(name))
     if member.id != founding:
         return (
-            f"is listed as member {member.id:x}, which somebody added and nobody started: "
-            f"`add-node --name {name}` goes on with it"
+            f"was added as member {member.id:x} but never started: "
+            f"run `add-node --name {name}` to finish adding it"
         )
     if now.cluster_ids and cluster not in now.cluster_ids:
         return (
-            "is one of the first members and never started, and the inventory names others than the first by now: it "
-            f"would begin a cluster of its own: `replace-node --name {name}` adds it anew"
+            "is a founding member that never started, and the inventory's nodes have changed since. Starting it now "
+            f"would create a second cluster. Run `replace-node --name {name}` to add it as a new member"
         )
     return ""
 
@@ -148,7 +149,7 @@ def _task(now: ClusterState, name: str) -> str:
 
 
 def _displaced(want: DesiredState, now: ClusterState) -> dict[str, Member]:
-    """Find the nodes whose own member, by the id they report, is listed at another peer URL than the wanted."""
+    """Find the nodes whose member, matched by id, has another peer URL than the inventory's."""
     found = {}
     for node in want.cluster.nodes:
         host = now.hosts[node.name]

@@ -1,4 +1,4 @@
-"""Members whose data is not where the inventory has it: moved by hand, sent elsewhere, or that was changed. Pure."""
+"""Find members whose data is not where the inventory says, after a manual move or a changed unit or inventory. Pure."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from .first_start import idle
 
 
 def misplaced(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """Say of each host what keeps a deploy from its data: at a new place it would be a member without."""
+    """Explain for each host why a deploy would separate the member from its data."""
     later = deferred(want, now)
     return {
         name: what
@@ -27,7 +27,7 @@ def misplaced(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 
 def deferred(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """Say of members that have gone on elsewhere what is to follow, while others are down: etcd adds nobody meanwhile."""
+    """Return the replacements to postpone while other members are down: etcd adds no member meanwhile."""
     if not want.defer_replacements:
         return {}
     found = {name: what for name, host in now.hosts.items() if (what := _elsewhere(want.cluster, now, host))}
@@ -38,8 +38,8 @@ def deferred(want: DesiredState, now: ClusterState) -> dict[str, str]:
 def retrying_elsewhere(now: ClusterState) -> tuple[str, ...]:
     """Name the members that systemd may be starting in a directory without their data.
 
-    A try that is under way when the others come back would join from there, with its id and an empty log.
-    Files that were put right by hand change nothing until systemd has reloaded them, and the try has ended.
+    A start that is in progress when the others come back would join from there, with its id and an empty log.
+    Fixing the files by hand changes nothing until systemd has reloaded them and that start has ended.
     """
     return tuple(
         name
@@ -50,12 +50,12 @@ def retrying_elsewhere(now: ClusterState) -> tuple[str, ...]:
 
 
 def without(todo: Plan, later: Mapping[str, str]) -> Plan:
-    """Leave these as they are, and say so."""
+    """Drop the steps for these hosts, and add a note for each."""
     stages = (
         replace(stage, steps=tuple(step for step in stage.steps if step.host not in later))
         for stage in todo.stages
     )
-    notes = (f"{name} stays as it is for now: {what}" for name, what in later.items())
+    notes = (f"{name} is skipped for now: {what}" for name, what in later.items())
     return replace(todo, stages=tuple(each for each in stages if each.steps), notes=(*todo.notes, *notes))
 
 
@@ -69,7 +69,7 @@ def _misplaced(cluster: ClusterSpec, now: ClusterState, name: str) -> str | None
 
 
 def _elsewhere(cluster: ClusterSpec, now: ClusterState, host: HostState) -> str:
-    """Say of a member that has gone on where it was sent that it has to be replaced."""
+    """Advise replacing a member that has continued in another directory."""
     if Data.MEMBER not in (host.data, host.wal) or (host.astray and host.astray.by):
         return ""
     if host.serving and (place := other_data_dir(host)):
@@ -80,15 +80,15 @@ def _elsewhere(cluster: ClusterSpec, now: ClusterState, host: HostState) -> str:
 
 
 def _gone_on(host: HostState, place: str) -> str:
-    """A copy of the data from before would have forgotten what was acknowledged since."""
+    """The old data lacks the writes that the member has acknowledged since, so it must not go back to it."""
     return (
-        f"etcd was sent to {place}, and has gone on there, so what lies elsewhere is too old for it: "
-        f"`replace-node --name {host.node}` has it join anew, where the inventory has its data"
+        f"etcd has been running with its data in {place}, so any data in other directories is out of date. Run "
+        f"`replace-node --name {host.node}` to add it as a new member that uses the inventory's directories"
     )
 
 
 def _some_at_home(cluster: ClusterSpec, now: ClusterState) -> bool:
-    """Whether others serve from where the inventory says: then that is right, and one of them can be replaced."""
+    """Whether a healthy member uses the inventory's directories. Then they are right, and others can be replaced."""
     return any(host.serving and at_home(cluster, host) for host in now.hosts.values())
 
 
@@ -99,9 +99,11 @@ def at_home(cluster: ClusterSpec, host: HostState) -> bool:
 
 
 def moved(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str | None:
-    """Say what the installed etcd has elsewhere than the inventory; with `links` those in `paths.bin` too."""
+    """List the paths that differ between the installed etcd and the inventory; with `links`, `paths.bin` too."""
     found = list(_differences(cluster, host, links=links))
-    kept = "put back in the inventory what is there; a cluster keeps it until its `destroy`"
+    kept = (
+        "set the inventory back to match. This cannot be changed until the cluster is removed with `destroy`"
+    )
     return f"{', '.join(found)}: {kept}" if found else None
 
 
@@ -112,7 +114,7 @@ def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Itera
     user = re.search(r"^User=(\S+)$", unit.text or "", re.M) if unit else None
     place = host.paths.get(told.data)
     if place and place.owner == cluster.user:
-        user = None  # whose the data is counts: a unit that somebody edited is put right
+        user = None  # the owner of the data counts: a deploy fixes an edited unit
     differences = [
         ("paths.data", told.data, paths.data),
         ("paths.wal", told.wal, paths.wal or ""),
@@ -121,4 +123,6 @@ def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Itera
     ]
     if links:
         differences.append(("paths.bin", told.etcdctl.removesuffix("/etcdctl"), paths.bin))
-    yield from (f"{key} is {is_ or 'not set'} there" for key, is_, wanted in differences if is_ != wanted)
+    yield from (
+        f"{key} is {is_ or 'not set'} on the host" for key, is_, wanted in differences if is_ != wanted
+    )

@@ -14,7 +14,7 @@ from .uninstall import installed
 def observe_members(session: Session, held: Generation) -> ClusterState:
     """Observe members, links and installed files, once no election or start is under way.
 
-    Refused where the hosts are not those of the `held` certificates, or have no quorum.
+    Raises Refused if the hosts do not belong to the `held` certificates, or have no quorum.
     """
     cluster, dials = session.cluster, tuple(session.fleet.hosts)
     now = settled(lambda: session.observe(installed(cluster), dials), len(cluster.nodes))

@@ -1,8 +1,8 @@
-"""The note on a host that a removal or replacement of a member has begun and not finished.
+"""The note on a host that records an unfinished removal or replacement of a member.
 
-The member list shows what was done, but not what was asked for: a node that is not listed may be half
-removed or half replaced, and a voter may be the old member or its successor. The note tells them apart, for
-any laptop. It is the first step of the plan, and is deleted once the result is verified.
+The member list shows what was done, but not what was asked for. A node that is not in it may be half removed or half
+replaced, and a voter may be the old member or its successor. The note settles that for a run from any computer.
+Writing it is the first step of the plan, and it is deleted once the result is verified.
 """
 
 from __future__ import annotations
@@ -39,12 +39,12 @@ class PendingChange:
     """What one note says."""
 
     host: str
-    """Where it lies: on the new node of a replacement; for a removal, on a voter that stays."""
+    """The host with the note: the new node of a replacement, or a remaining voter for a removal."""
     task: Task
     name: str
     """The task's `--name`."""
     member_id: int
-    """The member that goes; 0 if none was listed."""
+    """The member that is removed; 0 if it was not in the member list."""
 
     @property
     def names(self) -> frozenset[str]:
@@ -61,12 +61,12 @@ class PendingChange:
 def recording(change: PendingChange, now: ClusterState) -> Stage:
     """Plan to write the note, and to delete older ones about its nodes: their advice would undo this change.
 
-    The host that leaves may be broken, so a note there goes only when that host is cleared.
+    The host that leaves may be broken, so its note is deleted only when that host is cleared.
     """
     note = FileSpec(PATH, f"{change.task} {change.name} {change.member_id:x}\n".encode(), 0o600)
     step = WriteFiles(change.host, f"write {PATH}, until the task is done", (note,), (DirSpec(OWN, 0o700),))
     older = (deleting(host) for host in _hosts(now, change.names) if host not in (change.host, change.name))
-    return Stage(f"Note on {change.host} that {change.command} has begun", (step, *older))
+    return Stage(f"Record on {change.host} that {change.command} has started", (step, *older))
 
 
 def deleting(host: str) -> Remove:
@@ -80,7 +80,7 @@ def _hosts(now: ClusterState, names: Collection[str]) -> list[str]:
 
 
 def read(now: ClusterState) -> Iterator[PendingChange]:
-    """Read the notes of all hosts; a file that is no note is ignored. `PATH` has to be observed."""
+    """Read the notes of all hosts, ignoring invalid files. `PATH` must have been observed."""
     for node, host in sorted(now.hosts.items()):
         file = host.paths.get(PATH)
         if note := _NOTE.fullmatch(file.text or "") if file else None:
@@ -90,12 +90,12 @@ def read(now: ClusterState) -> Iterator[PendingChange]:
 def advice(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
     """Name, by node, the command to run again: other advice about that node could undo it.
 
-    Never for a voter: a note that is stale or forged must not make a member that serves look unfinished.
+    Never for a voter: a stale or forged note must not make a working member look unfinished.
     """
     voters = {voter.name for voter in now.voters if voter.started}
     others = {node.name for node in cluster.nodes} - voters if voters else set()
     return {
-        name: f"`{change.command}` has not finished: run it again before anything else is done to {name}"
+        name: f"`{change.command}` has not finished: run it again before you do anything else to {name}"
         for change in read(now)
         for name in sorted(change.names & others)
     }
@@ -104,7 +104,7 @@ def advice(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
 def clear(session: Session, now: ClusterState, names: Collection[str]) -> None:
     """Delete the notes about these nodes, once a task has verified what became of them.
 
-    This is no step of the plan: a run that dies before it has verified its result must find the note again.
+    This is not a step of the plan: if a run dies before it has verified its result, the note must still be there.
     """
     for host in _hosts(now, names):
         deleting(host).run(session.fleet.hosts[host], lambda done, total: None)

@@ -17,23 +17,23 @@ from ...plan.step import Plan
 from . import switch_certificates
 from .desired_state import DesiredState
 
-SEALED = "the key of the CA is sealed: it is opened to sign when this is carried out"
+SEALED = "the CA key is encrypted: it will be decrypted for signing when the plan runs"
 
 
 def notes(want: DesiredState, restart: Sequence[HostSpec], now: ClusterState) -> tuple[str, ...]:
-    """Return the inventory's warnings, and what the restarts of a rolling plan cost and come from."""
+    """Return the inventory's warnings, and the cost and causes of the restarts in a rolling plan."""
     lines = list(want.cluster.warnings)
     if restart and len(want.cluster.nodes) <= 2:
-        lines.append("the cluster stops answering while a member restarts: it has none to spare")
+        lines.append("the cluster is unavailable while a member restarts, because it has no spare member")
     if want.generation.rotation:
         state = rotation.title(want.generation.rotation.state)
-        lines.append(f"a CA is being replaced ({state}): `rotate-certs --ca` goes on with that")
+        lines.append(f"a CA replacement is in progress ({state}): run `rotate-certs --ca` to continue it")
     elif others := [
         name for name, host in now.hosts.items() if switch_certificates.other_bundle(want, name, host)
     ]:
         lines.append(
-            f"{', '.join(others)}: other CAs are in use there than those of certs/{want.cluster.name}. Is it an older copy? "
-            "Then put the newer one here. If a run of `rotate-certs --back` was cut off, this finishes it"
+            f"the CAs on {', '.join(others)} differ from those in certs/{want.cluster.name}. If that folder is an old "
+            "copy, replace it with the newer one. If `rotate-certs --back` was interrupted, this plan finishes it"
         )
     for spec in restart:
         if dropins := ", ".join(now.hosts[spec.node].dropins):
@@ -42,9 +42,9 @@ def notes(want: DesiredState, restart: Sequence[HostSpec], now: ClusterState) ->
 
 
 def with_silent(todo: Plan, now: ClusterState) -> Plan:
-    """Name the members that run as wanted, do not serve, and are not restarted: the way out is another.
+    """Add a note for each unhealthy member that the plan does not restart, because it needs other help.
 
-    Who cannot be asked because of what is missing there is given that back by the plan itself.
+    A member that only lacks files gets no note: the plan puts them back.
     """
     touched = {
         step.host
@@ -59,19 +59,19 @@ def with_silent(todo: Plan, now: ClusterState) -> Plan:
 
 
 def with_unsigned(todo: Plan, want: DesiredState, *later: Generation) -> Plan:
-    """Say which certificates are stand-ins in a plan (in states to come, too), and who will sign in the end.
+    """Add notes on the stand-in certificates of this and `later` states, and on what will sign them.
 
-    And which keys of CAs lie otherwise than they should.
+    Also warn of CA keys that are not protected as they should be.
     """
     spec = want.cluster.pki.external
     pending = {slot: request for each in (want.generation, *later) for slot, request in each.pending.items()}
     outside = [str(request.label) for request in pending.values() if request.authority.outside]
     lines = [*protection_warnings(Store.beside(want.cluster))]
     if outside and spec:
-        how = f"by {spec.command[0]}" if spec.command else f"their requests would lie in {spec.folder}"
-        lines.append(f"to be signed elsewhere, {how}: {', '.join(outside)}")
+        how = f"by {spec.command[0]}" if spec.command else f"from requests in {spec.folder}"
+        lines.append(f"to be signed externally, {how}: {', '.join(outside)}")
         if spec.folder and later:
-            lines.append("it stops there with exit 4 until they are signed; then run it again")
+            lines.append("the task then stops with exit code 4; when they are signed, run the task again")
     if len(outside) < len(pending):
         lines.append(SEALED)
     return replace(todo, notes=(*todo.notes, *lines))

@@ -1,13 +1,13 @@
-"""The plan that brings every host to what is wanted, from one observation. Pure.
+"""Plan the steps that bring every host to the desired state, from one observation. Pure.
 
-The first start is together: etcd is ready only once a quorum is, so a serial start would
-hang. Every later restart is rolling, one member at a time, the leader last. Dangers, and
-what is done about them:
+All members start together the first time: etcd is ready only once it has a quorum, so starting them one by one
+would hang. Every later restart is rolling, one member at a time, the leader last. Dangers, and what is done about
+them:
 
 - A data directory that is not this cluster's: refused, never touched.
 - A member whose data is gone: refused. Started again under its old id it would have
   forgotten its votes and what it acknowledged; it must be replaced.
-- A first start that was cut off (no record in the log, no marker): moved aside, never deleted,
+- An interrupted first start (no record in the log, no marker): moved aside, never deleted,
   and started again.
 - An empty host beside a cluster that has already elected a leader is never "new" unless
   the cluster itself still waits for its first start.
@@ -50,8 +50,8 @@ START_DEADLINE = 60.0
 def plan(want: DesiredState, now: ClusterState) -> Plan:
     """Compute the steps of a deploy, or refuse and say what was seen.
 
-    A downgrade that was announced is told and stops nothing: members restart with the release they run, and
-    who is down for what its unit says is mended by nobody else.
+    A downgrade in progress only adds a note. Members restart with the version they run, and no other task
+    fixes a member that is down because of its unit.
     """
     refuse_unsafe(want, now)
     if not now.formed:
@@ -94,8 +94,8 @@ def bootstrap(want: DesiredState, now: ClusterState) -> Plan:
 def rolling(want: DesiredState, now: ClusterState) -> Plan:
     """Write what needs no restart side by side; restart what does one by one, leader last.
 
-    Who runs and does not serve comes first: that costs no quorum, and while it is silent the
-    gate lets nobody else go.
+    Unhealthy members restart first. That costs no quorum, and the gate lets no other member restart
+    while they are unhealthy.
     """
     waiting = [node for node in want.cluster.nodes if _awaits_first_start(now, node, want)]
     settled = [node for node in want.cluster.nodes if node not in waiting]
@@ -140,8 +140,8 @@ def rolling(want: DesiredState, now: ClusterState) -> Plan:
 def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
     """Repair members that cannot serve because of what deploy itself writes.
 
-    Without a quorum there is nothing to keep alive; data directories stay as they are. When
-    no file is to be mended this is not deploy's business, and it says whose it is.
+    Without a quorum there is no service to protect. Data directories stay untouched. If no file
+    needs fixing, refuse and name the task that helps.
     """
     if majority_readdressed(want.cluster, now):
         raise lost_quorum(want, now)
@@ -163,7 +163,7 @@ def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
     start = [step for name, spec in specs.items() for step in _start(spec, now.hosts[name])]
     stages = (
         Stage(
-            "Stop the members that retry with a wrong unit",
+            "Stop the members that keep restarting with a wrong unit",
             stop,
             gate=over(stop, also=data_stayed(want, seen, stopping, gates.no_quorum)),
         ),
@@ -176,7 +176,7 @@ def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
             deadline=RESTART_DEADLINE,
         ),
     )
-    note = "no quorum was seen: nothing that answers is interrupted"
+    note = "no quorum was found, so this plan interrupts no working member"
     return Plan(_title(want), tuple(stage for stage in stages if stage.steps), (*want.cluster.warnings, note))
 
 
@@ -186,13 +186,13 @@ def _side_by_side(
     turning: Mapping[str, tuple[WriteFiles, ...]],
     now: ClusterState,
 ) -> Iterator[Step]:
-    """Write what needs no restart on those that have none, but for leaves that change under clients."""
+    """Write the files of members that do not restart, except certificates that clients are using."""
     for name, steps in turning.items():
         yield from _install(want, _unturned(want, specs[name], steps), now)
 
 
 def _turn(want: DesiredState, spec: HostSpec, now: ClusterState) -> tuple[WriteFiles, ...]:
-    """Return what changes the leaves of a member that serves: that is not done to all at once."""
+    """Return the steps that change a healthy member's certificates. They run one member at a time."""
     host = now.hosts[spec.node]
     return switch_certificates.write_steps(want, spec, host) if host.serving else ()
 
@@ -244,7 +244,7 @@ def _one_by_one(
     now: ClusterState,
     mended: Collection[str],
 ) -> Iterator[Stage]:
-    """Write each member's files and restart it; who moves is told of in between."""
+    """Write each member's files and restart it. A new peer URL goes into the member list between the two."""
     away = moving(want, now)
     for number, name in enumerate(turns, 1):
         prepare, restarting = _restart(want, specs[name], now, mended)
@@ -256,7 +256,7 @@ def _one_by_one(
 
 
 def _told_first(want: DesiredState, now: ClusterState, names: Collection[str]) -> Iterator[Stage]:
-    """Tell the members of those that move and have no turn: they are down, or were started there already."""
+    """Update the peer URLs of members that move without a restart: they are down, or already at the new address."""
     away = moving(want, now)
     first = [name for name in away if name in names]
     for number, name in enumerate(first, 1):
@@ -270,7 +270,7 @@ def _told(
     gone: Collection[str],
     mended: Collection[str],
 ) -> Iterator[Stage]:
-    """Tell the members of a move. Who has that address in the list still is nowhere until its own turn: hosts may swap."""
+    """Update a peer URL. Hosts may swap addresses, so a member that still has this one gets a dummy URL first."""
     for name, member in away.items():
         if name not in gone and step.peer_url in member.peer_urls:
             nowhere = f"https://member-{member.id:x}.invalid:2380"
@@ -281,9 +281,9 @@ def _told(
 
 
 def _moving(want: DesiredState, now: ClusterState, member: Member, turns: Sequence[str]) -> MoveMember:
-    """Build the step that tells the members that the last of `turns` goes to where the inventory has it.
+    """Build the step that gives the last of `turns` its inventory address in the member list.
 
-    Asked of one whose turn is yet to come; where there is none, of the first, as it is by then.
+    The request goes to a member that has not restarted yet, or else to the first one, at its new address.
     """
     name, nodes = turns[-1], want.cluster.nodes
     if any(host.serving for other, host in now.hosts.items() if other not in turns) or len(nodes) == 1:
@@ -313,7 +313,7 @@ def _still_awaited(want: DesiredState, nodes: Collection[str]) -> Gate:
             if name not in later.hosts
         ]
         begun = [
-            f"{name}: the members no longer say that they wait for its first start"
+            f"{name}: the other members no longer report that they wait for its first start"
             for name in nodes
             if name in later.hosts and not _awaits_first_start(later, want.cluster.node(name), want)
         ]
@@ -323,9 +323,9 @@ def _still_awaited(want: DesiredState, nodes: Collection[str]) -> Gate:
 
 
 def _may_begin(want: DesiredState, now: ClusterState, start: Iterable[Step]) -> Gate:
-    """Nobody would begin anew beside members that don't wait for it, and no data has come or gone.
+    """No host would bootstrap beside members that do not wait for it, and no data has appeared or disappeared.
 
-    What systemd, or a start that a killed run left behind, began meanwhile is what we were about to do.
+    A start made meanwhile by systemd, or left by a killed run, is fine: we were about to do the same.
     """
     stayed = data_stayed(want, now, tuple(now.hosts))
 
@@ -334,7 +334,7 @@ def _may_begin(want: DesiredState, now: ClusterState, start: Iterable[Step]) -> 
             return changed
         late = [step.host for step in start if later.formed and not _joins(want, step, later)]
         if late:
-            return f"the members have elected a leader since the plan was made, and don't wait for {' '.join(late)}"
+            return f"the members have elected a leader since the plan was made, and are not waiting for {' '.join(late)}"
         return None
 
     return gate
@@ -343,9 +343,9 @@ def _may_begin(want: DesiredState, now: ClusterState, start: Iterable[Step]) -> 
 def data_stayed(
     want: DesiredState, now: ClusterState, nodes: Collection[str], also: Gate | None = None
 ) -> Gate:
-    """No data of `nodes` has come or gone since the plan was made, and `also` holds.
+    """No data of `nodes` has appeared or disappeared since the plan was made, and `also` holds.
 
-    The question may have stood unanswered for minutes: what is there is proven when it is acted on.
+    The operator may take minutes to confirm, so the data is checked again right before the step.
     """
 
     def gate(later: ClusterState) -> str | None:
@@ -364,25 +364,27 @@ def _joins(want: DesiredState, step: Step, later: ClusterState) -> bool:
 
 
 def _changed(want: DesiredState, name: str, now: ClusterState, later: ClusterState) -> str | None:
-    """Say what became of a host's data directories, unless its own etcd made or went on with them."""
+    """Describe how a host's data directories changed, unless its own etcd changed them."""
     if name not in later.hosts:
         return f"{name}: {later.unreachable.get(name, 'not observed')}"
     before, after = now.hosts[name], later.hosts[name]
     if after.serving and not before.serving and (place := other_data_dir(after)):
-        return f"{name}: etcd was sent to {place} by its unit, and has begun to serve from there"
+        return f"{name}: its unit pointed etcd to {place}, and etcd is now running with the data there"
     began = went_on(before, after, want.generation.token)
     for was, is_ in ((before.data, after.data), (before.wal, after.wal)):
         if is_ is Data.NO_LOG and not after.unit.running:
-            return f"{name}: a first start was cut off there once more: the next run sets aside what it left"
+            return (
+                f"{name}: its first start was interrupted again; the next run moves the leftover files aside"
+            )
         grown = is_.blank or is_ is Data.NO_LOG or (is_ is Data.MEMBER and began)
         fresh = (was.blank or was is Data.NO_LOG) and grown
         if not (was is is_ or fresh):
-            return f"{name}: its data directory was {was} and is {is_} now"
+            return f'{name}: the state of its data directory changed from "{was}" to "{is_}"'
     return None
 
 
 def as_deployed(want: DesiredState, now: ClusterState) -> ClusterState:
-    """Imagine every host as wanted, its member restarted."""
+    """Return the state as if every host had been deployed and its member restarted."""
     hosts = {}
     for name, host in now.hosts.items():
         spec = want.spec(want.cluster.node(name), host, formed=True)
@@ -394,7 +396,7 @@ def as_deployed(want: DesiredState, now: ClusterState) -> ClusterState:
 
 
 def as_written(host: HostState, spec: HostSpec) -> HostState:
-    """Imagine the host after its files were written: what the next stage starts from."""
+    """Return the host's state as if its files had been written, for planning the next stage."""
     unit = replace(host.unit, enabled="enabled", needs_reload=False)
     return replace(host, paths={**host.paths, **as_paths(spec)}, user_exists=True, unit=unit)
 

@@ -1,4 +1,4 @@
-"""Say why a change cannot go on where the quorum is lost, or cannot be seen. Pure."""
+"""Explain why a change cannot continue when the quorum is lost or unknown. Pure."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from .desired_state import DesiredState
 
 
 def denied(want: DesiredState, now: ClusterState) -> Refused:
-    """Say that nobody sees who has caught up: so members cannot be restarted one after the other."""
+    """Refuse a rolling restart when etcd's auth hides which members have caught up."""
     return Refused(
-        f"{want.cluster.name}: members have to restart, and etcd's auth does not let us see how they fare; "
+        f"{want.cluster.name}: members must restart, but etcd's auth keeps etcdctl-remote from checking their health; "
         "nothing was changed",
         auth.advise_users(now.denied, want.cluster.paths.etcdctl),
         {name: auth.denial(name, now.hosts[name]) for name in now.denied},
@@ -25,22 +25,28 @@ def denied(want: DesiredState, now: ClusterState) -> Refused:
 def stop_by_hand(want: DesiredState, now: ClusterState, names: Collection[str]) -> Refused:
     """The gate stops no member while there may be a quorum, not even one that has never come up."""
     return Refused(
-        f"{want.cluster.name}: {', '.join(now.uncertain)} does not tell whether there is a quorum, "
-        "so deploy stops no member; nothing was changed",
-        f"run `sudo systemctl stop etcd` on {', '.join(names)}, then `deploy`",
-        dict.fromkeys(names, "etcd does not serve, and systemd keeps starting it with a wrong unit"),
+        f"{want.cluster.name}: etcd must be stopped on {', '.join(names)} to fix its unit, but deploy stops no member "
+        f"while the quorum is unknown (no clear response from {', '.join(now.uncertain)}); nothing was changed",
+        f"stop it yourself: run `sudo systemctl stop etcd` on {', '.join(names)}, then `deploy`",
+        dict.fromkeys(names, "etcd is not serving clients, and systemd keeps starting it with a wrong unit"),
     )
 
 
 def lost_quorum(want: DesiredState, now: ClusterState) -> Refused:
-    """Say who is silent and why, and whose task that is; what cannot be told is said to be so."""
+    """List the unhealthy members and the task that helps. An unknown quorum is reported as unknown."""
     reasons = {name: why for name in sorted(now.hosts) if (why := gates.silence(now, name))}
     if now.uncertain:
-        hint = "`health` and `logs` tell more; a client certificate, a permission or time may be missing"
+        hint = (
+            "see `health` and `logs`. A client certificate or a permission may be missing, or the members may need "
+            "more time"
+        )
         if now.denied:
-            hint = f"`start` starts who is down; {auth.advise_users(now.denied, want.cluster.paths.etcdctl)}"
+            hint = (
+                "run `start` to start the members that are down. To get access: "
+                f"{auth.advise_users(now.denied, want.cluster.paths.etcdctl)}"
+            )
         return Refused(
-            f"{want.cluster.name}: it cannot be told whether there is a quorum; nothing was changed",
+            f"{want.cluster.name}: cannot determine whether there is a quorum; nothing was changed",
             hint,
             reasons,
         )
@@ -49,11 +55,11 @@ def lost_quorum(want: DesiredState, now: ClusterState) -> Refused:
         return Refused(f"{want.cluster.name} has lost its quorum; nothing was changed", hint, reasons)
     alive = sum(host.data is Data.MEMBER for host in now.hosts.values())
     enough = alive >= quorum(now.size(len(want.cluster.nodes)))
-    hint = "`start`" if enough else advise_recovery(want.cluster, now)
+    hint = "run `start`" if enough else advise_recovery(want.cluster, now)
     if enough and any(host.data is Data.MEMBER and host.told is None for host in now.hosts.values()):
         gone = " ".join(sorted(name for name, host in now.hosts.items() if host.data is not Data.MEMBER))
         hint = (
-            f"put back the data of {gone}, then `deploy`; if it is lost, take {gone} out of the inventory for one "
-            "deploy, which installs and starts the others, and replace that member then"
+            f"put back the data of {gone}, then run `deploy`. If the data is lost, remove {gone} from the inventory "
+            f"for one deploy, which installs and starts the other members. Then replace {gone}"
         )
     return Refused(f"{want.cluster.name} has lost its quorum; nothing was changed", hint, reasons)

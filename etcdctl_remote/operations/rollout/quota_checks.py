@@ -1,4 +1,4 @@
-"""Find a `quota-backend-bytes` that the database fills already: no member would take a write. Pure."""
+"""Find a `quota-backend-bytes` that the database already fills, so that members would reject writes. Pure."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from .desired_state import DesiredState
 
 
 def quota_too_small(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """A quota that is lowered below what a database has already: no member would take a write any more."""
+    """Find members whose quota would be lowered to less than their database needs."""
     seen = {}
     for node in want.cluster.nodes:
         host, wanted = now.hosts.get(node.name), quota(node.settings.get(FLAG, "0"))
@@ -20,20 +20,20 @@ def quota_too_small(want: DesiredState, now: ClusterState) -> dict[str, str]:
         runs = quota_of(node, host)
         if host.endpoint.db_size + LARGEST >= wanted and (runs is None or wanted < runs):
             seen[node.name] = (
-                f"its database has {size(host.endpoint.db_size)}, and with a `{FLAG}` of {size(wanted)} it would take no "
-                "write: name more, or `defrag` first if that is enough"
+                f"its database is {size(host.endpoint.db_size)}, so with a `{FLAG}` of {size(wanted)} it would reject "
+                "all writes. Set a higher quota, or run `defrag` first if that frees enough space"
             )
     return seen
 
 
 def refuse_beyond_quota(cluster: ClusterSpec, what: str, database: int) -> None:
-    """Refuse to make members of a database that fills their quota: all would serve, and take no write."""
+    """Refuse to create members from a database that fills their quota: they would start, but reject writes."""
     quotas = {node.name: quota(node.settings.get(FLAG, "0")) for node in cluster.nodes}
     small = {name: limit for name, limit in quotas.items() if limit and database + LARGEST >= limit}
     if small:
         raise Refused(
-            f"{what} has a database of {size(database)}, and members with a `{FLAG}` of {size(min(small.values()))} would "
-            "take no write with it; nothing was changed",
-            f"more than {database + LARGEST} as `{FLAG}` in the inventory's `settings`, then run this again",
+            f"the database of {what} is {size(database)}, so members with a `{FLAG}` of {size(min(small.values()))} "
+            "would reject all writes; nothing was changed",
+            f"set `{FLAG}` to more than {database + LARGEST} in the inventory's `settings`, then run the task again",
             {name: f"`{FLAG}` is {size(limit)}" for name, limit in small.items()},
         )

@@ -1,4 +1,4 @@
-"""Which release each member has, and what to do where it is another than the inventory wants. Pure."""
+"""Find each member's version, and advise what to do if it differs from the inventory's. Pure."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from .desired_state import DesiredState
 
 
 def other_release(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """Another release, also one that was put there by hand: an older one cannot read what a newer one wrote."""
+    """Find members with another version, even one installed by hand: an older etcd cannot read a newer one's data."""
     link, wanted = f"{want.cluster.paths.bin}/etcd", str(want.cluster.version)
     odd = unreleased(want, now)
     members = {n: host for n, host in now.hosts.items() if host.data is Data.MEMBER and n not in odd}
@@ -24,21 +24,22 @@ def other_release(want: DesiredState, now: ClusterState) -> dict[str, str]:
     for name, release in releases.items():
         if release == "":
             seen[name] = (
-                f"{link} is no link of ours, and no etcd answers: see `{link} --version`, put that into the "
-                "inventory, and move the file away; then deploy makes the link"
+                f"the version is unknown: etcd does not respond, and etcdctl-remote did not install {link}. Run "
+                f"`{link} --version`, set that version in the inventory, and move the file away. The next deploy "
+                "creates a link in its place"
             )
         elif release not in (None, wanted):
-            way = f"put {release} into the inventory, then {_task(release, wanted)}"
+            way = f"set version {release} in the inventory, then run {_task(release, wanted)}"
             if len(known) > 1:
-                way = f"members have {' and '.join(known)}: {together([*map(Version.parse, known)], want.cluster.version)}"
-            seen[name] = f"runs etcd {release}, the inventory wants {wanted}: {way}"
+                way = f"members run {' and '.join(known)}; {together([*map(Version.parse, known)], want.cluster.version)}"
+            seen[name] = f"runs etcd {release}, but the inventory asks for {wanted}: {way}"
     return seen
 
 
 def unlike_others(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """A new member begins with a release of the oldest line that others run, also while they are on their way.
+    """A new member must start with the oldest minor version that the others run, even during an upgrade.
 
-    etcd takes nobody below the version of the cluster, which is the lowest line of all members.
+    That is the cluster's version, and etcd rejects members below it.
     """
     link = f"{want.cluster.paths.bin}/etcd"
     others = [host for name, host in now.hosts.items() if name not in names and host.serving]
@@ -47,27 +48,27 @@ def unlike_others(names: Collection[str], want: DesiredState, now: ClusterState)
     if not fit or want.cluster.version in fit:
         return {}
     seen = (
-        f"members run etcd {' and '.join(map(str, known))}, the inventory wants {want.cluster.version}: put {fit[-1]} "
-        "into the inventory, with which it can join, then run the task again"
+        f"members run etcd {' and '.join(map(str, known))}, but the inventory asks for {want.cluster.version}. Set "
+        f"version {fit[-1]} in the inventory so that the node can join, then run the task again"
     )
     return dict.fromkeys(names, seen)
 
 
 def amid_downgrade(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """During a downgrade etcd rejects a new member of the newer line, when the old member is removed already."""
+    """During a downgrade etcd rejects a new member of the newer version. By then the old member would be removed."""
     line = version_gates.line_of(version_gates.going_back(now))
     if line in ("", want.cluster.version.line):
         return {}
     seen = (
-        f"a downgrade to {line} is under way, and etcd {want.cluster.version} cannot join: end it first by "
-        f"`downgrade --to {line}`, or cancel it by `upgrade --to {want.cluster.version}`; before that, "
-        "`remove-node` a member that is lost"
+        f"etcd {want.cluster.version} cannot join while a downgrade to {line} is in progress. Finish it with "
+        f"`downgrade --to {line}`, or cancel it with `upgrade --to {want.cluster.version}`. If a member is lost, "
+        "remove it with `remove-node` before that"
     )
     return dict.fromkeys(names, seen)
 
 
 def unreleased(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """Name members that run what is no release: a release candidate, or somebody's own build."""
+    """Name members that run an unreleased version, such as a release candidate or a custom build."""
     link = f"{want.cluster.paths.bin}/etcd"
     runs = {name: release_of(link, host) for name, host in now.hosts.items()}
     return {
@@ -78,12 +79,16 @@ def unreleased(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 
 def unreleased_advice(link: str, odd: str) -> str:
-    """Say what to do about a member that runs what is no release."""
+    """Advise what to do about a member that runs an unreleased version."""
     line = ".".join(odd.split(".")[:2])
-    best = f"etcd {versions.newest(line)}" if line in versions.lines() else "a release of its line"
+    best = (
+        f"etcd {versions.newest(line)}"
+        if line in versions.lines()
+        else "a released version of the same minor version"
+    )
     return (
-        f"runs etcd {odd}, which is no release X.Y.Z: put {best} in the place of {link} there by hand, and "
-        "`sudo systemctl restart etcd`"
+        f"runs etcd {odd}, which is not a released version (X.Y.Z). On that host, replace {link} with {best} by hand, "
+        "then run `sudo systemctl restart etcd`"
     )
 
 
@@ -96,7 +101,7 @@ def _task(runs: str, wanted: str) -> str:
 
 
 def version_of(link: str, host: HostState) -> Version | None:
-    """Return the release of a member; None if nothing tells, or what it tells is no release X.Y.Z."""
+    """Return a member's version; None if it is unknown or not of the form X.Y.Z."""
     try:
         return Version.parse(release_of(link, host) or "")
     except ValueError:
@@ -104,9 +109,9 @@ def version_of(link: str, host: HostState) -> Version | None:
 
 
 def release_of(link: str, host: HostState) -> str | None:
-    """Name the release of a member; None if nothing tells, empty if a file hides it.
+    """Name a member's version; None if unknown, empty if the binary is not one of our links.
 
-    The answer comes first: a path says little of what was copied there, and nothing of a process that is emulated.
+    The member's own answer comes first: a path does not prove what was copied there, and an emulator hides it.
     """
     if host.endpoint and host.endpoint.version:
         return host.endpoint.version

@@ -1,4 +1,4 @@
-"""One member's turn in a rolling change: what goes before, the leadership handed over, the restart. Pure."""
+"""One member's turn in a rolling change: prepare, transfer leadership, restart. Pure."""
 
 from __future__ import annotations
 
@@ -21,21 +21,21 @@ from ...plan.steps.node import RestartEtcd, StartEtcd, StopEtcd
 from . import membership
 
 HAND_OVER = 15.0
-"""Seconds until another member leads: it takes well below one."""
+"""Seconds to wait for a new leader. It normally takes well under one."""
 
 RESTART_DEADLINE = 300.0
 """Seconds for one member to come back: a large database takes its time to load."""
 
 
 def order(nodes: Iterable[str], now: ClusterState) -> list[str]:
-    """Sort nodes for their turns: who is silent first, for that costs nothing; the leader last."""
+    """Sort nodes for a rolling change: unhealthy ones first, because that costs nothing, and the leader last."""
     return sorted(nodes, key=lambda name: (now.hosts[name].serving, name == now.leader, name))
 
 
 def start_steps(
     cluster: ClusterSpec, nodes: Collection[str], held: Generation | None = None
 ) -> tuple[StartEtcd, ...]:
-    """Start members that have data, each once those before it answer: they are asked with the certificates we `held`."""
+    """Start members that have data, each once the earlier ones respond. They are asked with the `held` certificates."""
     peers = [(cluster.node(name).advertised, cluster.ports.peer) for name in nodes]
     return tuple(
         StartEtcd(name, after=tuple(peers[:place]), own=wire.own(held, (name, Kind.PEER)))
@@ -51,11 +51,11 @@ def restart_stages(
     back: Gate,
     mended: Collection[str] = (),
 ) -> list[Stage]:
-    """Prepare one member, then hand leadership over and restart it: the gate is asked anew.
+    """Prepare one member, then ask the gate again, transfer leadership and restart it.
 
-    Preparing takes its time; whoever leads by then is seen by the member itself, right before it
-    restarts. `stayed` says that the member can come back at all, `back` that it has; `mended` are
-    the nodes that are well by then.
+    Preparing takes time, so the member itself checks whether it is the leader right before it restarts.
+    `stayed` checks that the member can come back, and `back` that it has. `mended` are the nodes that will be
+    healthy by then.
     """
     restart = Intent(Act.RESTART, name)
     gate = planned(restart, now=now, mended=mended, also=stayed)
@@ -77,9 +77,9 @@ def restart_stages(
 def stop_all_stages(
     cluster: ClusterSpec, up: Collection[str], now: ClusterState, *, replaced: bool = False
 ) -> Iterator[Stage]:
-    """Stop everybody: the leader after the others, or it waits seconds for one that is about to go to take over.
+    """Stop all members, the leader last. Otherwise it waits seconds to transfer leadership to a stopping member.
 
-    Where their data is `replaced` next, nobody waits for anybody.
+    If their data is `replaced` next, all stop at once.
     """
     others = [(cluster.node(name).advertised, cluster.ports.peer) for name in up if name != now.leader]
     after = {now.leader: tuple(others)} if not replaced else {}
@@ -89,10 +89,10 @@ def stop_all_stages(
 
 
 def move_leader_steps(name: str, now: ClusterState, *, stops: bool = True) -> tuple[MoveLeader, ...]:
-    """Return the step that moves leadership away from a member, if it leads when it comes to that.
+    """Return the step that transfers leadership away from a member, if it is the leader at that time.
 
     `stops`: whether that member stops next, or something else has to succeed first.
-    To one that the gate counts on, the furthest ahead of them; else to one that serves at least.
+    The new leader is preferably a voter that the gate counts on, and otherwise any healthy voter.
     """
     steady = {member.name for member in quorum_view(now).voters if member.steady}
     able = [
@@ -108,10 +108,10 @@ def move_leader_steps(name: str, now: ClusterState, *, stops: bool = True) -> tu
 
 
 def led_by_another(name: str, now: ClusterState, happens: str) -> Iterator[Stage]:
-    """Hand leadership over before a member `happens` to go, or to move; nothing where it cannot lead."""
+    """Transfer leadership before a member leaves or moves. `happens` completes the stage's title."""
     if hand := move_leader_steps(name, now, stops=False) if now.hosts[name].serving else ():
         yield Stage(
-            f"Hand leadership over before {name} {happens}",
+            f"Transfer leadership before {name} {happens}",
             hand,
             gate=permit(Intent(Act.MOVE_LEADER, name)),
             until=membership.not_leading(name, now.hosts[name].member_id),
@@ -120,14 +120,14 @@ def led_by_another(name: str, now: ClusterState, happens: str) -> Iterator[Stage
 
 
 def peer_url_stages(step: MoveMember, now: ClusterState, mended: Collection[str] = ()) -> Iterator[Stage]:
-    """Hand leadership over, then tell the members where one of them moves to: its restart there comes next.
+    """Transfer leadership, then update one member's peer URL. Its restart at the new address must come next.
 
-    Until then the others look for it where it is not yet.
+    Until that restart the others cannot reach it.
     """
     name = step.target
     yield from led_by_another(name, now, "moves")
     yield Stage(
-        f"Tell the members where {name} moves to",
+        f"Update the peer URL of {name} in the member list",
         (step,),
         gate=planned(Intent(Act.RESTART, name), now=now, mended=mended),
         until=membership.listed_at(step.peer_url, name, now),

@@ -1,4 +1,4 @@
-"""The note on every host of a restore or a recovery: under which stamp is kept what it found, and whether it has ended.
+"""The note that a restore or recovery leaves on every host: the stamp of the old data, and whether it has finished.
 
 It is written before any member stops. Until a host says `done`, the hosts may hold data of two clusters, so every
 task that changes hosts is refused, except the one that wrote the note and those in `ALLOWED`.
@@ -25,10 +25,10 @@ from ...remote.host import Command
 from ..ownership import restore_note_path
 from ..session import Session
 
-TASKS = {"restore": "restore", "recover": "recovery", "readdress": "move"}
-"""What makes a cluster anew, and what that is called."""
+TASKS = {"restore": "restore", "recover": "recovery", "readdress": "address change"}
+"""The tasks that rebuild a cluster, and their names in messages."""
 ALLOWED = ("restore", "recover", "start", "stop", "destroy")
-"""Tasks that run while a note is not done: each finishes it, takes it back, or only stops members."""
+"""Tasks that may run while a note is not done. Each finishes the run, undoes it, or only stops members."""
 _UNDONE = "undone="
 _PUT = re.compile(f"{_UNDONE}[0-9a-f]{{1,16}}")
 """The word of a note that says which cluster an undo puts in place."""
@@ -44,36 +44,37 @@ class RestoreNote:
 
     stamp: str
     hosts: tuple[str, ...]
-    """Those that say it: all, unless it, or its undo, was cut off."""
+    """The hosts that have it: all, unless the run or its undo was interrupted."""
     done: bool
-    """Whether it has ended well: that is noted once its members serve."""
+    """Whether the run has succeeded. That is recorded once its members are healthy."""
     task: str = "restore"
-    """What it was, of `TASKS`."""
+    """The task that wrote it, a key of `TASKS`."""
     undone: int = 0
     """The id of the cluster that its undo puts in place; 0 if no undo has begun."""
 
     def __str__(self) -> str:
-        """Say when it began."""
-        what = f"the {TASKS[self.task]} that began on {self.began:%Y-%m-%d} at {self.began:%H:%M} UTC"
+        """Name the run by its start time."""
+        what = f"the {TASKS[self.task]} that started on {self.began:%Y-%m-%d} at {self.began:%H:%M} UTC"
         return f"the undo of {what}" if self.undone else what
 
     @property
     def began(self) -> datetime:
-        """When that was."""
+        """When the run started."""
         return datetime.strptime(self.stamp, _STAMP).replace(tzinfo=UTC)
 
 
 def is_back(note: RestoreNote, now: ClusterState) -> bool:
-    """Whether what there was before is in place again, on all hosts that have anything.
+    """Whether the old data is back on all hosts that had any.
 
-    A host is marked just before its data comes: one that has none was cut off there, unless they serve since.
+    A host is marked just before its data is put back. A marked host without data was interrupted at that point,
+    unless the cluster has had a quorum since.
     """
     whole = all(host.data is Data.MEMBER for host in now.hosts.values() if host.marker)
     return marked_back(note, now) and (whole or now.has_quorum)
 
 
 def marked_back(note: RestoreNote, now: ClusterState) -> bool:
-    """Whether all hosts say that they are of the cluster that an undo puts in place."""
+    """Whether all markers name the cluster that an undo puts in place."""
     marked = {host.marker.cluster_id for host in now.hosts.values() if host.marker}
     return note.undone != 0 and marked == {note.undone}
 
@@ -106,31 +107,31 @@ def _newest(texts: Mapping[str, str]) -> RestoreNote | None:
 
 
 def _words(text: str) -> list[str]:
-    """Split a note into its words; the first is the stamp, which becomes part of a path: as we write it, or none."""
+    """Split a note into words. The first, the stamp, becomes part of a path, so an invalid one voids the note."""
     words = text.split()
     try:
-        at = datetime.strptime(words[0], _STAMP)  # noqa: DTZ007 (only whether it is one)
+        at = datetime.strptime(words[0], _STAMP)  # noqa: DTZ007 (only validates the format)
     except (IndexError, ValueError):
         return []
     return words if words[0] == f"{at:{_STAMP}}" else []
 
 
 def _write_note(cluster: ClusterSpec, node: str, note: RestoreNote) -> WriteFiles:
-    """Note on a host where what there was before is kept, and whether it has ended well."""
+    """Record on a host where the old data is kept, and whether the run has succeeded."""
     path = restore_note_path(cluster)
-    title = f"note in {path} {'that it is done' if note.done else 'where what was there before is kept'}"
+    title = f"record in {path} {'that the task has finished' if note.done else 'where the old data is kept'}"
     text = f"{note.stamp} {note.task}{' done' * note.done}{f' {_UNDONE}{note.undone:x}' if note.undone else ''}\n"
     return WriteFiles(node, title, (FileSpec(path, text.encode()),))
 
 
 def write_note(cluster: ClusterSpec, note: RestoreNote, title: str) -> Stage:
-    """Note the same on all its hosts."""
+    """Write the note on all its hosts."""
     return Stage(title, tuple(_write_note(cluster, name, note) for name in note.hosts))
 
 
 def mark_done(cluster: ClusterSpec, note: RestoreNote) -> Stage:
-    """Note that it is done: its members serve."""
-    return write_note(cluster, replace(note, done=True), "Note that it is done")
+    """Record that the run has finished: its members are healthy."""
+    return write_note(cluster, replace(note, done=True), "Record that the task has finished")
 
 
 def delete_notes(cluster: ClusterSpec, note: RestoreNote, title: str) -> Stage:
@@ -140,7 +141,7 @@ def delete_notes(cluster: ClusterSpec, note: RestoreNote, title: str) -> Stage:
 
 
 def stamp_of(at: datetime) -> str:
-    """Spell a time as the name of what is kept."""
+    """Format a time as the stamp in the name of the old data."""
     return f"{at:{_STAMP}}"
 
 
@@ -158,12 +159,12 @@ class MovedAside:
 
 
 def moved_aside(cluster: ClusterSpec, note: RestoreNote, observe: Observe) -> dict[str, MovedAside]:
-    """Look what the hosts keep from before; one where nothing was moved yet is not in it."""
+    """Return what each host has moved aside. A host where nothing was moved yet is left out."""
     place = f"{cluster.paths.data}/{ASIDE}.{note.stamp}"
     member, whole, identity = (f"{place}/{name}" for name in ("member", "whole", IDENTITY))
     found = observe(dict.fromkeys(note.hosts, (member, whole, identity)))
     if lost := {name: why for name, why in found.unreachable.items() if name in note.hosts}:
-        raise Unreachable("not every host could be observed; nothing was changed", "run the task again", lost)
+        raise Unreachable("not every host could be checked; nothing was changed", "run the task again", lost)
     there = {name: found.hosts[name].paths for name in note.hosts}
     return {
         name: MovedAside(member in paths_, _cluster_id(name, identity, paths_.get(identity)))
@@ -177,8 +178,8 @@ def _cluster_id(node: str, path: str, identity: PathState | None) -> int:
         return 0
     if identity.text is None:
         raise Refused(
-            f"{node}: {path}, which says whose the data beside it is, cannot be read; nothing was changed",
-            f"`sudo ls -ld {path}` there: it has to be a file of the user whose the data is",
+            f"{node}: cannot read {path}, which identifies the data next to it; nothing was changed",
+            f"run `sudo ls -ld {path}` on {node}: it must be a regular file with the same owner as the data",
         )
     try:
         return int(Marker.decode(identity.text.encode()).cluster_id, 16)
@@ -196,7 +197,7 @@ def refuse_task(session: Session, task: str) -> None:
     read = Command(
         scripts.load("restore/read_note"),
         (restore_note_path(session.cluster),),
-        about="read the note of a restore",
+        about="check for an unfinished restore",
         writes=False,
     )
     answers = session.fleet.spread(session.fleet.hosts, lambda host: host.run(read).text)
@@ -211,25 +212,28 @@ def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
         path = restore_note_path(cluster)
         raise Refused(
             f"{note} has not finished; nothing was changed",
-            f"{advice(cluster, note)}. If `start` refuses and names `deploy`, first run `sudo mv {path} {path}.aside` "
-            "on every host: that keeps the data in place, and gives up `restore --undo`",
+            f"{advice(cluster, note)}. If `start` refuses and asks for `deploy`, first run `sudo mv {path} {path}.aside` "
+            "on every host. That keeps the current data, but `restore --undo` is then no longer possible",
         )
 
 
 def advice(cluster: ClusterSpec, note: RestoreNote) -> str:
     """Name the commands that end an unfinished run; the first one loses no write."""
     if note.task != "restore" and not note.undone:
-        return f"{_again(cluster, note)}; if the cluster serves, so does `start`"
-    return f"`start` ends it and keeps the data in place (`start -n` says which that is); {_again(cluster, note)}"
+        return f"{_again(cluster, note)}. If the cluster is working, `start` also finishes it"
+    return (
+        "run `start` to end it and keep the current data (`start -n` shows which data that is). "
+        f"Or {_again(cluster, note)}"
+    )
 
 
 def _again(cluster: ClusterSpec, note: RestoreNote) -> str:
     undo = f"`restore --undo --confirm {cluster.name}`"
     if note.undone:
-        return f"{undo} finishes it"
+        return f"run {undo} to finish it"
     if note.task == "restore":
-        return f"the same `restore` again finishes it; {undo} puts back what was there before"
-    return f"`{note.task} --confirm {cluster.name}` finishes it"
+        return f"run the same `restore` again to finish it, or {undo} to put the old data back"
+    return f"run `{note.task} --confirm {cluster.name}` to finish it"
 
 
 def mixed(cluster: ClusterSpec, now: ClusterState) -> dict[str, int]:
@@ -240,13 +244,13 @@ def mixed(cluster: ClusterSpec, now: ClusterState) -> dict[str, int]:
 
 
 def refuse_half_swapped(cluster: ClusterSpec, now: ClusterState) -> None:
-    """Refuse to start hosts with old and new data while none serves: the larger group would win unasked."""
+    """Refuse to start a mix of old and new data without a quorum: the larger group would silently win."""
     note, marked = unfinished(cluster, now), mixed(cluster, now)
     if note and marked and not now.has_quorum:
         raise Refused(
             f"{note} has not reached every host; nothing was changed",
-            f"{_again(cluster, note)}. If most hosts served clients since, run `sudo systemctl start etcd` on those "
-            "and `start` again, which keeps their data",
+            f"{_again(cluster, note)}. If a majority of the hosts has served clients since then, keep their data "
+            "instead: run `sudo systemctl start etcd` on those hosts, then `start` again",
             {name: f"has a member of cluster {id:x}" for name, id in marked.items()},
         )
 
@@ -265,7 +269,8 @@ def ended_by(session: Session, now: ClusterState, start: Plan) -> Plan:
         end, told = delete_notes(cluster, note, f"Forget {began}"), f"the data is from before {began}"
     others = [name for name, id in mixed(cluster, now).items() if id not in in_use]
     joining = [
-        f"{name} is not in the cluster that serves: `sudo systemctl stop etcd` there, then `replace-node --name {name}`"
+        f"{name} is not in the running cluster: run `sudo systemctl stop etcd` on {name}, then "
+        f"`replace-node --name {name}`"
         for name in others
     ]
     # With a quorum the note goes first: a member that fails to start must not keep `replace-node` refused.

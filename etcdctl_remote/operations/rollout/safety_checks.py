@@ -35,7 +35,7 @@ Check = Callable[[DesiredState, ClusterState], Mapping[str, str]]
 def refuse_unsafe(want: DesiredState, now: ClusterState, *, any_release: bool = False) -> None:
     """Refuse foreign data, another cluster, wiped members, version and membership differences.
 
-    Whoever comes to change what members run takes `any_release` of them, and moves nobody to another port.
+    A task that changes versions passes `any_release`. It then cannot move a member to another port.
     """
     refuse_unreachable(now)
     lost_certificates.refuse_lost(want, now)
@@ -68,11 +68,11 @@ def refuse_non_members(want: DesiredState, now: ClusterState) -> None:
 
 
 def refuse_unfit_hosts(want: DesiredState, now: ClusterState, names: Collection[str]) -> None:
-    """Refuse to make members of hosts where something of another cluster, or of a former life, lies or runs."""
+    """Refuse to add hosts that have the data or process of another cluster, or of an earlier member."""
     if unseen := {name: now.unreachable.get(name, "not observed") for name in names if name not in now.hosts}:
         refuse_unreachable(replace(now, unreachable=unseen))
     lost_certificates.refuse_lost(want, now)
-    title = f"{', '.join(names)} cannot become a member of {want.cluster.name} so"
+    title = f"cannot add {', '.join(names)} to {want.cluster.name}"
     own = (foreign_process, foreign_data, other_cluster, misplaced, *host_checks.SETUP)
     checks = [partial(_among, check, names) for check in own]
     known = partial(former_member, names), partial(unlike_others, names), partial(amid_downgrade, names)
@@ -80,12 +80,12 @@ def refuse_unfit_hosts(want: DesiredState, now: ClusterState, names: Collection[
 
 
 def refuse_wiped(want: DesiredState, now: ClusterState) -> None:
-    """Refuse members without their data before anything is said of where they are: a blank host tells nothing."""
+    """Refuse members without their data before checking addresses: a blank host has no address to compare."""
     _refuse(f"not every member of {want.cluster.name} has its data", (wiped,), want, now)
 
 
 def refuse_unrestorable(want: DesiredState, now: ClusterState) -> None:
-    """Refuse hosts on which a restore would touch what is not this cluster's; own data may be lost, or torn."""
+    """Refuse hosts where a restore would touch another cluster's files. Our own data may be lost or damaged."""
     refuse_unreachable(now)
     lost_certificates.refuse_lost(want, now)
     checks = (foreign_process, foreign_to_restore, misplaced, *host_checks.SETUP, unreleased, other_release)
@@ -104,31 +104,31 @@ def _refuse(message: str, checks: Iterable[Check], want: DesiredState, now: Clus
             seen.setdefault(host, []).append(what)
     if seen:
         hosts = {host: "; ".join(what) for host, what in sorted(seen.items())}
-        raise unchanged(Refused(message, "each line names what to do", hosts))
+        raise unchanged(Refused(message, "follow the advice for each host", hosts))
 
 
 def refuse_unreachable(now: ClusterState) -> None:
-    """Go no further when a host was lost since we connected: nothing is known of it."""
+    """Stop if a host has become unreachable since we connected: its state is unknown."""
     if now.unreachable:
         lost = dict(sorted(now.unreachable.items()))
         ways = "; ".join(dict.fromkeys(now.ways_out.values())) or "run the task again"
-        raise unchanged(Unreachable("not every host could be observed", ways, lost))
+        raise unchanged(Unreachable("not every host could be checked", ways, lost))
 
 
 def refuse_vanished(want: DesiredState, now: ClusterState) -> None:
-    """A cluster that has served, and of which no host knows, is lost or not mounted: never new."""
+    """If a cluster once ran and no host remembers it, its data is lost or not mounted. It is never new."""
     ran = want.generation.formed
     if ran is None or now.formed:
         return
     config = want.cluster.paths.config
     raise Refused(
-        f"certs/{want.cluster.name} knows {want.cluster.name} as {ran}, and no host says that it was ever a member "
-        f"({config}/member): a deploy would begin with an empty history; nothing was changed",
-        "not mounted? mount it. Lost? `restore --from latest`. A new, empty cluster: "
-        f"`destroy --confirm {want.cluster.name}` first, or move certs/{want.cluster.name} aside",
+        f"no host shows that it was ever a member ({config}/member), but certs/{want.cluster.name} records "
+        f"{want.cluster.name} as {ran}. A deploy would start an empty cluster; nothing was changed",
+        "if the disks are not mounted, mount them. If the data is lost, run `restore --from latest`. For a new, empty "
+        f"cluster, first run `destroy --confirm {want.cluster.name}` or move certs/{want.cluster.name} aside",
         {
             name: "; ".join(
-                f"{path} {HOLDS.get(data, 'holds a member of nobody knows which cluster')}"
+                f"{path} {HOLDS.get(data, 'holds the data of an unknown cluster')}"
                 for path, data in data_paths(want.cluster, host)
             )
             for name, host in sorted(now.hosts.items())

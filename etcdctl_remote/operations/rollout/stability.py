@@ -1,7 +1,7 @@
-"""Look again while what is seen changes by itself: an election, a start, a restart, a first log.
+"""Observe again while the state is still changing by itself: an election, a start, a restart, a first log.
 
-A start or restart that a former run left behind, or a host that just booted, is neither a lost
-quorum nor foreign data, nor a member that hangs.
+A start left by an earlier run, or a host that has just booted, must not be mistaken for a lost quorum, another
+cluster's data, or a hung member.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ SETTLE = 10.0
 """Seconds for an election that is under way: up to two election timeouts, and some more."""
 
 GLANCE = 3.0
-"""Seconds for who only asks how things are: one late answer of a busy host is no member that hangs."""
+"""The shorter wait of read-only tasks. One late answer from a busy host does not mean a hung member."""
 
 INTERVAL = 0.3
 """Seconds between two looks."""
 
 
 def settled(look: Callable[[], ClusterState], nodes: int, within: float | None = None) -> ClusterState:
-    """Return what is seen of `nodes` nodes once it stands still, or after so many seconds: `SETTLE`."""
+    """Return an observation of `nodes` nodes once it is stable, or after `within` seconds (default: `SETTLE`)."""
     end = time.monotonic() + (within or SETTLE)
     while True:
         now = look()
@@ -35,7 +35,7 @@ def settled(look: Callable[[], ClusterState], nodes: int, within: float | None =
 
 
 def awaited(look: Callable[[], ClusterState], gate: Gate, deadline: float, what: str) -> ClusterState:
-    """Look until a gate holds; TimedOut with its last reason where it does not within so many seconds."""
+    """Observe until a gate holds. After `deadline` seconds, raise TimedOut with the gate's last reason."""
     end = time.monotonic() + deadline
     while True:
         now = look()
@@ -44,17 +44,18 @@ def awaited(look: Callable[[], ClusterState], gate: Gate, deadline: float, what:
             return now
         if time.monotonic() > end:
             raise TimedOut(
-                f"{what}, but within {deadline:g} s: {reason}",
-                "`health` says whether all can reach each other; then run the task again: it goes on from here",
+                f"{what}, but after {deadline:g} s: {reason}",
+                "check with `health` that the members can reach each other, then run the task again to continue",
                 rerun=True,
             )
         time.sleep(INTERVAL)
 
 
 def _moves(now: ClusterState, nodes: int) -> bool:
-    """Whether a leader, a log, an answer or another process may come any moment; whoever lacks the means gives none.
+    """Whether a leader, a log, an answer or a new process may appear at any moment.
 
-    Right after the others fell, a member alone may still name the leader that it had.
+    A member with missing files is not waited for. Right after the others fail, the last member may still report
+    its old leader.
     """
     if any(_begins(host) or host.unit.ending for host in now.hosts.values()):
         return True

@@ -23,13 +23,13 @@ from ...plan.steps.node import WriteFiles
 from .desired_state import DesiredState
 
 DEADLINE = 60.0
-"""Seconds until a member shows what lies on its disk: it does so at the next connection."""
+"""Seconds to wait for a member to serve the certificates on its disk. It does so at the next connection."""
 
 BUNDLES = ("ca.crt", "peer-ca.crt")
 
 
 def split_off_pki(want: DesiredState, spec: HostSpec) -> tuple[HostSpec, HostSpec]:
-    """Part what a host should hold into its certificates and all the rest."""
+    """Split a host's desired state into its certificates and the rest."""
     root = f"{want.cluster.paths.config}/pki"
 
     def under(item: FileSpec | DirSpec | LinkSpec) -> bool:
@@ -57,7 +57,7 @@ def write_steps(want: DesiredState, spec: HostSpec, host: HostState) -> tuple[Wr
 def switch(
     want: DesiredState, node: NodeSpec, steps: tuple[WriteFiles, ...], serve: Collection[str]
 ) -> Stage:
-    """Change one member's leaves while all of `serve` serve; done once it shows the new ones."""
+    """Change one member's certificates while all of `serve` are healthy. Done once it serves the new ones."""
     return Stage(
         f"Switch {node.name} to its new certificates",
         steps,
@@ -70,7 +70,7 @@ def switch(
 
 
 def titled_for_lists(todo: Plan) -> Plan:
-    """Say what the stages do where all that is new is a list of what is revoked."""
+    """Retitle the stages of a plan that changes only the revocation lists."""
     return replace(
         todo,
         stages=tuple(
@@ -90,7 +90,7 @@ def switching(todo: Plan) -> tuple[str, ...]:
 
 
 def restarting(todo: Plan) -> tuple[str, ...]:
-    """Name the members that a plan restarts one by one: what they were given shows in a new connection."""
+    """Name the members that a plan restarts one by one. A new connection verifies their certificates."""
     return tuple(
         name
         for stage in todo.stages
@@ -132,11 +132,11 @@ def damaged(want: DesiredState, spec: HostSpec, host: HostState) -> Iterator[str
             elif found.sha256 != file.sha256:
                 yield f"{name} is not the one that was issued"
             elif (found.mode, found.owner, found.group) != (file.mode, file.owner, file.group):
-                yield f"{name} has the rights {found.mode:04o} {found.owner}:{found.group}"
+                yield f"{name} has the wrong mode or owner ({found.mode:04o} {found.owner}:{found.group})"
 
 
 def other_bundle(want: DesiredState, node: str, host: HostState) -> bool:
-    """Whether the CA bundles in use on a host are known, and others than are wanted."""
+    """Whether the CA bundles in use on a host are known and differ from the desired ones."""
     current, wanted = f"{want.cluster.paths.config}/pki/current", want.generation.node_files(node)
     found = {name: host.paths.get(f"{current}/{name}") for name in BUNDLES}
     return any(
@@ -146,9 +146,9 @@ def other_bundle(want: DesiredState, node: str, host: HostState) -> bool:
 
 
 def running_with_other_cas(want: DesiredState, now: ClusterState) -> tuple[str, ...]:
-    """Name the members that run with other CA bundles than are wanted: they would have to restart.
+    """Name the members that would have to restart to load the desired CA bundles.
 
-    While a CA is replaced that is everybody who was started with something else than is wanted now.
+    During a CA replacement, that is every member whose digest differs from the desired one.
     """
     return tuple(
         name
@@ -173,22 +173,22 @@ def lists_in_use(now: ClusterState) -> dict[str, list[str]]:
 def refuse_lost_revocations(want: DesiredState, now: ClusterState) -> None:
     """Refuse a store without the list of revoked certificates that members were started with.
 
-    While it is missing they refuse everybody, and without it they would accept what was revoked.
+    Without that file the members reject every client. Without the flag they would accept revoked certificates.
     """
     ours = want.generation.revocations.files
     found = {name: [file for file in files if file not in ours] for name, files in lists_in_use(now).items()}
     if lacking := {name: f"runs with {', '.join(files)}" for name, files in found.items() if files}:
         raise Refused(
-            f"members read a list of revoked certificates that certs/{want.cluster.name} does not have: it is "
-            "older than a revocation; with its certificates they would refuse everybody; nothing was changed",
-            f"put the newer one here (`certs.restore`); if it is lost: {_import_advice(want, now)}",
+            f"certs/{want.cluster.name} is older than a revocation: it lacks a list of revoked certificates that the "
+            "members use. Without that list they would reject every connection; nothing was changed",
+            f"restore the newer certs folder (`certs.restore`). If it is lost, {_import_advice(want, now)}",
             lacking,
         )
     _refuse_older(want, now)
 
 
 def _refuse_older(want: DesiredState, now: ClusterState) -> None:
-    """Refuse a store that does not know of all that nodes refuse: by its list it would be accepted again."""
+    """Refuse a store whose list lacks certificates that the nodes reject: they would be accepted again."""
     lost = {
         name: {
             file: serials
@@ -198,21 +198,21 @@ def _refuse_older(want: DesiredState, now: ClusterState) -> None:
         for name, host in now.hosts.items()
     }
     told = {
-        name: "; ".join(f"{file} refuses {', '.join(sorted(serials))}" for file, serials in files.items())
+        name: "; ".join(f"{file} revokes {', '.join(sorted(serials))}" for file, serials in files.items())
         for name, files in lost.items()
         if files
     }
     if told:
         raise Refused(
-            f"nodes refuse certificates that certs/{want.cluster.name} does not know to be revoked: it is older than "
-            "a revocation, and by its list they would be accepted again; nothing was changed",
-            f"put the newer one here (`certs.restore`); if it is lost: {_import_advice(want, now)}",
+            f"certs/{want.cluster.name} is older than a revocation: its list lacks certificates that are revoked on "
+            "the nodes. They would be accepted again; nothing was changed",
+            f"restore the newer certs folder (`certs.restore`). If it is lost, {_import_advice(want, now)}",
             told,
         )
 
 
 def _import_advice(want: DesiredState, now: ClusterState) -> str:
-    """Say how the lists of the nodes come into a store that lacks something of them: all in one run."""
+    """Advise how to import the nodes' revocation lists into the store, all in one run."""
     there = {
         file: frozenset(serial for host in now.hosts.values() for serial in refused(want, host, file))
         for file in crl.FILES.values()
@@ -223,11 +223,11 @@ def _import_advice(want: DesiredState, now: ClusterState) -> str:
         for serial in want.generation.revocations.forgotten(port, there[file])
     ]
     if not lost:
-        return "`certs.revoke --serial` of what was revoked makes a list anew"
+        return "create a new list by running `certs.revoke --serial` with the serials that were revoked"
     files = [file for file, serials in there.items() if serials]
     return (
-        f"copy {' and '.join(files)} from a node ({want.cluster.paths.config}/pki/current); "
-        f"`certs.revoke --serial {min(lost)} --crl {','.join(files)}` takes in all of it"
+        f"copy {' and '.join(files)} from a node ({want.cluster.paths.config}/pki/current), then run "
+        f"`certs.revoke --serial {min(lost)} --crl {','.join(files)}` to import all revocations"
     )
 
 
@@ -246,7 +246,7 @@ def list_path(want: DesiredState, file: str) -> str:
 
 
 def bundle_paths(want: DesiredState) -> tuple[str, ...]:
-    """Name the paths that `other_bundle` wants observed."""
+    """Name the paths that `other_bundle` needs in an observation."""
     return tuple(f"{want.cluster.paths.config}/pki/current/{name}" for name in BUNDLES)
 
 
@@ -255,6 +255,6 @@ def _title(want: DesiredState, spec: HostSpec, host: HostState) -> str:
     wanted = {link.path: link.target for link in spec.links}[current]
     bad = list(damaged(want, spec, host))
     if bad and not any(file.path in host.paths for file in split_off_pki(want, spec)[0].files):
-        # All gone, or never looked for: a plan of several states knows the files of the first one only.
-        return f"put the certificates pki/{wanted} in place, where they are not there yet"
-    return f"put certificates right: {', '.join(bad)}" if bad else f"switch to the certificates pki/{wanted}"
+        # All missing, or never observed: a plan of several states knows only the files of the first one.
+        return f"install the certificates pki/{wanted} if they are missing"
+    return f"fix the certificates: {', '.join(bad)}" if bad else f"switch to the certificates pki/{wanted}"

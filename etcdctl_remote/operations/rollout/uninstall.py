@@ -39,7 +39,7 @@ def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
 
 
 def uninstall_steps(cluster: ClusterSpec, host: HostState, stamp: str, delete_data: bool) -> list[Step]:
-    """Return the steps that clear one host. Data goes first and the unit last: a killed run can go on."""
+    """Return the steps that clear one host. The data goes first and the unit last, so a killed run can continue."""
     steps: list[Step] = [*unschedule_steps(cluster, host)]
     for path, data in data_paths(cluster, host):
         if data in OURS:
@@ -66,9 +66,9 @@ def unschedule_steps(cluster: ClusterSpec, host: HostState) -> Iterator[ForgetTi
 
 
 def kept_log_files(cluster: ClusterSpec, names: Collection[str]) -> Iterator[str]:
-    """Name the log files that stay: they tell what was, and the next cluster writes on in them."""
+    """Name the log files that are kept. They are the only history, and the next cluster appends to them."""
     found = dict.fromkeys(
         path for node in cluster.nodes if node.name in names for path in logs.files(node.settings)
     )
     if found:
-        yield f"etcd's log stays where it is: {', '.join(found)}"
+        yield f"etcd's log files are kept: {', '.join(found)}"

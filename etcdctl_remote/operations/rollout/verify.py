@@ -22,7 +22,7 @@ from .stability import settled
 from .switch_certificates import bundle_paths, list_path
 
 ROUNDS = 2
-"""How often what is left after a run is done as well, before it is an error."""
+"""How many extra rounds may apply what is left after a run, before that is an error."""
 
 
 def paths(want: DesiredState) -> dict[str, tuple[str, ...]]:
@@ -42,11 +42,11 @@ def paths(want: DesiredState) -> dict[str, tuple[str, ...]]:
 
 
 def converge(want: DesiredState, session: Session, agreed: Collection[Risk] = ()) -> ClusterState:
-    """Observe again and return what was seen: success is said only when nothing is left to do.
+    """Observe again and return the observation. Success is reported only when nothing is left to do.
 
-    What happened meanwhile may have left something: systemd tried a crashed member again just
-    before its new unit was loaded, say. That is done as well, behind the same gates; of what takes the
-    cluster's name only what was `agreed` to.
+    Events during the run may leave work behind, for example if systemd restarted a crashed member just before its
+    new unit was loaded. That work is done too, behind the same gates. A risk that needs the cluster's name typed is
+    taken only if it was `agreed` to.
     """
     taken = (*agreed, *UNNAMED)
     want = replace(want, generation=session.prepare())
@@ -54,14 +54,14 @@ def converge(want: DesiredState, session: Session, agreed: Collection[Risk] = ()
         now, left = _left(want, session)
         if not left:
             return now
-        session.ui.tell(f"hosts changed meanwhile: {left.changes} more steps")
+        session.ui.tell(f"the hosts changed during the run: {left.changes} more steps")
         session.execute(within(left, taken))
     now, left = _left(want, session)
     if left:
         steps = {step.host: str(step) for stage in left.stages for step in stage.steps}
         raise Failed(
-            "the deploy ran, but not everything is as wanted",
-            "run it again; it goes on from here",
+            "the deploy ran, but some hosts still differ from the inventory",
+            "run the task again to continue",
             steps,
             rerun=True,
         )
@@ -69,9 +69,11 @@ def converge(want: DesiredState, session: Session, agreed: Collection[Risk] = ()
 
 
 def refuse_silent(now: ClusterState) -> None:
-    """Say of no member that it serves unless it was seen to."""
+    """Fail if a member is running but unhealthy."""
     if found := {name: silence(now, name) for name in silent(now)}:
-        raise Failed("the deploy ran, but not every member serves", "each line names what to do", found)
+        raise Failed(
+            "the deploy ran, but not every member is healthy", "follow the advice for each host", found
+        )
 
 
 def _left(want: DesiredState, session: Session) -> tuple[ClusterState, Plan]:
@@ -81,5 +83,7 @@ def _left(want: DesiredState, session: Session) -> tuple[ClusterState, Plan]:
         return now, plan(want, now)
     except Refused as refusal:
         raise Refused(
-            "the deploy did what it had planned; what is left would be unsafe", refusal.hint, refusal.hosts
+            "the deploy finished its plan, but the remaining changes would be unsafe",
+            refusal.hint,
+            refusal.hosts,
         ) from refusal
