@@ -12,7 +12,7 @@ NOSPACE = "NOSPACE"
 """The alarm of a member whose database has reached its quota."""
 
 _FIX = {
-    NOSPACE: "the cluster rejects writes. Run `alarms.resolve` to compact, defragment each member and clear the alarm",
+    NOSPACE: "the cluster rejects writes. Run `alarms.resolve` to compact, defragment each member and disarm the alarm",
     CORRUPT: "its data differs from that of the other members, and the cluster rejects writes. Run `alarms.resolve` to "
     "compare the members and find the one with wrong data",
 }
@@ -53,6 +53,6 @@ def standing(now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[Alarm]:
         for kind in left[id]:
             fix = (
                 "the member was removed, but its alarm is still active and the cluster rejects writes. Run "
-                "`alarms.resolve`, which clears the alarm if the other members hold the same data"
+                "`alarms.resolve`, which disarms the alarm if the other members hold the same data"
             )
             yield Alarm(kind, id, None, f"member {id:x}", fix)

@@ -2,10 +2,10 @@
 
 Dangers, and what is done about them:
 
-- Who watches or reads from an older revision has to begin anew: the plan says so. Where a kube-apiserver compacts
-  the cluster, its own pace is what its clients are made for: it takes the cluster's name to go ahead of it.
-- An age is no revision: what it means has to have been noted by somebody (`revision_times`).
-- The file stays as big as it is: `defrag` gives the room back.
+- Clients that watch or read from an older revision must start over: the plan says so. The clients of a kube-apiserver
+  expect its own pace of compaction, so compacting such a cluster needs its name typed.
+- etcd cannot map an age to a revision: that needs an earlier record (`revision_times`).
+- The file does not shrink: `defrag` frees the space.
 """
 
 from __future__ import annotations
@@ -32,9 +32,9 @@ from ..session import Session
 from . import revision_times
 
 KUBERNETES = "compact_rev_key"
-"""The key in which kube-apiservers agree on who compacts, and to what."""
+"""The key through which kube-apiservers coordinate their compactions."""
 REGISTRY = "/registry/"
-"""Where kube-apiservers keep all objects, from their first second on; the key above comes minutes later."""
+"""The prefix of all Kubernetes objects. It is in use from the start; the key above appears minutes later."""
 GONE = "required revision has been compacted"
 
 
@@ -53,7 +53,7 @@ def compact(session: Session, consent: Consent, wanted: CompactRequest) -> Plan:
     current, revision, by = _revision(session, now, wanted)
     todo = Plan(f"compact {session.cluster.name} to revision {revision}{by}")
     if compacted(session, now, revision):
-        done = Fact(f"the history before revision {revision} is gone already")
+        done = Fact(f"the history before revision {revision} is already compacted")
         return replace(todo, notes=(done,))
     owner = apiserver(session, now)
     todo = replace(
@@ -64,39 +64,39 @@ def compact(session: Session, consent: Consent, wanted: CompactRequest) -> Plan:
     if consent.insisting(owner).given(todo):
         session.execute(todo)
         if not compacted(session, observe_members(session, held), revision):
-            raise Failed(f"there is history before revision {revision} still", "run it again")
+            raise Failed(f"the history before revision {revision} still exists", "run the task again")
     return todo
 
 
 def _revision(session: Session, now: ClusterState, wanted: CompactRequest) -> tuple[int, int, str]:
-    """Say where the cluster is, how far to go, and by whom that is known; note the first for later runs."""
+    """Return the current revision, the target, and the source of the target. Record the first for later runs."""
     current, cluster_id = reached(now)
     if wanted.older_than is not None:
-        refuse_wrong_clock(now, "by it is told what is old enough; nothing was discarded")
+        refuse_wrong_clock(now, "this clock decides which history is old enough; nothing was discarded")
     if not denied(now):
         session.announce(AtRevision(cluster_id, current))
     if wanted.older_than is not None:
         marks = revision_times.known(session.cluster, cluster_id, session.past(), current)
         mark = revision_times.before(marks, wanted.older_than, datetime.now(UTC))
-        return current, mark.revision, f", current on {mark.at:%Y-%m-%d %H:%M} UTC by {mark.by}"
+        return current, mark.revision, f", reached by {mark.at:%Y-%m-%d %H:%M} UTC according to {mark.by}"
     if wanted.revision > current:
         raise UsageError(
-            f"--revision {wanted.revision}: the cluster is at {current} only; nothing was discarded",
-            "a revision is no index of raft's: `endpoint status -w json` has it in its `header`",
+            f"--revision {wanted.revision}: the cluster is only at revision {current}; nothing was discarded",
+            "a revision is not a raft index: `endpoint status -w json` shows the revision in its `header`",
         )
     return current, wanted.revision, ""
 
 
 def reached(now: ClusterState) -> tuple[int, int]:
-    """Return at which revision a cluster is, by half of its members, and its id: one alone may say anything."""
+    """Return the cluster's revision and id. The revision is the median, because one member could report anything."""
     found = [host.endpoint for host in now.hosts.values() if host.endpoint and host.serving]
     if not found:
-        raise Refused("no member tells at which revision it is; nothing was discarded", "`status`")
+        raise Refused("no member reports its revision; nothing was discarded", "see `status`")
     return median_high(endpoint.revision for endpoint in found), found[0].cluster_id
 
 
 def stage(now: ClusterState, revision: int) -> Stage:
-    """Have every voter do it: the first one tells the cluster, and each says when its own database is done."""
+    """Compact through every voter. The first request starts it everywhere; each returns when its member is done."""
     steps = tuple(
         Compact(name, host.told.argv, revision)
         for name, host in sorted(now.hosts.items())
@@ -106,37 +106,34 @@ def stage(now: ClusterState, revision: int) -> Stage:
 
 
 def lost(revision: int, current: int) -> str:
-    """Say what goes."""
-    went = "" if revision == current else f"; what came since, up to {current}, stays"
+    """Describe what a compaction discards."""
+    went = "" if revision == current else f" The later history, up to revision {current}, is kept."
     return (
-        f"who watches or reads from before revision {revision} has to list anew (Kubernetes does that by itself){went}. "
-        "Keys and their values stay; there is no way back but a backup"
+        f"clients that watch or read from before revision {revision} must list their keys again (Kubernetes does that "
+        f"by itself).{went} Current keys and values are kept. Only a backup can bring the discarded history back"
     )
 
 
 def _absent(now: ClusterState) -> Iterator[str]:
-    """Name those whose databases nobody sees shrink; they hear of it when they are back."""
+    """Name the members whose compaction cannot be verified. They catch up when they are back."""
     away = [*now.unreachable, *(name for name, host in now.hosts.items() if not host.serving)]
     if away:
-        yield f"{', '.join(sorted(away))} does not answer, or is a learner: it follows by itself"
+        yield f"{', '.join(sorted(away))}: not checked (no response, or a learner), but will compact automatically"
 
 
 # -- what members tell ---------------------------------------------------------------------------
 
 
 def apiserver(session: Session, now: ClusterState) -> str:
-    """Say that a kube-apiserver compacts this cluster, or will; empty where none has its keys there."""
+    """Warn that a kube-apiserver compacts this cluster, or will; empty if there are no Kubernetes keys."""
     for key, *flags in ((KUBERNETES,), (REGISTRY, "--prefix", "--keys-only", "--limit=1")):
         if _read(session, now, key, *flags):
-            return (
-                f"a kube-apiserver uses this cluster ({key} is there): it compacts by itself, every five minutes "
-                "unless told otherwise"
-            )
+            return f"a kube-apiserver uses this cluster ({key} exists) and compacts it, by default every five minutes"
     return ""
 
 
 def compacted(session: Session, now: ClusterState, revision: int) -> bool:
-    """Whether history before a revision is gone: then nobody can read at the one before."""
+    """Whether the history before a revision is gone, which makes a read at the previous revision fail."""
     if revision == 1:
         return True
     try:
@@ -159,4 +156,4 @@ def _read(session: Session, now: ClusterState, key: str, *flags: str) -> list[ob
     try:
         return list(json.loads(result.text[result.text.index("{") :]).get("kvs") or ())
     except (ValueError, TypeError, AttributeError, RecursionError) as error:
-        raise Failed(f"{node}: `etcdctl get` gave no answer: {result.text[:200]!r}") from error
+        raise Failed(f"{node}: unexpected output from `etcdctl get`: {result.text[:200]!r}") from error

@@ -1,7 +1,8 @@
-"""What an alarm about data that differs comes to: who really differs, by etcd's own hash, and how he gets the same.
+"""Handle a CORRUPT alarm: find the member that really differs, by etcd's own hash, and advise how to replace it.
 
-The alarm stays until all are alike: to disarm it would hand out wrong data. It may be false, or of a member that is gone.
-Where it names nobody (always before 3.6) who differs gets one of his own: then the gate lets him be replaced.
+The alarm stays until all members agree, because disarming it would serve wrong data. It may be false, or belong to a
+removed member. If it names no member (always before 3.6), we raise one for the member that differs, so that the gate
+allows its replacement.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from ..session import Session
 
 
 def refuse_different(session: Session, consent: Consent, now: ClusterState) -> str:
-    """Compare what the members hold; Refused where they differ. Say whose data could not be seen."""
+    """Compare the members' data; raises Refused if it differs. Return a warning about members not compared."""
     silent = {
         membership.gate_name(now, member): member.id
         for member in now.members
@@ -31,18 +32,18 @@ def refuse_different(session: Session, consent: Consent, now: ClusterState) -> s
     for name, id in silent.items():
         if CORRUPT in raised(now).get(id, ()):
             raise Refused(
-                f"{name} raised the alarm {CORRUPT}, and does not answer: nobody can tell whether it was right",
-                _again(f"`{_replace(session, name)}`: it takes what the others hold"),
+                f"{name} raised the alarm {CORRUPT} and does not respond, so its data cannot be checked",
+                _again(f"run `{_replace(session, name)}` to copy the data from the other members"),
             )
     found = data_checks.held(session, now)
     if differ := data_checks.minority(found):
         _refuse(session, consent, now, differ, found)
-    session.ui.tell(f"{', '.join(sorted(found))} hold the same: one HashKV, at one revision")
+    session.ui.tell(f"{', '.join(sorted(found))} hold the same data: same HashKV at the same revision")
     if not silent:
         return ""
     return (
-        f"{', '.join(silent)} does not answer and was not compared: it may hold the wrong data. Replace it right after "
-        f"this, before it runs again: `{_replace(session, next(iter(silent)))}`"
+        f"{', '.join(silent)} did not respond and could not be compared, so the wrong data may be there. Replace it "
+        f"right after this task, before it runs again: `{_replace(session, next(iter(silent)))}`"
     )
 
 
@@ -53,14 +54,14 @@ def _refuse(
     differ: Sequence[str],
     found: Mapping[str, Hash],
 ) -> None:
-    """Name who differs, to etcd as well, and refuse."""
-    differ = sorted(differ, key=lambda name: name != now.leader)  # whoever joins copies what the leader holds
+    """Raise an alarm for the member that differs, if needed, and refuse."""
+    differ = sorted(differ, key=lambda name: name != now.leader)  # a new member copies the leader's data
     known, first = 2 * len(differ) < len(found), ""
     if known and (todo := plan_named_alarm(session, now, differ[0])):
         if consent.given(todo):
             session.execute(todo)
         else:
-            first = "without --dry-run this says to etcd whose data it is; then "
+            first = "without --dry-run, this task first reports the member with the wrong data to etcd; then "
     raise Refused(
         "the members hold different data; no alarm was disarmed",
         first
@@ -70,17 +71,17 @@ def _refuse(
 
 
 def plan_named_alarm(session: Session, now: ClusterState, name: str) -> Plan:
-    """Plan an alarm that names a member, where there is only one that names nobody; asked of another member."""
+    """Plan an alarm for a member if the only alarm names none. Another member gets the request."""
     id, stands = now.hosts[name].member_id or NOBODY, raised(now)
     via, _ = membership.voter_to_ask(now, but=[name])
     step = RaiseCorruptAlarm(via, name, id, partial(connect, session, via))
     needed = NOBODY in stands and CORRUPT not in stands.get(id, ())
-    stages = (Stage("Say whose data is wrong", (step,)),) if needed else ()
+    stages = (Stage("Report the member with the wrong data to etcd", (step,)),) if needed else ()
     return Plan(f"resolve {CORRUPT} of {session.cluster.name}", stages)
 
 
 def _again(way: str) -> str:
-    return f"{way}; then `alarms.resolve` again"
+    return f"{way}; then run `alarms.resolve` again"
 
 
 def _replace(session: Session, name: str) -> str:

@@ -1,11 +1,11 @@
-"""Defragment databases where that gives much back: one member at a time, the leader last.
+"""Defragment the databases where that frees much space: one member at a time, the leader last.
 
 Deleted and compacted keys leave free pages; the file never shrinks by itself. Dangers, and what is done about them:
 
-- A member answers nobody while its database is copied: how long is estimated, and refused above a budget.
-- Another member fails meanwhile: the gate is asked before each, and counts who is left.
-- A full disk: there has to be room for the copy. What copies were left by runs that were cut off is removed.
-- A run that is cut off: etcd goes on to the end of its copy. The next run looks at what each member holds by then.
+- A member is unavailable while its database is copied: the time is estimated, and refused above a budget.
+- Another member fails meanwhile: the gate is asked before each member, and counts the remaining ones.
+- A full disk: there must be free space for the copy. Copies left by interrupted runs are removed.
+- An interrupted run: etcd finishes its copy. The next run checks each member again.
 """
 
 from __future__ import annotations
@@ -43,19 +43,19 @@ from .defrag_steps import (
 
 @dataclass(frozen=True)
 class Thresholds:
-    """From when on a database is worth a silence of its member. The defaults are those of OpenShift's operator."""
+    """When a database is worth its member's downtime. The defaults are those of OpenShift's operator."""
 
     free: int = 45
-    """Per cent of the file that nothing is in."""
+    """The unused share of the file, in per cent."""
     size: int = 100
     """MiB of the file."""
 
     def __str__(self) -> str:
-        """Say it behind what is not worth it."""
-        return f"from {self.size} MiB and {self.free} % on"
+        """Format them for the note on a skipped member."""
+        return f"at least {self.size} MiB and {self.free} % free"
 
     def it(self, host: HostState) -> bool:
-        """Whether this one is."""
+        """Whether this member's database reaches both thresholds."""
         if host.endpoint is None:
             return False
         whole, free = host.endpoint.db_size, host.endpoint.db_size - host.endpoint.db_in_use
@@ -65,7 +65,7 @@ class Thresholds:
 def defrag(
     session: Session, consent: Consent, worth: Thresholds, budget: float, nodes: Collection[str] = ()
 ) -> Plan:
-    """Defragment who is worth it, of all members or of those named; return what was planned."""
+    """Defragment the members that are worth it, among all or those named; return what was planned."""
     held = require_certificates(session)
     now = observe_members(session, held)
     asked = nodes or [node.name for node in session.cluster.nodes]
@@ -86,17 +86,17 @@ def defrag(
 
 
 def plan(cluster: ClusterSpec, at: DefragState, worth: Thresholds, asked: Collection[str]) -> Plan:
-    """Plan a turn for each member that is worth it; say of the others why they are not."""
+    """Plan a turn for each member that is worth it, and explain why the others are skipped."""
     due = _due(cluster, at, worth)
     by = dict.fromkeys(defrag_time.estimate(name, 0, at.known.seen).by for name in due)
     silent = {name: why for name in asked if (why := _silent(at.now, name))}
     return Plan(
-        f"defragment {', '.join(due) or 'nobody'} of {cluster.name}",
+        f"defragment {', '.join(due) or 'no member'} of {cluster.name}",
         (*remove_leftover_copies(at), *turns(at.now, due, at.known)),
         (
-            *(f"how long a member answers nobody is estimated by {each}" for each in by),
+            *(f"the downtime of each member is estimated from {each}" for each in by),
             *_left_alone(at, [name for name in asked if name not in (*due, *silent)], worth),
-            *(f"{name} is left out: {why}" for name, why in silent.items()),
+            *(f"{name} is skipped: {why}" for name, why in silent.items()),
         ),
         left_out=tuple(silent),
         incomplete=bool(silent),
@@ -107,12 +107,12 @@ def _silent(now: ClusterState, name: str) -> str:
     """Say why a member cannot be defragmented; empty if it can."""
     host = now.hosts.get(name)
     if host and host.learns:
-        return "it is a learner, and etcd defragments none"
+        return "it is a learner, and etcd does not defragment learners"
     return gates.silence(now, name)
 
 
 def _due(cluster: ClusterSpec, at: DefragState, worth: Thresholds) -> list[str]:
-    """Name who is to be defragmented: much of it is free, or it is nearly full by free pages alone."""
+    """Name the members to defragment: much of the file is free, or only free pages make it nearly full."""
     hosts = {name: at.now.hosts[name] for name in sorted(at.beside)}
     return [
         name
@@ -125,4 +125,6 @@ def _left_alone(at: DefragState, nodes: Iterable[str], worth: Thresholds) -> Ite
     for name in nodes:
         if found := at.now.hosts[name].endpoint:
             free = 100 * (found.db_size - found.db_in_use) // max(found.db_size, 1)
-            yield Fact(f"{name}: {size(found.db_size)}, {free} % of it free: not worth it ({worth})")
+            yield Fact(
+                f"{name}: {size(found.db_size)}, {free} % of it free: not worth defragmenting (needs {worth})"
+            )

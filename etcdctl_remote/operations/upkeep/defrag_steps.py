@@ -1,7 +1,7 @@
-"""Defragment members one after the other: the leader last, after handing leadership over. For all tasks that do.
+"""Defragment members one at a time, the leader last and after a leadership transfer. Shared by several tasks.
 
-The plan that is shown has a turn for each; each is planned anew when it comes, for by then it is known who leads, and
-from the first one how long it takes here.
+The plan that is shown has a turn for each member. Each turn is planned again when it comes, with the current leader
+and the time that the earlier turns took.
 """
 
 from __future__ import annotations
@@ -30,26 +30,26 @@ from . import defrag_time
 from .defrag_time import Measurement
 
 CAUGHT_UP = 120.0
-"""Seconds for a member to have done what it missed."""
+"""Seconds to wait for a member to catch up."""
 
 
 @dataclass(frozen=True)
 class DefragLimits:
-    """What an estimate is made of, and what it is held against."""
+    """The measurements for an estimate, and the limit for it."""
 
     seen: tuple[Measurement, ...]
     budget: float | None = None
-    """Seconds that one member may answer nobody; None: however long it takes."""
+    """Seconds that one member may be unavailable; None for no limit."""
 
     @classmethod
     def of(cls, session: Session, budget: float | None = None) -> DefragLimits:
-        """Read what former runs have seen."""
+        """Read the measurements of earlier runs."""
         return cls(defrag_time.seen(session.past()), budget)
 
 
 @dataclass(frozen=True)
 class DefragState:
-    """What a plan is made of: the cluster, what lies beside the databases that are asked about, former runs."""
+    """The input of a plan: the cluster, the free space and leftover copies of each member, and earlier runs."""
 
     now: ClusterState
     beside: Mapping[str, DatabaseCopies]
@@ -59,9 +59,9 @@ class DefragState:
 def observe_databases(
     session: Session, now: ClusterState, nodes: Collection[str], known: DefragLimits
 ) -> DefragState:
-    """Look at what lies beside the databases of these nodes, where one is in use.
+    """Check the free space and leftover copies on those of these nodes that are healthy.
 
-    Refused where a member runs on without its data: there is no place for a copy, and it has to be replaced.
+    Raises Refused if a member runs without its data: it has no directory for a copy, and must be replaced.
     """
     cluster = session.cluster
     if removed := {
@@ -70,38 +70,39 @@ def observe_databases(
         if name in nodes and runs_without_data(cluster, host)
     }:
         raise Refused(
-            f"the data of {', '.join(removed)} was removed while etcd runs; nobody was defragmented",
-            f"`backup`, then `replace-node --name {next(iter(removed))}`, one at a time while the cluster serves",
+            f"the data of {', '.join(removed)} was removed while etcd was running; no member was defragmented",
+            f"run `backup`, then `replace-node --name {next(iter(removed))}`. Replace one member at a time, while the "
+            "cluster still works",
             removed,
         )
     told = {
         name: host.told.data for name, host in now.hosts.items() if host.told and host.well and name in nodes
     }
     found = session.fleet.each(
-        lambda host: look(host, told[host.name]), tuple(told), doing="looking for room"
+        lambda host: look(host, told[host.name]), tuple(told), doing="checking free space"
     )
     return DefragState(now, found, known)
 
 
 def remove_leftover_copies(at: DefragState) -> Iterator[Stage]:
-    """Remove copies that were left: etcd 3.7 never does."""
+    """Remove leftover copies of the database. etcd 3.7 never does."""
     steps = tuple(
         RemoveCopies(name, told.data, each.left)
         for name, each in sorted(at.beside.items())
         if each.left and (told := at.now.hosts[name].told)
     )
     if steps:
-        yield Stage("Remove copies that nobody works on any more", steps)
+        yield Stage("Remove leftover copies of the database", steps)
 
 
 def turns(now: ClusterState, nodes: Collection[str], known: DefragLimits) -> Iterator[Stage]:
-    """Plan a turn for each of these nodes, as they lead and follow now."""
+    """Plan a turn for each of these nodes, with the current leader last."""
     for name in order(nodes, now):
         yield from turn(name, now, known)
 
 
 def turn(name: str, now: ClusterState, known: DefragLimits) -> Iterator[Stage]:
-    """Hand leadership over, defragment, and wait until the member has caught up and has its links."""
+    """Transfer leadership, defragment, and wait until the member has caught up and has its links."""
     if name == now.leader:
         yield from led_by_another(name, now, "is defragmented")
     follows = [membership.not_leading(name, now.hosts[name].member_id)] if len(now.voters) > 1 else []
@@ -117,21 +118,21 @@ def turn(name: str, now: ClusterState, known: DefragLimits) -> Iterator[Stage]:
 
 
 def step(host: HostState, known: DefragLimits) -> Defragment:
-    """Make the step for one member, with how long it may answer nobody."""
+    """Build the step for one member, with its estimated downtime."""
     if host.endpoint is None or host.told is None:
-        raise Failed(f"{host.node} does not tell how big its database is", "`status`")
+        raise Failed(f"{host.node} does not report the size of its database", "see `status`")
     used = host.endpoint.db_in_use
     stalls = defrag_time.estimate(host.node, used, known.seen).seconds
     return Defragment(host.node, host.told.argv, host.told.data, host.endpoint.db_size, used, stalls)
 
 
 def steps(todo: Plan) -> list[Defragment]:
-    """List whom a plan defragments."""
+    """List the defragmentation steps of a plan."""
     return [each for stage in todo.stages for each in stage.steps if isinstance(each, Defragment)]
 
 
 def refuse_no_room(at: DefragState, todo: Plan) -> None:
-    """Refuse before the first one where somebody has no room for a copy."""
+    """Refuse before the first step if any member lacks the free space for a copy."""
     wrong: dict[str, Exception] = {}
     for each in steps(todo):
         try:
@@ -139,34 +140,34 @@ def refuse_no_room(at: DefragState, todo: Plan) -> None:
         except Problem as problem:
             wrong[each.host] = problem
     if wrong:
-        raise gather(wrong, "looking for room for a copy")
+        raise gather(wrong, "checking free space for a copy of the database")
 
 
 def refuse_risky_release(now: ClusterState) -> None:
-    """Refuse releases whose data can part from the others' when they are killed in it."""
+    """Refuse versions whose data can diverge if they are killed during a defragmentation."""
     told = {name: host.endpoint.version for name, host in now.hosts.items() if host.endpoint}
     running = {name: Version.leading(version) for name, version in told.items() if version}
     bad = [name for name, version in running.items() if advisories.diverges_when_killed(version)]
     if bad:
         raise Refused(
-            "a member of this release that is killed while it is defragmented may part from the others "
+            "in this etcd version, a member that is killed during a defragmentation may end up with wrong data "
             f"({advisories.KILLED}); nothing was changed",
-            "`upgrade --to 3.5.6` or newer first",
+            "first run `upgrade --to 3.5.6`, or upgrade to a newer version",
             {name: f"etcd {told[name]}" for name in bad},
         )
 
 
 def refuse_long(steps: Sequence[Defragment], known: DefragLimits) -> None:
-    """Refuse where a member would answer nobody for longer than was allowed."""
+    """Refuse if a member would be unavailable for longer than the budget."""
     budget = known.budget
     long = [each for each in steps if budget is not None and each.stall > budget]
     if long:
         longest = math.ceil(max(each.stall for each in long))
         by = dict.fromkeys(defrag_time.estimate(each.host, each.used, known.seen).by for each in long)
         raise Refused(
-            f"a member would answer nobody for longer than the {budget:g} s that are allowed; it was not defragmented",
-            f"estimated by {'; '.join(by)}. At a quiet hour `defrag --budget {longest}`, with `--node` of a follower "
-            "first: what it takes there is what later runs go by",
+            f"a member would be unavailable for longer than the allowed {budget:g} s, so it was not defragmented",
+            f"this is estimated from {'; '.join(by)}. At a quiet time, run `defrag --budget {longest}`. Start with one "
+            "follower (`--node`): later estimates use the time that it takes",
             {each.host: f"{size(each.used)} to copy: up to {seconds(each.stall)}" for each in long},
         )
 
@@ -178,14 +179,14 @@ def one_by_one(
     known: DefragLimits,
     taken: Collection[Risk],
 ) -> None:
-    """Take the turns, each planned on a fresh look; no other risks are taken than the operator saw."""
+    """Run the turns, each planned from a new observation. Only the risks that the operator saw are taken."""
     left = list(nodes)
     while left:
         now = observe()
         if silent := [name for name in left if not (host := now.hosts.get(name)) or not host.serving]:
             raise Refused(
-                f"{', '.join(silent)} does not answer any more; {', '.join(left)} were not defragmented",
-                "`status`; then run the task again: it goes on from here",
+                f"{', '.join(silent)} stopped responding; not defragmented: {', '.join(left)}",
+                "see `status`, then run the task again to continue",
             )
         name = order(left, now)[0]
         left.remove(name)
@@ -195,7 +196,7 @@ def one_by_one(
 
 
 def _taken(session: Session, todo: Plan, now: ClusterState, name: str) -> Measurement:
-    """Carry one turn out; tell what was won, and note it for later runs."""
+    """Run one turn, report the space that it freed, and record its time for later runs."""
     lasted: list[float] = []
 
     def measure(event: Event) -> None:
@@ -206,9 +207,9 @@ def _taken(session: Session, todo: Plan, now: ClusterState, name: str) -> Measur
     after = replace(session, ui=ui).execute(todo, now) or session.observe()
     before, then = now.hosts[name].endpoint, after.hosts[name].endpoint
     if before is None or then is None:
-        raise Failed(f"{name} was defragmented, and does not tell what came of it", "`status`")
+        raise Failed(f"{name} was defragmented, but does not report its new size", "see `status`")
     session.announce(Defragmented(name, before.db_size, then.db_size, round(lasted[-1], 3)))
     session.ui.tell(
-        f"{name}: {size(before.db_size)} → {size(then.db_size)}; it answered nobody for {seconds(lasted[-1])}"
+        f"{name}: {size(before.db_size)} → {size(then.db_size)}; unavailable for {seconds(lasted[-1])}"
     )
     return Measurement(name, then.db_size, lasted[-1])

@@ -1,8 +1,8 @@
-"""How long a member answers nobody while it is defragmented: estimated by what it copies. Pure.
+"""Estimate how long a member is unavailable while it is defragmented, from the size of the copy. Pure.
 
-etcd takes no read and no write from the first byte of the copy to the last. How many bytes that are is known, how fast
-they go is not: it depends on the processor, the disk, and how small the keys are. So the estimate is a careful one until
-a defragmentation of this cluster was seen; the journal remembers those.
+etcd serves no reads or writes during the copy. The size is known, but the speed depends on the processor, the disk,
+and how small the keys are. So the estimate is cautious until a defragmentation of this cluster has been measured.
+The journal keeps those measurements.
 """
 
 from __future__ import annotations
@@ -18,16 +18,16 @@ SLOWEST = 40e6
 least with values of 200 bytes. Others saw 17 to 21 s for 2.1 GB (gardener/etcd-backup-restore#1061), and 2 to 2.6 s for
 950 MB (#1052)."""
 MARGIN = 1.5
-"""Times what the last one took: it was another moment."""
+"""The factor on the last measurement, because the load may differ now."""
 START = 1.0
 """Seconds that do not depend on the size: seen up to 0.8 on two busy cores."""
 ENOUGH = 32 << 20
-"""Bytes from which on the time of a copy says how fast it went."""
+"""The smallest copy, in bytes, whose time is a useful measure of speed."""
 
 
 @dataclass(frozen=True)
 class Measurement:
-    """One defragmentation that was seen: from the request to the answer."""
+    """One measured defragmentation, from the request to the answer."""
 
     node: str
     copied: int
@@ -41,25 +41,25 @@ class Measurement:
 
 @dataclass(frozen=True)
 class Estimate:
-    """How long one member may answer nobody, and how that was got."""
+    """How long one member may be unavailable, and what that is based on."""
 
     seconds: float
     by: str
 
 
 def estimate(node: str, used: int, seen: Sequence[Measurement]) -> Estimate:
-    """Estimate it by the last one of this node, else by the slowest last one of another, else by the slowest we know."""
+    """Use this node's last measurement, or else the slowest of the others' last ones, or else `SLOWEST`."""
     last = {took.node: took for took in seen if took.copied >= ENOUGH}
     if not last:
-        by = f"{SLOWEST / 1e6:.0f} MB a second, the slowest seen with any etcd"
+        by = f"{SLOWEST / 1e6:.0f} MB a second, the slowest speed seen with any etcd"
         return Estimate(START + used / SLOWEST, by)
     took = last.get(node) or min(last.values(), key=lambda one: one.speed)
-    by = f"what {took.node} took last, {seconds(took.seconds)} for {size(took.copied)}, times {MARGIN:g}"
+    by = f"the last run on {took.node} ({seconds(took.seconds)} for {size(took.copied)}), times {MARGIN:g}"
     return Estimate(START + MARGIN * used / took.speed, by)
 
 
 def seen(past: Iterable[Entry]) -> tuple[Measurement, ...]:
-    """Read from a journal what was seen, oldest first."""
+    """Read the measurements from a journal, oldest first."""
     return tuple(
         Measurement(str(entry["host"]), int(entry["after"]), float(entry["seconds"]))
         for entry in past

@@ -1,15 +1,15 @@
-"""Have a cluster take writes again that an alarm keeps from it.
+"""Resolve the alarms that make a cluster reject writes.
 
-NOSPACE, in the only order that lasts: history goes, each member's file shrinks, and only then the alarm is disarmed;
-else the next write raises it again. CORRUPT: no alarm is disarmed before the members were seen to hold the same; one that
-does not is named, and replaced by another task.
+NOSPACE: compact, shrink each member's file, and only then disarm. In any other order the next write raises the alarm
+again. CORRUPT: no alarm is disarmed until the members are known to hold the same data. A member that differs is named,
+and another task replaces it.
 
 Dangers, and what is done about them:
 
-- The history of keys is lost: the plan says so. Where every database is below its quota by now, nothing of it goes.
-- A member answers nobody while its database is copied: one at a time, behind the gate, the leader last.
-- It is still too big after that: nothing is disarmed, and it is said what helps.
-- A run that is cut off: the next one does what is left.
+- The history of keys is lost: the plan says so. If every database is well below its quota by now, it is kept.
+- A member is unavailable while its database is copied: one at a time, behind the gate, the leader last.
+- The database is still too big afterwards: nothing is disarmed, and the error says what helps.
+- An interrupted run: the next one does what is left.
 """
 
 from __future__ import annotations
@@ -49,12 +49,12 @@ from .defrag_steps import (
 )
 
 SILENT = 10.0
-"""Seconds for all members to know that no alarm stands."""
+"""Seconds to wait until no member reports an alarm."""
 
 
 @dataclass(frozen=True)
 class Case:
-    """What stands, and what has to be done about it."""
+    """The active alarms, and the members that must shrink."""
 
     kinds: frozenset[str]
     full: tuple[str, ...]
@@ -62,12 +62,12 @@ class Case:
 
 
 def resolve(session: Session, consent: Consent) -> Plan:
-    """Resolve every alarm that stands; return what was planned."""
+    """Resolve every active alarm; return what was planned."""
     observe = partial(observe_members, session, require_certificates(session))
     now = observe()
     case = judged(session.cluster, now)
     if not case.kinds:
-        return Plan(_title(session.cluster, case), notes=(Fact("no alarm stands"),))
+        return Plan(_title(session.cluster, case), notes=(Fact("no alarm is active"),))
     doubt = refuse_different(session, consent, now) if CORRUPT in case.kinds else ""
     at = observe_databases(session, _disarmed(now), case.full, DefragLimits.of(session))
     owner = compact.apiserver(session, now) if case.full else ""
@@ -79,7 +79,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
     if consent.insisting(doubt, owner).given(todo):
         if first := Plan(todo.title, tuple(_first(at, case))):
             session.execute(first)
-        # Once the first has shrunk it is known whether that is enough, and the others may be spared.
+        # The first member shows whether shrinking is enough. If not, the others are spared the downtime.
         nodes = order(case.full, now)
         for some in filter(None, (nodes[:1], nodes[1:])):
             one_by_one(session, observe, some, at.known, risks(todo))
@@ -91,7 +91,7 @@ def resolve(session: Session, consent: Consent) -> Plan:
 
 
 def judged(cluster: ClusterSpec, now: ClusterState) -> Case:
-    """Say what stands, and whose database has to shrink."""
+    """Find the active alarms, and the members whose databases must shrink."""
     kinds = frozenset(kind for each in raised(now).values() for kind in each)
     full = [
         node.name
@@ -102,7 +102,7 @@ def judged(cluster: ClusterSpec, now: ClusterState) -> Case:
 
 
 def _disarmed(now: ClusterState) -> ClusterState:
-    """Imagine that no alarm stands: for a gate, one about data that differs is in the way of all but a replacement."""
+    """Return the state without alarms. Under a CORRUPT alarm, a gate allows nothing but a replacement."""
     hosts = {
         name: replace(host, endpoint=replace(host.endpoint, errors=())) if host.endpoint else host
         for name, host in now.hosts.items()
@@ -111,7 +111,7 @@ def _disarmed(now: ClusterState) -> ClusterState:
 
 
 def plan(cluster: ClusterSpec, at: DefragState, case: Case, *doubts: str) -> Plan:
-    """Plan all of it: as if the members were as big after the compaction as they are now."""
+    """Plan all steps, assuming that the compaction does not make the databases smaller."""
     current, _ = compact.reached(at.now)
     notes = [*filter(None, doubts), *([compact.lost(current, current)] if case.full else [])]
     stages = (*_first(at, case), *turns(at.now, case.full, at.known), *disarm_stage(at.now, case))
@@ -119,11 +119,11 @@ def plan(cluster: ClusterSpec, at: DefragState, case: Case, *doubts: str) -> Pla
 
 
 def _title(cluster: ClusterSpec, case: Case) -> str:
-    return f"resolve {' and '.join(sorted(case.kinds)) or 'no alarm'} of {cluster.name}"
+    return f"resolve {' and '.join(sorted(case.kinds)) or 'the alarms'} of {cluster.name}"
 
 
 def _first(at: DefragState, case: Case) -> Iterator[Stage]:
-    """Plan what comes before members are defragmented; etcd compacts nothing while it takes data for corrupt."""
+    """Plan the steps before the defragmentation. etcd does not compact under a CORRUPT alarm."""
     if case.full and CORRUPT in case.kinds:
         yield _disarming(at.now, agreed=True)
     yield from remove_leftover_copies(at)
@@ -132,43 +132,43 @@ def _first(at: DefragState, case: Case) -> Iterator[Stage]:
 
 
 def disarm_stage(now: ClusterState, case: Case) -> Iterator[Stage]:
-    """Disarm, and see that every voter takes writes: one that is too big still would raise the alarm again."""
+    """Disarm, and check that every voter accepts writes. One that is still too big would raise the alarm again."""
     yield _disarming(now, agreed=CORRUPT in case.kinds and not case.full)
     steps = tuple(
         ProveWrites(name, host.told.argv)
         for name, host in sorted(now.hosts.items())
         if host.serving and host.told
     )
-    yield Stage("See that every member takes writes", steps, until=_silent, deadline=SILENT)
+    yield Stage("Check that every member accepts writes", steps, until=_silent, deadline=SILENT)
 
 
 def _disarming(now: ClusterState, *, agreed: bool) -> Stage:
     node, etcdctl = membership.voter_to_ask(now)
-    return Stage("Disarm", (DisarmAlarms(node, etcdctl, agreed),))
+    return Stage("Disarm the alarms", (DisarmAlarms(node, etcdctl, agreed),))
 
 
 def _silent(now: ClusterState) -> str | None:
     left = sorted({kind for each in raised(now).values() for kind in each})
-    return f"the alarm {' and '.join(left)} stands" if left else None
+    return f"the alarm {' and '.join(left)} is still active" if left else None
 
 
 def refuse_short(cluster: ClusterSpec, now: ClusterState, todo: Plan) -> None:
-    """Refuse where a voter is away, and so no other can be defragmented; say whom to bring back, or to take off the list."""
+    """Refuse if a voter is down, so that no other can be defragmented. Advise bringing it back or removing it."""
     hopeless = any(isinstance(stage.gate, Permit) and stage.gate.hopeless for stage in todo.stages)
     away = [voter.name for voter in quorum_view(now).voters if not voter.live]
     if not hopeless or not away:
         return
     down = [name for name in away if name in now.hosts and now.hosts[name].data is Data.MEMBER]
     lost = [name for name in away if name not in down]
-    ways = ["`start`"] if down else []
+    ways = ["run `start`"] if down else []
     if lost:
         instead = {place.lost: place.command for place in vacancies(cluster, now)}
         removing = ", ".join(instead.get(name) or f"`remove-node --name {name}`" for name in lost)
-        ways.append(f"bring back {' and '.join(lost)}, or if that is lost for good {removing}")
+        ways.append(f"bring back {' and '.join(lost)} (if permanently lost, run {removing})")
     raise Refused(
-        f"{', '.join(away)} {'does' if len(away) == 1 else 'do'} not answer, and as long as that is so nobody else may be "
-        "away for a defragmentation: the alarm stays; nothing was changed",
-        f"{'; '.join(ways)}; then `alarms.resolve`",
+        f"{', '.join(away)} {'does' if len(away) == 1 else 'do'} not respond, so no other member can be taken out "
+        "of service for a defragmentation. The alarm stays active; nothing was changed",
+        f"{'; '.join(ways)}; then run `alarms.resolve`",
     )
 
 
@@ -181,8 +181,8 @@ def refuse_full(cluster: ClusterSpec, now: ClusterState, nodes: Collection[str])
     }
     if over:
         raise Failed(
-            "what the keys hold takes all of the quota, also without history and free pages: the alarm stays",
-            "delete keys (`etcdctl -c 'del …'` works), or raise `settings.quota-backend-bytes` and `deploy`; then "
-            "`alarms.resolve` again",
+            "the keys fill the whole quota even after compaction and defragmentation, so the alarm stays active",
+            "delete keys (`etcdctl -c 'del …'` still works), or raise `settings.quota-backend-bytes` and run `deploy`; "
+            "then run `alarms.resolve` again",
             over,
         )

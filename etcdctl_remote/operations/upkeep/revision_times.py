@@ -1,7 +1,7 @@
-"""Which revision was current at a time: etcd does not keep that, so it is known only where somebody noted both.
+"""Find which revision was current at a given time. etcd does not keep that, so we need our own records.
 
-Backups do, in their manifests; and each run of `compact` notes in the journal where the cluster is. What is discarded
-goes by that: so a backup that our key has not signed does not count, once there is one.
+Backups record it in their manifests, and each run of `compact` in the journal. These records decide what is discarded.
+So once we have a signing key, a backup that it has not signed does not count.
 """
 
 from __future__ import annotations
@@ -31,16 +31,16 @@ class Mark:
     at: datetime
     revision: int
     by: str
-    """Who noted it."""
+    """The backup or run that recorded it."""
 
 
 def known(
     cluster: ClusterSpec, cluster_id: int, past: Iterable[Entry] = (), current: int = SIGNED
 ) -> tuple[Mark, ...]:
-    """List what is known of a cluster, oldest first; another one of the same name, before a restore say, is no matter.
+    """List the marks of a cluster id, oldest first. Those of the same name but another id are ignored.
 
-    No revision is older than a lower one: whoever says so had a clock that was behind. One above the `current` is of what
-    there was before somebody restored the cluster by hand, and so is all that was noted earlier.
+    A higher revision cannot be older than a lower one: such a mark came from a slow clock. A mark above the `current`
+    revision is from before a manual restore, so it is dropped with all earlier marks.
     """
     folders = [store_of(place, cluster.source) for place in cluster.backup.to if not is_address(place)]
     noted = (*_backups(cluster, folders, cluster_id), *_noted(past, cluster_id))
@@ -72,7 +72,7 @@ def _noted(past: Iterable[Entry], cluster_id: int) -> Iterator[Mark]:
 
 
 def before(marks: Iterable[Mark], age: timedelta, now: datetime) -> Mark:
-    """Return the newest mark that is as old; Refused with when there will be one."""
+    """Return the newest mark of at least this age. If there is none, Refused says when there will be one."""
     found = list(marks)
     old = [mark for mark in found if mark.at <= now - age]
     if old:
@@ -80,7 +80,8 @@ def before(marks: Iterable[Mark], age: timedelta, now: datetime) -> Mark:
     oldest = min(found, key=lambda mark: mark.at, default=None)
     ready = f"{(oldest.at if oldest else now) + age:%Y-%m-%d %H:%M} UTC"
     raise Refused(
-        f"nobody noted which revision was current {duration(age)} ago, and etcd does not know; nothing was discarded",
-        f"run it again after {ready}: each run but a dry one notes where the cluster is, and backups note it, too. "
-        "`--revision N` needs no age",
+        f"there is no record of which revision was current {duration(age)} ago, and etcd does not keep one; "
+        "nothing was discarded",
+        f"run the task again after {ready}. Every backup, and every run of this task except a dry run, records the "
+        "current revision. To compact now, use `--revision N`",
     )
