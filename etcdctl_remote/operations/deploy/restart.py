@@ -67,7 +67,7 @@ def plan(want: DesiredState, now: ClusterState, nodes: Sequence[str]) -> Plan:
     return Plan(
         f"restart {', '.join(todo) or 'no member'} of {want.cluster.name}",
         tuple(stage for stage in stages if stage.steps),
-        (*_notes(now), *(f"{name} is skipped: {now.unreachable[name]}" for name in lost)),
+        (*_notes(now), *(f"{name} is left out: {now.unreachable[name]}" for name in lost)),
         left_out=tuple(lost),
         incomplete=bool(lost),
     )
