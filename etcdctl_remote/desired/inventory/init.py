@@ -42,7 +42,10 @@ def new_inventory(
     release = version or str(versions.newest())
     _try(versions.wanted, release, "--version", mistakes)
     pairs = [_pair(node, mistakes) for node in nodes]
-    _try(words.name, cluster, "--cluster", mistakes)
+    if cluster:
+        _try(words.name, cluster, "--cluster", mistakes)
+    else:
+        mistakes.append("--cluster is missing; name the cluster with --cluster NAME")
     if user is not None:
         _try(words.login, user, "--user", mistakes)
     for what, values in (
@@ -50,6 +53,13 @@ def new_inventory(
         ("address", [a for _, a in pairs]),
     ):
         mistakes += [f"--node: {what} {value} is given twice" for value in _repeated(values)]
+    if len(pairs) > 1:
+        # The reader refuses these too, but with a line number and with advice for a cluster that already runs.
+        mistakes += [
+            f"--node {name}={address}: {words.loopback_refused(address)}"
+            for name, address in pairs
+            if words.is_loopback(address)
+        ]
     if not nodes:
         mistakes.append("--node is missing; give --node NAME=ADDRESS once for each node")
     if mistakes:

@@ -104,6 +104,24 @@ def test_init_lists_every_mistake() -> None:
         init.new_inventory("demo", [])
 
 
+def test_init_says_that_the_cluster_flag_is_missing() -> None:
+    """The user typed no name, so the error must not quote an empty one."""
+    with pytest.raises(UsageError) as caught:
+        init.new_inventory("", ["n1=10.0.0.11"])
+    assert caught.value.message == "--cluster is missing; name the cluster with --cluster NAME"
+
+
+def test_init_refuses_a_loopback_address_without_advice_for_a_running_cluster() -> None:
+    """There is no member to `readdress` yet, and no file whose line could be named. A single node may use one."""
+    with pytest.raises(UsageError) as caught:
+        init.new_inventory("demo", ["n1=127.0.0.1", "n2=10.0.0.12"])
+    assert caught.value.message == (
+        "--node n1=127.0.0.1: 127.0.0.1 is a loopback address, so other members cannot connect to it; "
+        "expected a routable address"
+    )
+    assert "n1: 127.0.0.1" in init.new_inventory("demo", ["n1=127.0.0.1"])
+
+
 def test_the_json_schema_knows_keys_and_flags() -> None:
     """Editors get every key with its sentence, no others, and the names of all flags."""
     found = init.json_schema()

@@ -33,8 +33,17 @@ def test_an_inventory_that_would_be_refused_is_not_written(tmp_path: Path) -> No
         "init", "--cluster", "demo", "--node", "n1=127.0.0.1", "--node", "n2=127.0.0.2", folder=tmp_path
     )
     assert (done.returncode, list(tmp_path.iterdir())) == (2, [])
-    assert "127.0.0.2 is this host itself" in done.stderr
+    assert "--node n2=127.0.0.2: 127.0.0.2 is a loopback address" in done.stderr
     assert run("init", *WORDS, folder=tmp_path).returncode == 0
+
+
+def test_what_only_the_reader_refuses_is_not_written_either(tmp_path: Path) -> None:
+    """The limit on the number of nodes is in the schema, not in the checks of the flags."""
+    nodes = [f"n{number}=10.0.0.{number}" for number in range(1, 52)]
+    with pytest.raises(UsageError, match="expected at most 50") as caught:
+        operation.init(str(tmp_path / "inventory.yaml"), cluster="demo", nodes=nodes, version="", user="")
+    assert caught.value.hint == "nothing was written: correct the flags, and run `init` again"
+    assert list(tmp_path.iterdir()) == []
 
 
 def test_a_full_disk_leaves_no_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
