@@ -14,7 +14,7 @@ from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Fie
 from ...errors import UsageError
 from ..etcd import versions
 from . import places, words
-from .durations import parse_duration
+from .durations import FORMS, parse_duration
 from .model import CaKeySpec, KeepSpec, PathsSpec, PkiSpec, PortsSpec, ReleaseSpec, SshSpec
 
 
@@ -45,6 +45,13 @@ def _section(value: object) -> object:
 def _several(value: object) -> object:
     """Convert a single string to a list."""
     return [value] if isinstance(value, str) else value
+
+
+def _with_unit(value: object) -> object:
+    """Ask for the unit of a bare number. The usual advice, to put it in quotes, would lead to a second error."""
+    if isinstance(value, int | float) and not isinstance(value, bool):
+        raise ValueError(f"{value} has no unit; expected {FORMS}")
+    return value
 
 
 def _span(text: str) -> str:
@@ -79,7 +86,7 @@ Archive = Annotated[str, AfterValidator(words.archive)]
 LocalPath = Annotated[str, AfterValidator(words.local_path)]
 Source = Annotated[str, AfterValidator(words.source), _pattern(words.SOURCE.pattern)]
 Recipient = Annotated[str, AfterValidator(words.recipient), _pattern(words.RECIPIENT.pattern)]
-Span = Annotated[str, AfterValidator(_span), _pattern("[0-9]{1,5}[wdhm]")]
+Span = Annotated[str, AfterValidator(_span), BeforeValidator(_with_unit), _pattern("[0-9]{1,5}[wdhm]")]
 Place = Annotated[str, AfterValidator(places.place)]
 Places = Annotated[
     list[Place], BeforeValidator(_several, json_schema_input_type=Place | list[Place]), Field(min_length=1)

@@ -309,7 +309,10 @@ def test_sections_with_everything_commented_out() -> None:
         ("backup: {to: []}\n", "1:14: `to` is a list; expected at least one"),
         ("backup: {to: [a, b, a/]}\n", "1:21: a/ is given twice; expected it once"),
         ("backup: {encrypt: [me]}\n", "1:20: 'me' is not a recipient; expected age1… or an SSH public key"),
-        ("backup: {max_age: 24}\n", "1:19: `max_age` is 24; expected text"),
+        (
+            "backup: {max_age: 24}\n",
+            "1:19: 24 has no unit; expected a whole number and a unit: 90m (minutes)",
+        ),
         ("backup: {max_age: '24'}\n", "1:19: '24' is no span of time; expected a whole number and a unit"),
         ("backup: {max_age: 0h}\n", "1:19: 0h is no time at all; expected a whole number from 1"),
         ("backup: {keep: {last: -1}}\n", "1:23: `last` is -1; expected at least 0"),
