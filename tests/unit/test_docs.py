@@ -1,4 +1,4 @@
-"""The documents keep up with the program: every task, every key of the inventory, every link."""
+"""The manual keeps up with the program: every task, flag, key of the inventory, link and quoted message."""
 
 from __future__ import annotations
 
@@ -6,13 +6,14 @@ import re
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 from pydantic import BaseModel
 
 from etcdctl_remote.desired.inventory import schema
+from etcdctl_remote.help import GROUPS
 from etcdctl_remote.tasks import namespace
+from tests.unit.printed import strings
 
 ROOT = Path(__file__).resolve().parents[2]
 TASKS = tuple(sorted(namespace.task_names))
@@ -33,7 +34,7 @@ def documents() -> tuple[Path, ...]:
 
 
 def keys(model: type[BaseModel], prefix: str = "") -> Iterator[str]:
-    """Name every key of the inventory as the README writes it: `ssh.user`, `nodes.<name>.address`."""
+    """Name every key of the inventory as the manual writes it: `ssh.user`, `nodes.<name>.address`."""
     for name, field in model.model_fields.items():
         yield prefix + name
         if prefix:
@@ -69,30 +70,92 @@ def test_our_wrapper_is_called_by_its_path() -> None:
     assert [str(path) for path in texts if re.search(r"sudo etcd", path.read_text("utf-8"))] == []
 
 
-@pytest.mark.parametrize("task", TASKS)
-def test_readme_lists_the_task(task: str) -> None:
-    """Every task of the collection has a row in the README."""
-    assert task in rows((ROOT / "README.md").read_text("utf-8"))
+def manual(name):
+    return (ROOT / "docs" / name).read_text("utf-8")
+
+
+def flags(task):
+    """Spell the flags of a task in every way that the command line accepts."""
+    (context,) = (each for each in namespace.to_contexts() if each.name == task)
+    return {*context.flags, *context.flags.aliases, *context.inverse_flags}, context
+
+
+@pytest.mark.parametrize(("subject", "tasks"), GROUPS.items())
+def test_a_subject_has_one_table_with_the_tasks_of_its_help(subject, tasks):
+    """In the same order."""
+    section = manual("tasks.md").split(f"\n## {subject}\n")[1].split("\n#")[0]
+    assert tuple(re.findall(r"^\| `([^`]+)` \|", section, re.M)) == tasks
 
 
 @pytest.mark.parametrize("task", TASKS)
-def test_operations_explains_the_task(task: str) -> None:
-    """Every task of the collection has a section of its own in docs/operations.md."""
-    assert f"\n### {task}\n" in (ROOT / "docs/operations.md").read_text("utf-8")
+def test_a_row_has_the_flags_of_its_task(task):
+    """All of them and no others; -i and -o are explained once for all."""
+    (cell,) = re.findall(rf"^\| `{re.escape(task)}` \|.*?[^\\]\|(.*)\|$", manual("tasks.md"), re.M)
+    named = set(re.findall(r"`(--?[a-z][\w-]*)", cell))
+    accepted, context = flags(task)
+    assert named <= accepted
+    documented = {context.flags[context.inverse_flags.get(flag, flag)].name for flag in named}
+    assert {argument.name for argument in context.flags.values()} - documented <= {"inventory", "output"}
+
+
+@pytest.mark.parametrize("path", documents(), ids=lambda path: str(path.relative_to(ROOT)))
+def test_commands_in_pages_have_real_tasks_and_flags(path):
+    """Every `etcdctl-remote TASK --flag` in code."""
+    text = path.read_text("utf-8")
+    blocks = "".join(re.findall(r"^ *```.*?^ *```", text, re.M | re.S))
+    code = [*blocks.splitlines(), *re.findall(r"`([^`\n]+)`", text)]
+    aliases = {name: own for own, others in namespace.task_names.items() for name in (own, *others)}
+    for line in code:
+        if found := re.search(r"(?<![\w/.-])etcdctl-remote ([a-z][\w.-]*)([^#|>&;]*)", line):
+            assert found[1] in aliases, line
+            unquoted = re.sub(r"""(["']).*?\1""", "", found[2])
+            assert set(re.findall(r" (--?[a-z][\w-]*)", unquoted)) <= flags(aliases[found[1]])[0] | {
+                "--help"
+            }, line
 
 
 @pytest.mark.parametrize("key", tuple(keys(schema.Inventory)))
-def test_readme_lists_the_key(key: str) -> None:
-    """Every key of the inventory has a row in the README, or stands for the rows of its section."""
-    found = rows((ROOT / "README.md").read_text("utf-8"))
+def test_the_manual_lists_the_key(key: str) -> None:
+    """Every key of the inventory has a row, or its section's keys have."""
+    found = rows(manual("inventory.md"))
     assert key in found or any(row.startswith(f"{key}.") for row in found)
 
 
-def test_readme_lists_no_key_that_is_none() -> None:
-    """A row of the README with a dot in it is a key of the inventory, or a task."""
-    known: set[Any] = {*keys(schema.Inventory), *TASKS}
-    dotted = {row for row in rows((ROOT / "README.md").read_text("utf-8")) if re.fullmatch(r"[\w<>.]+", row)}
-    assert {row for row in dotted if "." in row} <= known
+def test_the_manual_lists_no_unknown_key() -> None:
+    """A row with a dot in it is a key of the inventory."""
+    dotted = {row for row in rows(manual("inventory.md")) if re.fullmatch(r"[\w<>]+\.[\w<>.]+", row)}
+    assert dotted <= set(keys(schema.Inventory))
+
+
+def test_the_manual_stays_short():
+    """The README fits a screen and a half, and a symptom fits one."""
+    assert len((ROOT / "README.md").read_text("utf-8").splitlines()) <= 70
+    symptoms = manual("troubleshooting.md").split("\n## ")[1:]
+    assert [each.splitlines()[0] for each in symptoms if len(each.strip().splitlines()) > 30] == []
+
+
+def test_symptoms_quote_what_the_program_prints():
+    """An operator searches the page for the words on the screen; … stands for what varies."""
+    sources = (path.read_text("utf-8") for path in (ROOT / "etcdctl_remote").rglob("*.py"))
+    printed = "\n".join(text for source in sources for _, text in strings(source))
+    symptoms = manual("troubleshooting.md").split("\n## ")[1:]
+    seen = [" ".join(re.search(r"\*\*You see\*\*(.+?)\n\n", each, re.S)[1].split()) for each in symptoms]
+    quoted = [
+        part.strip() for each in seen for code in re.findall("`(.+?)`", each) for part in code.split("…")
+    ]
+    assert len(quoted) > len(symptoms)
+    assert [words for words in quoted if words not in printed] == []
+
+
+def test_headings_that_messages_name_exist():
+    """They are written as `PAGE, "Heading"`."""
+    sources = "".join(path.read_text("utf-8") for path in (ROOT / "etcdctl_remote").rglob("*.py"))
+    named = re.findall(r"""(?:troubleshooting\.md["']\)|_PAGE)}, "([^"]+)\"""", sources)
+    assert len(named) >= 4
+    assert set(named) <= set(re.findall(r"^## (.+)$", manual("troubleshooting.md"), re.M))
+    assert [
+        name for name in re.findall(r"""page\(["'](.+?)["']""", sources) if not (ROOT / name).is_file()
+    ] == []
 
 
 @pytest.mark.parametrize("path", documents(), ids=lambda path: str(path.relative_to(ROOT)))

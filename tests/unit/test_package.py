@@ -80,7 +80,7 @@ def test_a_wheel_has_what_it_speaks_of(wheel: ZipFile) -> None:
             place = posixpath.normpath(posixpath.join(posixpath.dirname(page), target))
             assert any(name == place or name.startswith(f"{place}/") for name in names), f"{page}: {target}"
     (metadata,) = (wheel.read(name).decode() for name in names if name.endswith("/METADATA"))
-    assert "makes a mutually authenticated etcd cluster" in metadata
+    assert "deploys an etcd cluster with mutual TLS" in metadata
     assert LINK.findall(metadata) == []
 
 

@@ -59,7 +59,7 @@ def test_a_package_beneath_and_a_sudo_that_records(lab3: Lab, package: bytes) ->
     drive.deploy(lab3)
     assert each(lab3.nodes, lambda node: execute(node, KEYS)) == [""] * 3
 
-    wrapper = re.search(r"`(sudo \S+etcdctl\.sh member list)`", Path("README.md").read_text("utf-8"))
+    wrapper = re.search(r"`(sudo \S+etcdctl\.sh member list)`", Path("docs/files.md").read_text("utf-8"))
     assert wrapper
     assert _as_ops(first, wrapper[1]).count("started") == 3
 
