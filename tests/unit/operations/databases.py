@@ -135,9 +135,9 @@ class Telling:
     def run(self, command: Command, *, check: bool = True) -> Result:
         database = self.world.databases[self.name]
         match command.about.split():
-            case ["look", "for", "room", *_]:
+            case ["check", "free", "space", *_]:
                 return said("\n".join(map(str, (database.room * MIB, *filter(None, [database.left * MIB])))))
-            case ["hash", *_]:
+            case ["compute", "the", "hash", *_]:
                 told = {"header": {"revision": REVISION}, "hash": zlib.crc32(database.holds.encode())}
                 return said(json.dumps([{"HashKV": told}]))
             case ["read", _]:
