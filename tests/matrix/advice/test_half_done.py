@@ -94,7 +94,7 @@ def test_an_unfinished_restore_where_start_needs_deploy(lab3: Lab) -> None:
     for node in lab3.nodes:
         execute(node, broken)
     drive.fails(lab3, 4, "`deploy`", task="start")
-    refused = drive.fails(lab3, 4, "has not finished", "If `start` refuses and names `deploy`")
+    refused = drive.fails(lab3, 4, "has not finished", "If `start` refuses and asks for `deploy`")
     (command,) = re.findall(r"`sudo (mv [^`]+)`", refused.err)
     for node in lab3.nodes:
         execute(node, command)

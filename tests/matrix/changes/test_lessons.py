@@ -118,11 +118,11 @@ class Story:
 
 
 STORIES = (
-    Story(one_is_down, "n3 does not answer"),
-    Story(one_is_a_ghost, "is a voter that never started: `remove-node --name"),
-    Story(one_goes_down, "n3 is going down", reboots),
-    Story(all_is_well, "the cluster stops answering", mistake="one_batch", nodes=()),
-    Story(all_is_well, "no gate was asked whether to restart n", mistake="by_the_way", nodes=()),
+    Story(one_is_down, "n3 does not respond"),
+    Story(one_is_a_ghost, "is a voter that never started: run `remove-node --name"),
+    Story(one_goes_down, "n3 is shutting down", reboots),
+    Story(all_is_well, "the cluster will be unavailable", mistake="one_batch", nodes=()),
+    Story(all_is_well, "the plan has no safety check for 'restart n", mistake="by_the_way", nodes=()),
 )
 
 
@@ -185,7 +185,7 @@ def test_no_host_is_cleared_whose_member_is_listed(lab: Lab) -> None:
     host, before = lab.node("n3"), drive.pids(lab)
     done = drive.run(lab, *words, program=careless("gated", "missed_removal"))
     assert done.code == 4, done
-    drive.tells(done, "Stop n3", "is listed")
+    drive.tells(done, "Stop n3", "is still in the member list")
     assert drive.pids(lab) == before
 
     done = drive.run(lab, *words, program=careless("ungated", "missed_removal"))
@@ -212,7 +212,7 @@ def test_who_does_not_run_is_not_promoted(
 
     done = drive.run(pair, *words, program=careless("gated"))
     assert done.code == 4, done
-    drive.tells(done, "n2 does not answer: start it first")
+    drive.tells(done, "n2 does not respond: start it first")
     drive.put(alone.nodes[0], "meanwhile", "it")
 
     begun = drive.start(pair, *words, program=careless("ungated"))

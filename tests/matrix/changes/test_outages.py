@@ -54,16 +54,16 @@ def test_without_the_certificates_it_was_deployed_with(lab: Lab, tmp_path: Path)
     shutil.copy(lab.inventory, copy)
     with drive.untouched(lab, DATA):
         done = drive.fails(lab, 4, "nothing was changed", inventory=copy)
-        drive.tells(done, "n1, n2, n3 are members", "no CA on this laptop")
+        drive.tells(done, "n1, n2, n3 are members", "no CA on this computer")
         drive.tells(
-            done, "`certs.restore --from-hosts`", f"certs/{lab.name}", "put it back. Only if there is none"
+            done, "`certs.restore --from-hosts`", f"certs/{lab.name}", "put it back. Only if there is no copy"
         )
         assert not (tmp_path / "certs").exists()
         cluster = reader.load(copy)
         store = Store.beside(cluster)
         store.save(store.prepare(cluster, datetime.now(UTC)))
         done = drive.fails(lab, 4, "nothing was changed", inventory=copy)
-        drive.tells(done, f"certs/{lab.name} are not those with which {lab.name} was deployed")
+        drive.tells(done, f"{lab.name} was not deployed with the certificates in certs/{lab.name}")
         drive.tells(done, "`certs.restore --from-hosts`")
 
 
@@ -77,8 +77,8 @@ def test_who_is_not_in_the_inventory_and_serves_on(lab: Lab, tmp_path: Path) -> 
         with drive.untouched(lab, DATA):
             done = drive.run(lab, "recover", "--confirm", lab.name, inventory=alone)
         assert done.code == 4, done
-        drive.tells(done, "n2, n3 would serve on beside the new")
-        drive.tells(done, "n3: ", "answers n1, and counts it among its members")
+        drive.tells(done, "n2, n3 is not in the inventory, and would keep running as a second")
+        drive.tells(done, "n3: ", "responds to n1, and has n1 in its member list")
     finally:
         execute(lab.nodes[0], "systemctl start etcd")
 
@@ -92,7 +92,7 @@ def test_an_inventory_of_another_cluster(lab: Lab, tmp_path: Path) -> None:
     with drive.untouched(lab, DATA):
         done = drive.fails(lab, 4, "nothing was changed", inventory=other)
     for node in lab.nodes:
-        drive.tells(done, f"{node.name}:", f"member of the cluster {lab.name}", "not other")
+        drive.tells(done, f"{node.name}:", f"member of the cluster {lab.name}", "not of other")
     assert drive.folder(tmp_path / "certs") == certs
 
 
@@ -154,7 +154,7 @@ def test_a_lost_quorum(lab: Lab) -> None:
     down = lab.nodes[1:]
     each(down, lambda node: execute(node, "systemctl stop etcd"))
     with drive.untouched(lab, DATA):
-        done = drive.fails(lab, 4, "lost its quorum", "→ `start`")
+        done = drive.fails(lab, 4, "lost its quorum", "→ run `start`")
         for node in down:
             drive.tells(done, f"{node.name}:", "inactive")
         assert "there is no quorum" in drive.must(lab, "status").out
@@ -162,7 +162,9 @@ def test_a_lost_quorum(lab: Lab) -> None:
     sick, sudo = lab.nodes[0], "/usr/local/sbin/sudo"
     execute(sick, f"printf '#!/bin/sh\\nexit 1\\n' >{sudo} && chmod 755 {sudo}")
     try:
-        assert "nothing is known of n1: sudo does not let ops run commands" in drive.must(lab, "status").out
+        assert (
+            "the state of n1 is unknown: sudo does not let ops run commands" in drive.must(lab, "status").out
+        )
         drive.tells(drive.must(lab, "start", "-y"), "n1 is not started: sudo does not let ops run commands")
     finally:
         execute(sick, f"rm {sudo}")
@@ -211,7 +213,7 @@ def test_a_member_that_hangs(lab: Lab) -> None:
         drive.tells(done, f"{hung.name} ", f"logs --node {hung.name}", "systemctl restart --no-block etcd")
         assert drive.pids(lab)[hung.name] == pid
         drive.edit(lab, settings='{snapshot-count: "40000"}')
-        assert "every member serves" in drive.deploy(lab).out
+        assert "every member is healthy" in drive.deploy(lab).out
         assert restarts_in(last_plan(lab))[0] == hung.name
     finally:
         execute(hung, f"kill -CONT {pid} 2>/dev/null || true")
@@ -232,7 +234,7 @@ def test_a_member_cut_off_from_the_others(lab: Lab) -> None:
         assert status["tolerates"] == 0
         drive.edit(lab, settings='{snapshot-count: "20000"}')
         with drive.untouched(lab, DATA):
-            done = drive.fails(lab, 4, f"{alone.name} runs and does not serve: cut off from its peers")
+            done = drive.fails(lab, 4, f"{alone.name} is running but disconnected from its peers")
         drive.tells(
             done, f"{peer.name}:", f"port 2380 of {peer.name}", f"from {alone.name}", "a firewall drops"
         )
@@ -261,7 +263,7 @@ def test_with_etcds_own_auth(lab: Lab) -> None:
         assert (status["tolerates"], status["advice"]) == (1, [])
         assert "nothing to do" in drive.deploy(lab).out
         drive.edit(lab, settings='{snapshot-count: "30000"}')
-        assert "every member serves" in drive.deploy(lab).out
+        assert "every member is healthy" in drive.deploy(lab).out
         drive.settle_nothing(lab)
         for words in ("user add etcdctl-n1 --no-password", "user grant-role etcdctl-n1 root"):
             execute(root, f"etcdctl.sh --user=root:secret {words}")

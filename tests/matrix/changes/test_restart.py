@@ -53,19 +53,19 @@ def test_the_gate_is_asked_and_obeyed(lab3: Lab) -> None:
     execute(two, "systemctl stop etcd")
     shut = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
     assert shut.code == 4
-    assert "n2 does not answer" in shut.json()["refusals"][0]
+    assert "n2 does not respond" in shut.json()["refusals"][0]
     before = drive.pids(lab3)
     refused = drive.run(lab3, "restart", "-y", "--node", "n1")
     assert refused.code == 4
-    drive.tells(refused, "n2 does not answer", "mend that first")
+    drive.tells(refused, "n2 does not respond", "fix that first")
     assert drive.pids(lab3) == before
-    drive.fails(lab3, 4, "n2: etcd does not run there: `start`", task="restart")
+    drive.fails(lab3, 4, "n2: etcd is not running: run `start`", task="restart")
     drive.must(lab3, "start", "-y")
     execute(two, "shutdown -r +30")
     going = drive.run(lab3, "may", "--act", "restart", "--node", "n1", "-o", "json")
     execute(two, "shutdown -c")
     assert going.code == 4
-    assert "n2 is going down" in going.json()["refusals"][0]
+    assert "n2 is shutting down" in going.json()["refusals"][0]
     _behind_a_closed_port(lab3, two)
 
 
@@ -76,7 +76,14 @@ def _behind_a_closed_port(lab: Lab, node: Node) -> None:
     for task in ("restart", "deploy"):
         if task == "deploy":
             drive.edit(lab, settings="{heartbeat-interval: 200}")
-        drive.fails(lab, 4, "a restart would cut them off", "port 2380 of n2", "from n1", task=task)
+        drive.fails(
+            lab,
+            4,
+            "could not reconnect to each other after a restart",
+            "port 2380 of n2",
+            "from n1",
+            task=task,
+        )
     assert drive.pids(lab) == before
     execute(node, f"iptables -w -D INPUT {FRESH}")
     drive.deploy(lab)

@@ -83,7 +83,7 @@ def refuses_what_systemd_would_ignore(lab: Lab) -> None:
     """Every option that it does not take, on every node; and nothing is touched."""
     drive.edit(lab, service="{MemoryMax: lots, Foo: 1}")
     with drive.untouched(lab, "/var/lib/etcd"):
-        done = drive.fails(lab, 4, "mend it under `service`", "nothing was changed")
+        done = drive.fails(lab, 4, "fix it under `service`", "nothing was changed")
     for node in lab.nodes:
         drive.tells(
             done,
@@ -142,7 +142,7 @@ def refuses_what_etcd_would_not_take(lab: Lab) -> None:
         drive.edit(lab, settings="{cipher-suites: [FOO]}", service="{LimitCORE: 4096}")
         drive.fails(lab, 4, "n1: etcd 3.6.14 would not start", "FOO", "nothing was stopped")
         drive.edit(lab, settings=f"{{log-outputs: [stderr, {log}]}}")
-        done = drive.fails(lab, 4, f"n3: etcd 3.6.14 would not start: {log} is not for etcd to write to")
+        done = drive.fails(lab, 4, f"n3: etcd 3.6.14 would not start: the user etcd cannot write to {log}")
         assert "n1: etcd" not in done.err
 
 
@@ -201,7 +201,7 @@ def test_the_first_member_alone_warns_before_it_restarts(lab_factory: drive.Fact
     drive.deploy(lab)
     drive.put(lab.nodes[0], "a", "b")
     drive.edit(lab, settings="{heartbeat-interval: 150}")
-    assert "stops answering" in drive.run(lab, "plan").out
+    assert "the cluster is unavailable while a member restarts" in drive.run(lab, "plan").out
     before = drive.pids(lab)
     drive.deploy(lab)
     assert drive.pids(lab) != before

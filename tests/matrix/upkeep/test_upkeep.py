@@ -78,7 +78,7 @@ def in_time(lab: Lab, silent: Mapping[str, float]) -> str:
     said = {
         step["host"]: float(found[1])
         for step in steps
-        if (found := re.search(r"answers nobody for up to ([\d.]+) s", step["step"]))
+        if (found := re.search(r"unavailable for up to ([\d.]+) s", step["step"]))
     }
     assert said
     late = {name: (silent[name], said[name]) for name in said if silent[name] > said[name]}
@@ -109,7 +109,7 @@ def test_past_the_gate_nobody_defragments(kept: Kept) -> None:
     for words in ("defrag", "defrag --cluster"):
         done = drive.run(kept.lab, "etcdctl", "-c", words)
         assert done.code == 2
-        drive.tells(done, "`defrag` would go past the gate and the lock; nothing was sent")
+        drive.tells(done, "`defrag` would bypass the safety check and the lock; nothing was sent")
 
 
 def test_a_full_database_takes_writes_again(kept: Kept) -> None:

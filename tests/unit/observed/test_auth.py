@@ -58,7 +58,7 @@ def test_a_denied_status_without_a_quorum() -> None:
     found = seen("denied-no-quorum")
     assert (found.denied, found.serving) == ({"endpoint status": "permission denied"}, False)
     assert auth.denial("n1", found).endswith(
-        "etcdctl-n1 (permission denied); a read through it failed: context deadline exceeded"
+        "etcdctl-n1 (permission denied); a read through this member also failed: context deadline exceeded"
     )
     assert (found.members, found.members_error) == (None, "context deadline exceeded")
     assert (found.cluster_id, found.member_id) == (None, None)
@@ -88,7 +88,7 @@ def test_status_names_the_way_out() -> None:
     assert "n1, n2, n3" in advice
     assert "etcdctl.sh --user root user add etcdctl-n1 --no-password`" in advice
     assert "etcdctl.sh --user root user grant-role etcdctl-n1 root`" in advice
-    assert advice.endswith("; the same for etcdctl-n2, etcdctl-n3")
+    assert advice.endswith(". Do the same for etcdctl-n2, etcdctl-n3")
 
 
 def test_a_denied_list_is_named_too() -> None:

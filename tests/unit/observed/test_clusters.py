@@ -67,7 +67,7 @@ def test_status_says_what_to_do_with_the_other() -> None:
     now = replace(apart("n3"), own=OWN)
     assert set(others(now)) == {"n3"}
     advice = status(cluster(), now, {}).advice[1]
-    assert advice.startswith("n3 answers as a member of cluster bad, and the inventory's is")
+    assert advice.startswith("n3 is a member of cluster bad, but the inventory's cluster is")
     assert "`sudo systemctl stop etcd` on n3, then `replace-node --name n3`" in advice
 
 
@@ -79,9 +79,7 @@ def test_stopped_it_is_not_started_again() -> None:
     assert "`replace-node --name n3`" in another(now, host)
     assert not another(now, replace(host, written_by=(OWN or 0, 3)))
     alone = ClusterState({"n1": now.hosts["n1"], "n2": installed("n2", written_by=(OTHER, 2)), "n3": host})
-    assert "on n1 alone: see whether that has your keys, `etcdctl --node n1" in another(alone, host)
-    assert [
-        line
-        for line in status(cluster(), now, {}).advice
-        if "has the data of a member of cluster bad" in line
-    ]
+    assert "on n1 only. Check whether the running cluster has your keys: `etcdctl --node n1" in another(
+        alone, host
+    )
+    assert [line for line in status(cluster(), now, {}).advice if "has data of cluster bad" in line]

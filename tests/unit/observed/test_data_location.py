@@ -99,7 +99,7 @@ def test_a_unit_that_names_another_directory(tmp_path: Path, there: str) -> None
     )
     assert seen.astray == WrongDataDir(f"{tmp_path}/data and {log}" if log else f"{tmp_path}/wrong")
     assert seen.missing[-1] == "the right --data-dir or --wal-dir in etcd.service"
-    assert lacking(seen).endswith(f"and its data is in {tmp_path}/data; `deploy` puts that right")
+    assert lacking(seen).endswith(f"but its data is in {tmp_path}/data; run `deploy` to fix the unit")
 
 
 def test_a_drop_in_that_names_another_directory(tmp_path: Path) -> None:
@@ -109,7 +109,9 @@ def test_a_drop_in_that_names_another_directory(tmp_path: Path) -> None:
     assert seen.told is not None
     assert (seen.told.data, seen.data) == (f"{tmp_path}/data", Data.MEMBER)
     assert seen.astray == WrongDataDir(f"{tmp_path}/wrong", f"{tmp_path}/mine.conf")
-    assert f"`sudo mv {tmp_path}/mine.conf {tmp_path}/mine.conf.off` on n1; then `deploy`" in lacking(seen)
+    assert f"`sudo mv {tmp_path}/mine.conf {tmp_path}/mine.conf.off` on n1, then run `deploy`" in lacking(
+        seen
+    )
 
 
 def test_where_the_inventory_was_changed_as_well(tmp_path: Path) -> None:

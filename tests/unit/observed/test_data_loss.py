@@ -10,7 +10,7 @@ from etcdctl_remote.observed.state import ClusterState, UnitState
 from tests.unit.observed.test_report import HANGS, cluster, healthy, installed
 
 GONE = ("/usr/local/bin/etcd", "/usr/local/bin/etcdctl", "/etc/etcd/pki/current/ca.crt")
-PUT_BACK = "/usr/local/bin/etcd, /usr/local/bin/etcdctl and 1 more are gone"
+PUT_BACK = "/usr/local/bin/etcd, /usr/local/bin/etcdctl and 1 more are missing"
 
 
 def test_without_its_programs_a_member_must_not_be_restarted() -> None:
@@ -18,8 +18,8 @@ def test_without_its_programs_a_member_must_not_be_restarted() -> None:
     now = ClusterState({**healthy(), "n3": replace(HANGS, missing=GONE)})
     told = silence(now, "n3")
     assert told == (
-        f"runs and cannot be asked: {PUT_BACK}; do not restart it, it would not come back: `deploy` puts back "
-        "what is missing"
+        f"is running but cannot be checked: {PUT_BACK}. Do not restart it, because it would not come back. "
+        "Instead, run `deploy` to put back what is missing"
     )
     assert f"n3 {told}" in status(cluster(), now, {}).advice
     alone = ClusterState(
@@ -32,7 +32,7 @@ def test_a_member_that_is_down_without_its_programs_is_deploys() -> None:
     """`start` could not start it."""
     now = ClusterState({**healthy(), "n3": installed("n3", missing=GONE[:1])})
     assert status(cluster(), now, {}).advice == (
-        "n3 is down, and would not start: /usr/local/bin/etcd is gone; `deploy` puts back what is missing",
+        "n3 is down and cannot start: /usr/local/bin/etcd is missing; run `deploy` to put back what is missing",
     )
 
 
@@ -40,8 +40,8 @@ def test_a_member_that_still_starts_is_not_begun_anew() -> None:
     """Loading a large database takes minutes; a restart would begin again."""
     loading = replace(HANGS, unit=UnitState("activating", "start", pid=7), endpoint_error="")
     told = silence(ClusterState({**healthy(), "n3": loading}), "n3")
-    assert "has been started and is not ready" in told
-    assert "do not restart it" in told
+    assert "was started but is not ready" in told
+    assert "Do not restart it" in told
     assert "systemctl restart" not in told
 
 
@@ -49,4 +49,4 @@ def test_a_member_that_falls_as_it_starts_is_not_said_to_load() -> None:
     """systemd counts how often it had to start it again."""
     falls = replace(HANGS, unit=UnitState("activating", "start", pid=7, fell=9), endpoint_error="")
     told = silence(ClusterState({**healthy(), "n3": falls}), "n3")
-    assert told == "starts, ends and is started again (9 times so far): `logs --node n3` says why"
+    assert told == "keeps exiting and restarting (9 times so far): `logs --node n3` shows why"

@@ -45,4 +45,4 @@ def test_a_new_node_out_of_reach_is_not_to_be_replaced(tmp_path) -> None:
     """It has no member that could be."""
     now = replace(founded(wish(tmp_path)).observe(), unreachable={"n4": "no route"})
     (found,) = diagnose(wish(tmp_path, 4).cluster, now)
-    assert (found.fault, found.advice) == (Fault.DOWN, "nothing is known of n4: no route")
+    assert (found.fault, found.advice) == (Fault.DOWN, "the state of n4 is unknown: no route")

@@ -31,7 +31,7 @@ def test_a_member_on_a_full_disk() -> None:
     said = status(cluster(), now, {}).advice
     assert len(said) == 1, said
     assert said[0].startswith("the disk /var/lib/etcd on n3 is full (100 %, 0 B of 400 MiB free)")
-    assert "then `start`" in said[0]
+    assert "then run `start`" in said[0]
     assert "/var/lib/etcd on n3 is full" in silence(now, "n3")
     journal = ['{"MESSAGE": "{\\"level\\":\\"fatal\\",\\"msg\\":\\"failed to recover v3 backend\\"}"}']
     problem = explain(now, "not serving", {"n3": journal})
@@ -54,4 +54,4 @@ def test_a_disk_that_is_not_mounted() -> None:
     said = "\n".join(status(cluster(), ClusterState(away), {}).advice)
     assert r"`sudo systemctl start 'var-lib-my\x2detcd.mount'` on n3, then `start`" in said
     assert "restore" not in said
-    assert said.index("`sudo systemctl start") < said.index("if that disk is lost, `replace-node")
+    assert said.index("`sudo systemctl start") < said.index("If that disk is lost, run `replace-node")

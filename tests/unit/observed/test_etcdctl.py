@@ -196,7 +196,7 @@ READERS = (etcdctl.endpoint, etcdctl.members, etcdctl.health)
 )
 def test_other_answers_are_no_answers(reader: Any, text: str) -> None:
     """Garbage is one documented error, so that a caller can say "unknown"."""
-    with pytest.raises(ValueError, match="not an answer to"):
+    with pytest.raises(ValueError, match="unexpected output from"):
         reader(text)
 
 
@@ -205,7 +205,7 @@ def test_a_torn_answer_is_no_answer(text: str) -> None:
     """Cut off anywhere, an answer is refused: half of it is never taken for all of it."""
     reader = etcdctl.endpoint if text.startswith("[") else etcdctl.members
     for cut in range(len(text) - 1):
-        with pytest.raises(ValueError, match="not an answer to"):
+        with pytest.raises(ValueError, match="unexpected output from"):
             reader(text[:cut])
 
 
@@ -231,7 +231,7 @@ def test_any_json_is_read_or_refused(value: object) -> None:
         try:
             reader(json.dumps(value))
         except ValueError as error:
-            assert "not an answer to" in str(error)  # noqa: PT017 (both ways are right)
+            assert "unexpected output from" in str(error)  # noqa: PT017 (both ways are right)
 
 
 # -- durations -------------------------------------------------------------------------------

@@ -71,7 +71,7 @@ def test_nothing_told_is_unknown() -> None:
         ),
         (
             ["nologin=/run/nologin: System is going down. "],
-            "logins are shut by /run/nologin: System is going down.",
+            "logins are blocked by /run/nologin: System is going down.",
         ),
         (["SystemState=stopping", "nologin=/run/nologin: x"], "systemd is shutting down"),
     ],
@@ -91,7 +91,7 @@ def test_who_installs_packages() -> None:
         "pid=/run/dnf.pid|9|sshd",
     ]
     assert read_activity(lines).packaging == (
-        f"apt-get (process 77) holds {front}; dpkg (process 78) holds {back}; a process without a number holds {back}"
+        f"apt-get (process 77) holds {front}; dpkg (process 78) holds {back}; an unknown process holds {back}"
     )
     both = read_activity([f"lock={front}|77|aptitude", f"lock={back}|77|aptitude"])
     assert both.packaging == f"aptitude (process 77) holds {front} and {back}"

@@ -71,7 +71,7 @@ def test_answers_of_members(parser: Callable[[str], Any], data: st.DataObject) -
 def test_json_beyond_what_python_reads(parser: Callable[[str], Any], text: str) -> None:
     """Nested or written too long: that is no answer, and no crash."""
     for good in (text, LIST.replace("[", text, 1), STATUS.replace("3", text, 1)):
-        with pytest.raises(ValueError, match="not an answer"):
+        with pytest.raises(ValueError, match="unexpected output from"):
             parser(good)
 
 

@@ -391,7 +391,7 @@ def test_one_round_trip_that_only_reads() -> None:
 def test_a_cut_off_answer_is_refused() -> None:
     """Without its last line an answer is no answer, whatever the exit code said."""
     stdout = ANSWERS["deployed"].split("\n@@end\n")[0]
-    with pytest.raises(Failed, match="n1: observe: the answer was cut off after"):
+    with pytest.raises(Failed, match="n1: observe: the output ended early, after"):
         asked(Canned(stdout))
 
 

@@ -31,7 +31,7 @@ def test_the_one_is_named_for_the_other(names: tuple[str, ...]) -> None:
     advice = seen(without("n3", n4=BLANK), want=inventory(*names), **lost).advice
     (line,) = (line for line in advice if "`" in line)
     assert WAY in line
-    assert line.startswith("n4 is in the inventory and no member, and n3 ")
+    assert line.startswith("n4 is in the inventory but is not a member, and n3 ")
     assert not any("add-node" in line for line in advice)
 
 

@@ -89,8 +89,8 @@ def test_an_unreachable_host_is_not_called_down() -> None:
     assert report.members[2] == StatusRow("n3", 0xA3, "unreachable", error="10.0.0.13:22: timed out")
     assert report.tolerates == 0
     assert report.advice == (
-        "nothing is known of n3: 10.0.0.13:22: timed out; if it never comes back: a new machine at its address, then "
-        "`replace-node --name n3`",
+        "the state of n3 is unknown: 10.0.0.13:22: timed out; if it never comes back, put a new host at its address, "
+        "then run `replace-node --name n3`",
     )
 
 
@@ -100,7 +100,7 @@ def test_a_host_with_another_key_has_its_own_way() -> None:
     del hosts["n3"]
     now = ClusterState(hosts, {"n3": "its key has changed"}, ways_out={"n3": "`ssh-keygen -R n3`"})
     (line,) = status(cluster(), now, {}).advice
-    assert line == "nothing is known of n3: its key has changed; `ssh-keygen -R n3`"
+    assert line == "the state of n3 is unknown: its key has changed; `ssh-keygen -R n3`"
 
 
 def test_a_stopped_member_is_down() -> None:
@@ -110,7 +110,7 @@ def test_a_stopped_member_is_down() -> None:
     report = seen(hosts)
     assert report.members[1] == StatusRow("n2", 0xA2, "voter", error="etcd is failed (exit-code)")
     assert report.advice == (
-        "n2 is down: etcd is failed (exit-code); see `logs --node n2`, then `deploy` or `start`",
+        "n2 is down: etcd is failed (exit-code). See `logs --node n2`, then run `deploy` or `start`",
     )
 
 
@@ -129,21 +129,24 @@ def test_a_member_that_hangs_is_no_tasks_business() -> None:
     report = seen({**healthy(), "n3": HANGS})
     assert (report.tolerates, report.members[2].error) == (0, "context deadline exceeded")
     assert report.advice == (
-        "n3 runs and does not serve: context deadline exceeded; see `logs --node n3` and `check`, then "
-        "`sudo systemctl restart --no-block etcd` there (the others keep the quorum): no task restarts what runs as wanted",
+        "n3 is running but unhealthy: context deadline exceeded. See `logs --node n3` and `check`, then run "
+        "`sudo systemctl restart --no-block etcd` on n3 (the others keep the quorum). No task restarts an unhealthy "
+        "member that needs no change",
     )
     alone = replace(host("n3", None, leader=0), members_error="no leader")
-    assert seen({**healthy(), "n3": alone}).advice[0].startswith("n3 runs and does not serve: no leader; see")
+    assert (
+        seen({**healthy(), "n3": alone}).advice[0].startswith("n3 is running but unhealthy: no leader. See")
+    )
 
 
 def test_who_hangs_without_a_quorum_may_be_needed_for_one() -> None:
     """One at a time, then; and where others are down, `start` comes first."""
     report = seen({name: replace(HANGS, node=name) for name in NAMES})
-    assert report.advice[0] == "no member answers: `check`; `logs` shows what etcd said last"
-    assert all("(one node at a time, as it may be needed" in line for line in report.advice[1:])
+    assert report.advice[0] == "no member responds: run `check`. `logs` shows etcd's last messages"
+    assert all("(one node at a time, as the quorum may depend on it" in line for line in report.advice[1:])
     waiting = seen({"n1": installed("n1"), "n2": installed("n2"), "n3": HANGS}).advice
     assert waiting[-1] == (
-        "n3 runs and does not serve: context deadline exceeded; see `logs --node n3`, then `start`"
+        "n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`, then run `start`"
     )
 
 
@@ -165,47 +168,47 @@ def test_nothing_deployed_yet() -> None:
     report = seen({name: HostState(name) for name in NAMES})
     assert (report.cluster_id, report.version, report.leader, report.tolerates) == (None, None, None, -1)
     assert {row.role for row in report.members} == {"unknown"}
-    assert report.advice == ("etcd is not installed on n1 n2 n3: `deploy`",)
+    assert report.advice == ("etcd is not installed on n1 n2 n3: run `deploy`",)
 
 
 def test_data_of_nobody_knows_whom() -> None:
     """No unit, no mark, a member's data: nothing is advised that would end it."""
     report = seen({name: HostState(name, data=Data.MEMBER) for name in NAMES})
     (advice,) = report.advice
-    assert "/var/lib/etcd on n1 n2 n3 holds the data of an etcd" in advice
-    assert "leave it as it is" in advice
+    assert "/var/lib/etcd on n1 n2 n3 holds the data of an unknown etcd cluster" in advice
+    assert "leave it untouched" in advice
 
 
 def test_nothing_left_of_a_cluster_that_served() -> None:
     """`deploy` would refuse; it is not advised."""
     now = ClusterState({name: HostState(name) for name in NAMES})
-    (advice,) = status(cluster(), now, {}, "cluster abc, seen serving on 2026-11-21").advice
-    assert "cluster abc, seen serving on 2026-11-21" in advice
-    assert "All hosts are blank" in advice
+    (advice,) = status(cluster(), now, {}, "cluster abc, seen running on 2026-11-21").advice
+    assert "cluster abc, seen running on 2026-11-21" in advice
+    assert 'troubleshooting.md, "All hosts lost their data"' in advice
     assert "deploy" not in advice
 
 
 def test_without_a_quorum_start_is_the_way() -> None:
     """Deploy would refuse; before the first quorum ever, deploy it is; a lost majority of data is restored."""
-    down = "is down: etcd is inactive (dead); see `logs --node"
+    down = "is down: etcd is inactive (dead). See `logs --node"
     report = seen({name: installed(name) for name in NAMES})
     assert report.advice == (
-        "no member answers: `start`; `logs` shows what etcd said last",
-        *(f"{name} {down} {name}`, then `start`" for name in NAMES),
+        "no member responds: run `start`. `logs` shows etcd's last messages",
+        *(f"{name} {down} {name}`, then run `start`" for name in NAMES),
     )
     one = seen({"n1": host("n1", None, leader=0), "n2": installed("n2"), "n3": installed("n3")})
-    assert one.advice[1:] == tuple(f"{name} {down} {name}`, then `start`" for name in ("n2", "n3"))
+    assert one.advice[1:] == tuple(f"{name} {down} {name}`, then run `start`" for name in ("n2", "n3"))
     never = seen({name: installed(name, marker=None) for name in NAMES})
-    assert never.advice[0].startswith("no member answers: `deploy`;")
+    assert never.advice[0].startswith("no member responds: run `deploy`.")
     two = seen({"n1": installed("n1")}, n2="timed out", n3="timed out")
-    assert two.advice[0].startswith("no member answers: make n2 n3 reachable, then `start`;")
+    assert two.advice[0].startswith("no member responds: make n2 n3 reachable, then run `start`.")
 
 
 @pytest.mark.parametrize(
     ("changes", "what"),
     [
-        ({"data": Data.ABSENT}, "/data is absent"),
-        ({"data": Data.OTHER}, "/data holds files, but no log of etcd's"),
+        ({"data": Data.ABSENT}, "/data does not exist"),
+        ({"data": Data.OTHER}, "/data holds files but no etcd write-ahead log"),
         ({"told": replace(TOLD, wal="/wal"), "wal": Data.EMPTY}, "/wal is empty"),
         ({"told": None, "marker": None, "data": Data.EMPTY}, "/var/lib/etcd is empty"),
     ],
@@ -214,8 +217,8 @@ def test_a_member_without_its_data_is_replaced(changes: dict[str, object], what:
     """By its marker, or, reinstalled, by the list: neither `deploy` nor `start` would help."""
     report = seen({**healthy(), "n2": installed("n2", **changes)})
     assert report.advice == (
-        f"n2 was a member, but {what}: its data is gone, so it must be replaced, never started: "
-        "`replace-node --name n2`; if its disk is only not mounted, mount it, then `start`",
+        f"n2 has lost its data: {what}. Never start it without its data. Replace it with "
+        "`replace-node --name n2`. If its disk is just not mounted, mount it and run `start` instead",
     )
 
 
@@ -234,16 +237,16 @@ def test_a_majority_that_may_never_come_back() -> None:
     full = replace(full, marker=installed("n1").marker)
     first, *others = seen({"n1": full}, n2="timed out", n3="timed out").advice
     assert first == (
-        "there is no leader: make n2 n3 reachable, then `start`; if a host is lost for good, put a blank machine at its "
-        "address, or take it out of the inventory, then `recover --confirm demo`: it takes what the members that are left "
-        "still have"
+        "there is no leader: make n2 n3 reachable, then run `start`. If a host is permanently lost, put a blank host at "
+        "its address or remove it from the inventory, then run `recover --confirm demo` to rebuild the cluster from "
+        "the data that is left"
     )
-    assert others == ["nothing is known of n2: timed out", "nothing is known of n3: timed out"]
+    assert others == ["the state of n2 is unknown: timed out", "the state of n3 is unknown: timed out"]
     blank = seen({"n1": full, "n2": HostState("n2"), "n3": HostState("n3")}).advice
-    assert blank[0].startswith("there is no leader: `recover --confirm demo`: it takes")
+    assert blank[0].startswith("there is no leader: run `recover --confirm demo` to rebuild")
     only = seen({"n2": HostState("n2"), "n3": installed("n3", data=Data.EMPTY)}, n1="timed out").advice
-    assert "no member answers: make n1 reachable, then `recover --confirm demo`; if a host is lost" in only[1]
-    assert "then `restore --from latest`" in only[1]
+    assert "no member responds: make n1 reachable, then run `recover --confirm demo`. If a host is" in only[1]
+    assert "then run `restore --from latest`" in only[1]
 
 
 @pytest.mark.parametrize("data", [Data.ABSENT, Data.EMPTY, Data.OTHER])
@@ -251,10 +254,10 @@ def test_a_running_member_whose_data_was_removed(data: Data) -> None:
     """It serves from what it holds open, until it restarts: the gravest line, before all others."""
     hosts = {**healthy(), "n1": replace(host("n1"), told=TOLD, data=data), "n2": installed("n2", data=data)}
     report = seen(hosts)
-    assert report.advice[0].startswith("n1 runs, but /data ")
-    assert "it will not come back after a restart" in report.advice[0]
+    assert report.advice[0].startswith("n1 is running, but /data ")
+    assert "Do not restart it: it will not come back" in report.advice[0]
     assert "replace it now" in report.advice[0]
-    assert report.advice[1].startswith("n2 was a member")
+    assert report.advice[1].startswith("n2 has lost its data")
 
 
 def test_a_host_that_does_not_tell_has_not_lost_its_data() -> None:
@@ -268,9 +271,9 @@ def test_a_host_that_does_not_tell_has_not_lost_its_data() -> None:
 def test_a_host_without_etcd_beside_members() -> None:
     """Before the first quorum deploy installs it; later the quorum comes first."""
     first = seen({"n1": installed("n1", marker=None), "n2": HostState("n2"), "n3": HostState("n3")})
-    assert first.advice[-1] == "etcd is not installed on n3: `deploy`"
+    assert first.advice[-1] == "etcd is not installed on n3: run `deploy`"
     later = seen({"n1": installed("n1"), "n2": installed("n2"), "n3": HostState("n3")})
-    assert later.advice[-1] == "etcd is not installed on n3: get the quorum back first: `start`"
+    assert later.advice[-1] == "etcd is not installed on n3: get the quorum back first: run `start`"
 
 
 def test_a_listed_member_that_never_started() -> None:
@@ -278,8 +281,12 @@ def test_a_listed_member_that_never_started() -> None:
     url = "https://10.0.0.13:2380"
     for id, told, way in (
         (member_id([url], "t0"), TOLD, "run `deploy`"),
-        (0xA3, TOLD, "`add-node --name n3` goes on with it"),
-        (0xA3, None, "run `deploy` if a deploy was cut off; if it was added later, `add-node --name n3`"),
+        (0xA3, TOLD, "run `add-node --name n3` to finish adding it"),
+        (
+            0xA3,
+            None,
+            "run `deploy` if a deploy was interrupted. If the member was added later, run `add-node --name n3`",
+        ),
     ):
         found = (*LIST[:2], Member(id, "", (url,), ()))
         hosts = {name: replace(host(name, found), told=told) for name in ("n1", "n2")}
@@ -297,14 +304,14 @@ def test_alarms_are_their_members_own(space: str) -> None:
     assert [row.alarms for row in report.members] == [(), ("NOSPACE",), ()]
     assert {row.error for row in report.members} == {""}
     (advice,) = report.advice
-    assert advice.startswith("n2 raised NOSPACE: the cluster takes no more writes: `alarms.resolve`")
+    assert advice.startswith("n2 raised NOSPACE: the cluster rejects writes. Run `alarms.resolve`")
 
 
 def test_a_corrupt_member_must_not_be_disarmed() -> None:
     """Disarming would hand out wrong data: who differs is found out first."""
     report = seen({name: host(name, errors=(f"memberID:{0xA3} alarm:CORRUPT ",)) for name in NAMES})
     assert "n3 raised CORRUPT" in report.advice[0]
-    assert "`alarms.resolve` compares" in report.advice[0]
+    assert "`alarms.resolve` to compare" in report.advice[0]
 
 
 def test_an_alarm_may_be_nobodys() -> None:
@@ -312,19 +319,19 @@ def test_an_alarm_may_be_nobodys() -> None:
     report = seen({name: host(name, errors=("alarm:CORRUPT ",)) for name in NAMES})
     assert {row.alarms for row in report.members} == {()}
     (line,) = report.advice
-    assert line.startswith("nobody in particular raised CORRUPT")
-    assert "`alarms.resolve` compares them, names it" in line
+    assert line.startswith("the cluster raised CORRUPT")
+    assert "`alarms.resolve` to compare them and see what to do" in line
 
 
 def test_an_alarm_outlives_its_member() -> None:
     """etcd forgets nobody's when it removes one: writes are refused, and no row says why."""
     report = seen({name: host(name, errors=("memberID:255 alarm:CORRUPT ",)) for name in NAMES})
     (line,) = report.advice
-    assert line.startswith("member ff raised CORRUPT: it is gone, its alarm still stands")
+    assert line.startswith("member ff raised CORRUPT: the member was removed, but its alarm is still active")
     assert "`alarms.resolve`" in line
     alone = {"n1": host("n1", None, errors=("memberID:163 alarm:CORRUPT ",))}
     advice = seen(alone, n2="timed out", n3="timed out").advice
-    assert not any("it is gone" in line for line in advice), "who cannot be seen is not gone"
+    assert not any("was removed" in line for line in advice), "an unseen member is not a removed one"
 
 
 def test_a_down_member_keeps_its_alarm() -> None:
@@ -343,8 +350,9 @@ def test_members_without_a_node_are_shown() -> None:
     )
     assert report.tolerates == 0
     assert report.advice == (
-        "member a4: n4 at https://10.0.0.14:2380 is not in the inventory; add it there, or `remove-node --name n4`",
-        "4 voters bear the loss of 1, no more than 3 do: name another node in the inventory, then `add-node`",
+        "member a4: n4 at https://10.0.0.14:2380 is not in the inventory. Add it to the inventory, or run "
+        "`remove-node --name n4`",
+        "with 4 voters the cluster can lose 1, the same as with 3: add another node to the inventory, then run `add-node`",
     )
 
 
@@ -358,7 +366,10 @@ def test_a_node_outside_the_member_list() -> None:
     """It answers SSH, but the cluster does not know it."""
     report = seen({**healthy(), "n4": HostState("n4")}, want=cluster(*NAMES, "n4"))
     assert report.members[3].role == "not a member"
-    assert "n4 is in the inventory but not in the member list: `add-node --name n4` adds it" in report.advice
+    assert (
+        "n4 is in the inventory but not in the member list: run `add-node --name n4` to add it"
+        in report.advice
+    )
 
 
 def test_who_was_a_member_has_to_forget_that_first() -> None:
@@ -366,7 +377,8 @@ def test_who_was_a_member_has_to_forget_that_first() -> None:
     was = HostState("n4", marker=Marker("demo", 1, 4, "n4"), data=Data.ABSENT)
     report = seen({**healthy(), "n4": was}, want=cluster(*NAMES, "n4"))
     assert (
-        "n4 is in the inventory but not in the member list: `replace-node --name n4` adds it" in report.advice
+        "n4 is in the inventory but not in the member list: run `replace-node --name n4` to add it"
+        in report.advice
     )
 
 
@@ -389,8 +401,8 @@ def test_mixed_versions_count_as_the_lowest() -> None:
     report = seen(hosts)
     assert report.version == "3.6.14"
     assert report.advice == (
-        "mixed versions: 3.6.14 on n1 n3, 3.10.0 on n2; until all run one, the cluster behaves as the lowest: "
-        "`upgrade --to 3.10.0` (or `downgrade --to 3.6`) brings all to one release",
+        "mixed versions: 3.6.14 on n1 n3, 3.10.0 on n2. The cluster runs as the lowest version until all members match: "
+        "`upgrade --to 3.10.0` (or `downgrade --to 3.6`) brings all members to one version",
     )
 
 
@@ -401,8 +413,8 @@ def test_a_downgrade_that_is_under_way_is_told() -> None:
     assert endpoint
     hosts["n2"] = replace(hosts["n2"], endpoint=replace(endpoint, downgrade="3.5.0"))
     assert seen(hosts).advice == (
-        "a downgrade to 3.5 is under way, or left by an upgrade to 3.7 that was cut off: `upgrade --to 3.6.14` "
-        "takes it back, `downgrade --to 3.5` goes on with it",
+        "a downgrade to 3.5 is in progress, or was left over by an interrupted upgrade to 3.7: "
+        "run `upgrade --to 3.6.14` to cancel it, or `downgrade --to 3.5` to continue it",
     )
 
 
@@ -413,15 +425,16 @@ def test_a_downgrade_that_is_half_done_is_no_upgrade() -> None:
     assert endpoint
     hosts["n2"] = replace(hosts["n2"], endpoint=replace(endpoint, downgrade="3.5.0"))
     assert seen(hosts).advice == (
-        "mixed versions: 3.5.33 on n1, 3.6.14 on n2 n3; until all run one, the cluster behaves as the lowest",
-        "a downgrade to 3.5 is under way: `upgrade --to 3.6.14` takes it back, `downgrade --to 3.5` goes on with it",
+        "mixed versions: 3.5.33 on n1, 3.6.14 on n2 n3. The cluster runs as the lowest version until all members match",
+        "a downgrade to 3.5 is in progress: run `upgrade --to 3.6.14` to cancel it, or `downgrade --to 3.5` to "
+        "continue it",
     )
 
 
 def test_two_clusters_are_the_first_thing_said() -> None:
     """Both ids, and who has which."""
     report = seen({**healthy(), "n3": host("n3", cluster_id=0xC2)})
-    assert report.advice[0].startswith("more than one cluster answers: c1 on n1 n2, c2 on n3")
+    assert report.advice[0].startswith("more than one cluster responds: c1 on n1 n2, c2 on n3")
 
 
 def test_a_laggard_is_measured_against_the_furthest() -> None:
@@ -430,19 +443,22 @@ def test_a_laggard_is_measured_against_the_furthest() -> None:
     hosts["n1"] = host("n1", raft_index=9000, raft_applied=9000)
     report = seen(hosts)
     assert [row.applied_lag for row in report.members] == [0, 8900, 8900]
-    assert report.advice[0] == "n2 is 8900 entries behind: a slow disk or link, or just started"
+    assert (
+        report.advice[0]
+        == "n2 is 8900 entries behind: its disk or network may be slow, or it has just started"
+    )
     report = seen({**healthy(), "n1": host("n1", raft_index=1 << 62, raft_applied=1 << 62)})
     assert [row.applied_lag for row in report.members] == [0, 0, 0]
 
 
 @pytest.mark.parametrize(
-    ("in_use", "cure"), [(10 * 1024**2, "`defrag`"), (1900 * 1024**2, "delete keys and `compact`")]
+    ("in_use", "cure"), [(10 * 1024**2, "`defrag`"), (1900 * 1024**2, "delete keys and run `compact`")]
 )
 def test_a_nearly_full_database(in_use: int, cure: str) -> None:
     """The quota is compared with the file: free pages inside it come back by defragmenting."""
     hosts = {**healthy(), "n1": host("n1", db_size=1900 * 1024**2, db_in_use=in_use)}
     (advice,) = seen(hosts).advice
-    assert advice.startswith("n1: the database fills 92 % of its quota")
+    assert advice.startswith("the database of n1 fills 92 % of its quota")
     assert cure in advice
 
 
@@ -451,8 +467,8 @@ def test_certificates_near_their_end() -> None:
     now = ClusterState(healthy())
     report = status(cluster(), now, {"n1": 30, "n2": 12, "n3": -1})
     assert report.advice == (
-        "n3: a certificate has expired: `rotate-certs` renews it",
-        "n2: a certificate expires in 12 days: `rotate-certs` renews it",
+        "n3: a certificate has expired. Run `rotate-certs` to renew it",
+        "n2: a certificate expires in 12 days. Run `rotate-certs` to renew it",
     )
 
 
@@ -464,7 +480,7 @@ def test_who_is_mute_for_an_expired_certificate_is_not_restarted() -> None:
     }
     before, after = (status(cluster(), ClusterState(mute), dict.fromkeys(NAMES, days)) for days in (300, -5))
     assert any("systemctl restart" in line for line in before.advice)
-    assert after.advice[0] == "n1: a certificate has expired: `rotate-certs` renews it"
+    assert after.advice[0] == "n1: a certificate has expired. Run `rotate-certs` to renew it"
     assert not any("systemctl restart" in line for line in after.advice)
 
 

@@ -41,7 +41,9 @@ def test_all_that_the_way_needs_is_named_at_once(tmp_path: Path, dry_run: bool) 
     with pytest.raises(UsageError) as caught:
         all_archives(session(nowhere, []), stops, now, dry_run, why)
     message = caught.value.message
-    assert message.startswith("stop-over 3.5.33, because every member has to run 3.5.32 or newer before")
+    assert message.startswith(
+        "intermediate version 3.5.33 is required because every member must run 3.5.32 or newer before"
+    )
     assert [f"etcd-v{stop}-linux-{arch}" in message for stop in stops for arch in ("amd64", "arm64")] == [
         True
     ] * 4
@@ -55,4 +57,4 @@ def test_a_mirror_that_does_not_answer_is_told_in_a_dry_run(
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     told: list[str] = []
     assert archives(session(ReleaseSpec("https://127.0.0.1:1"), told), NEW, NOW, dry_run=True)
-    assert told[0].startswith("whether etcd 3.6.99 can be had is not known: https://127.0.0.1:1/")
+    assert told[0].startswith("could not check whether etcd 3.6.99 is available: https://127.0.0.1:1/")

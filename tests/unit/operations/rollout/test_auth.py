@@ -102,6 +102,6 @@ def test_a_lost_quorum_that_nobody_can_tell(tmp_path: Path) -> None:
     with pytest.raises(Refused) as caught:
         plan(want, denied(world.observe()))
     told = caught.value
-    assert "it cannot be told whether there is a quorum" in told.message
+    assert "cannot determine whether there is a quorum" in told.message
     assert told.hosts["n1"] == f"{DENIAL}n1 (user name not found)"
-    assert told.hint.startswith("`start` starts who is down; ")
+    assert told.hint.startswith("run `start` to start the members that are down. ")

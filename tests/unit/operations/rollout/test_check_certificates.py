@@ -62,7 +62,7 @@ def test_another_nodes_certificate_is_found_out(found: Found) -> None:
     held = town.held
     wrong = swapped(held, "n1", Kind.SERVER, held.credential("n2", Kind.SERVER))
     assert set(misfits(town, wrong)) == {"n1"}
-    assert misfits(town, wrong)["n1"].startswith("server: it does not name 10.0.0.1")
+    assert misfits(town, wrong)["n1"].startswith("server: the certificate is not valid for 10.0.0.1")
 
 
 def test_names_that_the_inventory_gained_are_missed(found: Found) -> None:
@@ -71,7 +71,10 @@ def test_names_that_the_inventory_gained_are_missed(found: Found) -> None:
     town.cluster = replace(town.cluster, pki=PkiSpec(names=("x.example",)))
     seen = misfits(town, town.held)
     assert set(seen) == {"n1", "n2", "n3"}
-    assert seen["n1"] == "server: it does not name x.example; peer: it does not name x.example"
+    assert (
+        seen["n1"]
+        == "server: the certificate is not valid for x.example; peer: the certificate is not valid for x.example"
+    )
 
 
 def test_a_key_of_another_certificate_is_found_out(found: Found) -> None:
@@ -82,12 +85,12 @@ def test_a_key_of_another_certificate_is_found_out(found: Found) -> None:
         held.credential("n1", Kind.PEER).certificate_pem, held.credential("n1", Kind.SERVER).key_pem
     )
     seen = misfits(town, swapped(held, "n1", Kind.PEER, mixed))
-    assert seen == {"n1": "peer: its key is another certificate's"}
+    assert seen == {"n1": "peer: the key does not match the certificate"}
 
 
 @pytest.mark.parametrize(
     ("ahead", "said"),
-    [(timedelta(hours=-1), "it begins at "), (timedelta(days=366), "it ends at ")],
+    [(timedelta(hours=-1), "not valid before "), (timedelta(days=366), "not valid after ")],
 )
 def test_the_clock_of_the_node_decides(found: Found, ahead: timedelta, said: str) -> None:
     """An hour behind, a certificate of just now is not valid yet there; a year ahead it is over."""
@@ -95,16 +98,18 @@ def test_the_clock_of_the_node_decides(found: Found, ahead: timedelta, said: str
     seen = misfits(town, town.held, clocked(town, "n2", ahead))
     assert set(seen) == {"n2"}
     assert [part.partition(": ")[0] for part in seen["n2"].split("; ")] == ["server", "peer", "client"]
-    assert all(f": {said}" in part and "and there it is 20" in part for part in seen["n2"].split("; "))
+    assert all(
+        f": {said}" in part and "but the host's clock shows 20" in part for part in seen["n2"].split("; ")
+    )
 
 
 def test_a_leaf_of_a_ca_that_is_not_in_the_bundle_is_found_out(found: Found) -> None:
     """The peer CA signs no server certificate, nor does another cluster's."""
     other, town = found(), found()
     strange = swapped(town.held, "n3", Kind.CLIENT, other.held.client("n3"))
-    assert misfits(town, strange) == {"n3": "client: no CA of the bundle has signed it"}
+    assert misfits(town, strange) == {"n3": "client: the certificate is not signed by a CA in the bundle"}
     peer = swapped(town.held, "n3", Kind.SERVER, town.held.credential("n3", Kind.PEER))
-    assert "server: no CA of the bundle has signed it" in misfits(town, peer)["n3"]
+    assert "server: the certificate is not signed by a CA in the bundle" in misfits(town, peer)["n3"]
 
 
 def test_all_that_is_wrong_is_said_at_once(found: Found) -> None:

@@ -39,7 +39,7 @@ def test_the_member_the_ports_and_the_way_out_are_named(active: str) -> None:
     refusal = judge(cluster(running(active)), CLOSED, cluster(running(active)))
     assert refusal is not None
     assert refusal.exit_code == 4
-    assert refusal.message.startswith("n1 runs and does not serve: cut off from its peers")
+    assert refusal.message.startswith("n1 is running but disconnected from its peers")
     assert refusal.hosts["n1"].count("port 2380 of n1") == 2
     assert "from n1" in refusal.hosts["n2"]
 

@@ -49,7 +49,7 @@ def test_a_plan_keeps_what_was_agreed_to_and_nothing_else() -> None:
 def test_what_is_left_after_a_run_costs_no_outage_unasked(two: Town) -> None:
     """It says so, and restarts nobody; where that was agreed to, it is done."""
     before = two.starts()
-    with pytest.raises(Refused, match="not so when the plan was agreed to"):
+    with pytest.raises(Refused, match="this risk was not in the confirmed plan"):
         verify.converge(slower(two), two.session())
     assert two.starts() == before
     verify.converge(slower(two), two.session(), (Risk.OUTAGE,))
@@ -66,6 +66,6 @@ def test_putting_back_costs_no_more_than_was_agreed_to(two: Town, monkeypatch: p
     road = ReleaseChange(two.cluster, two.held, agreed=(Risk.SPARE,))
     version = Version(3, 6, 14)
     change = put_back.Fallback(version, version, road.spec(version, two.world.observe(), "n1"))
-    with pytest.raises(Failed, match="was put back on"):
+    with pytest.raises(Failed, match="was rolled back to"):
         put_back.put_back(two.session(), road, change, Failed("it is gone"))
     assert [risks(todo) for todo in done] == [(Risk.SPARE,)]

@@ -95,18 +95,18 @@ def test_a_member_that_began_since_the_plan_was_made_is_not_stopped(tmp_path: Pa
     """Nor one of which that is not seen."""
     want = wish(tmp_path)
     world = formed_without(want, "n1")
-    gate = stage(plan(want, world.observe()), "Stop first starts that do not get on").gate
+    gate = stage(plan(want, world.observe()), "Stop first starts that are stuck").gate
     assert gate
     assert gate(world.observe()) is None
     now = world.observe()
     assert gate(replace(now, hosts={"n2": now.hosts["n2"]}, unreachable={"n1": "no route"})) == "n1: no route"
     world.stop("n2")
-    assert "n1: the members no longer say" in (gate(world.observe()) or "")
+    assert "n1: the other members no longer report" in (gate(world.observe()) or "")
     world.start("n2")
     world.stop("n1")
     world.machines["n1"].stuck = False
     world.start("n1")
-    assert "n1: the members no longer say" in (gate(world.observe()) or "")
+    assert "n1: the other members no longer report" in (gate(world.observe()) or "")
 
 
 def test_nobody_is_stopped_once_there_is_a_leader(tmp_path: Path) -> None:

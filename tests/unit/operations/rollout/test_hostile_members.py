@@ -140,10 +140,10 @@ def test_who_calls_itself_by_the_id_of_another() -> None:
 )
 def test_hashes(text: str) -> None:
     """Numbers, or Failed."""
-    host = cast(Host, Canned("n1", {"hash": said(text.encode("utf-8", "replace").decode())}))
+    host = cast(Host, Canned("n1", {"compute the hash": said(text.encode("utf-8", "replace").decode())}))
     found, why = hostile.refused(lambda: data_checks.hashed(host, TOLD, 0), Failed)
     if found is None:
-        assert "gave no hash" in why
+        assert "returned no hash" in why
         return
     assert all(
         type(number) is int and 0 <= number < 1 << 64
@@ -158,7 +158,7 @@ def test_the_hash_of_a_member_that_was_never_compacted(before: str) -> None:
         '[{"Endpoint":"unix://localhost:0","HashKV":{"header":{"cluster_id":8986172062007614940,"member_id":'
         '1904773793635818400,"revision":3,"raft_term":2},"hash":3628877040,"compact_revision":-1,"hash_revision":2}}]\n'
     )
-    host = cast(Host, Canned("n1", {"hash": said(before + text)}))
+    host = cast(Host, Canned("n1", {"compute the hash": said(before + text)}))
     assert data_checks.hashed(host, TOLD, 2) == data_checks.Hash(2, 0, 3628877040)
     assert data_checks.hashed(host, TOLD, data_checks.AT_NOW) == data_checks.Hash(3, 0, 3628877040)
 
@@ -171,10 +171,10 @@ def test_a_key_that_every_client_may_write(text: str) -> None:
     opened = session(*(Canned(node.name, {"read compact_rev_key": answer}) for node in CLUSTER.nodes))
     told, why = hostile.refused(lambda: compact.apiserver(opened, state(listed())), Failed)
     if told is None:
-        assert "gave no answer" in why
+        assert "unexpected output from `etcdctl get`" in why
         return
     assert not told or re.fullmatch(
-        r"a kube-apiserver uses this cluster \(compact_rev_key is there\): [a-z ,]+", told
+        r"a kube-apiserver uses this cluster \(compact_rev_key exists\) [a-z ,]+", told
     )
 
 

@@ -98,14 +98,16 @@ def active_is_not_serving(tmp_path: Path) -> Story:
     want = wish(tmp_path)
     world = founded(want)
     world.slow = True
-    return Story(world, hasty(restart.plan(want, world.observe(), ())), "only 1 of 3 voters would serve")
+    return Story(
+        world, hasty(restart.plan(want, world.observe(), ())), "only 1 of 3 voters would be available"
+    )
 
 
 def all_in_one_batch(tmp_path: Path) -> Story:
     """Row 1: up to 30 were restarted side by side."""
     world = founded(wish(tmp_path))
     world.slow = True
-    return Story(world, [at_once(["n1", "n2", "n3"])], "the cluster stops answering")
+    return Story(world, [at_once(["n1", "n2", "n3"])], "the cluster will be unavailable")
 
 
 def all_restart_for_a_new_one(tmp_path: Path) -> Story:
@@ -115,7 +117,7 @@ def all_restart_for_a_new_one(tmp_path: Path) -> Story:
     world.slow = True
     todo = add_node.plan(want, world.observe(), ["n4"])
     assert not [s for stage in todo.stages for s in stage.steps if isinstance(s, RestartEtcd | StopEtcd)]
-    return Story(world, [*todo.stages, at_once(["n1", "n2", "n3"])], "only 1 of 4 voters would serve")
+    return Story(world, [*todo.stages, at_once(["n1", "n2", "n3"])], "only 1 of 4 voters would be available")
 
 
 def another_actor(tmp_path: Path) -> Story:
@@ -124,7 +126,7 @@ def another_actor(tmp_path: Path) -> Story:
     world = founded(want)
     todo = restart.plan(want, world.observe(), ("n1",))
     world.machines["n3"].halting = "a reboot is scheduled"
-    return Story(world, hasty(todo), "n3 is going down")
+    return Story(world, hasty(todo), "n3 is shutting down")
 
 
 def another_path(tmp_path: Path) -> Story:
@@ -132,7 +134,7 @@ def another_path(tmp_path: Path) -> Story:
     world = founded(wish(tmp_path))
     world.stop("n3")
     return Story(
-        world, [Stage("By the way", (RestartEtcd("n1"),))], "no gate was asked whether to restart n1"
+        world, [Stage("By the way", (RestartEtcd("n1"),))], "the plan has no safety check for 'restart n1'"
     )
 
 
@@ -144,7 +146,7 @@ def a_ghost_in_the_list(tmp_path: Path) -> Story:
     for id in (0xD1, 0xD2):
         world.roster[id] = Entry(id, f"old{id:x}", f"https://10.0.9.{id}:2380")
     world.settle()
-    return Story(world, hasty(todo), "is a voter that is in no inventory")
+    return Story(world, hasty(todo), "is a voter but is not in the inventory")
 
 
 def a_voter_that_never_started(tmp_path: Path) -> Story:
@@ -163,7 +165,7 @@ def a_learner_that_is_gone(tmp_path: Path) -> Story:
     asked = {step.host for stage in todo.stages for step in stage.steps}
     assert asked == {"n1"}, "the learner itself cannot tell"
     world.stop("n2")
-    return Story(world, hasty(todo), "n2 does not answer: start it first")
+    return Story(world, hasty(todo), "n2 does not respond: start it first")
 
 
 def lost_in_the_election(tmp_path: Path) -> Story:
@@ -174,7 +176,12 @@ def lost_in_the_election(tmp_path: Path) -> Story:
     todo = without(want, world.observe(), "n1")
     (remove,) = (stage for stage in todo.stages if isinstance(stage.steps[0], RemoveMember))
     after = todo.stages[todo.stages.index(remove) :]
-    return Story(world, hasty(replace(todo, stages=after)), r"n1 \(\w+\) is listed", voters_without_data)
+    return Story(
+        world,
+        hasty(replace(todo, stages=after)),
+        r"n1 \(\w+\) is still in the member list",
+        voters_without_data,
+    )
 
 
 def the_host_first(tmp_path: Path) -> Story:
@@ -188,7 +195,7 @@ def the_host_first(tmp_path: Path) -> Story:
         for stage in without(want, now, name).stages
         if all(step.host == name for step in stage.steps)
     ]
-    return Story(world, stages, r"n3 \(\w+\) is listed")
+    return Story(world, stages, r"n3 \(\w+\) is still in the member list")
 
 
 def half_a_removal(tmp_path: Path) -> Story:
@@ -203,7 +210,7 @@ def half_a_removal(tmp_path: Path) -> Story:
         )
         for stage in todo.stages
     ]
-    return Story(world, stages, r"n3 \(\w+\) is listed", voters_without_data)
+    return Story(world, stages, r"n3 \(\w+\) is still in the member list", voters_without_data)
 
 
 def missed(step: RemoveMember) -> RemoveMember:
@@ -292,7 +299,7 @@ def test_another_way_to_a_restart_is_no_way(tmp_path: Path) -> None:
     world = founded(want)
     before = {name: machine.starts for name, machine in world.machines.items()}
     for gate in (None, lambda now: None, permit(Intent(Act.RESTART, "n2")), permit(Intent(Act.STOP, "n1"))):
-        with pytest.raises(Refused, match="no gate was asked whether to restart n1"):
+        with pytest.raises(Refused, match="the plan has no safety check for 'restart n1'"):
             run(Plan("by the way", (Stage("Restart", (RestartEtcd("n1"),), gate=gate),)), world)
     assert {name: machine.starts for name, machine in world.machines.items()} == before
 

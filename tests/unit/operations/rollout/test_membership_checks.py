@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -37,11 +38,11 @@ def test_a_member_at_another_address_is_no_stranger(tmp_path: Path, running: boo
         world.stop("n3")
     spec = want.cluster
     moved = replace(spec, nodes=(*spec.nodes[:2], replace(spec.nodes[2], address="10.0.0.9")))
-    way = "`readdress` takes the members to where the inventory has them"
+    way = "run `readdress` to move the members to their addresses in the inventory"
     problem = refused(replace(want, cluster=moved), world)
     assert set(problem.hosts) == {"n3"}
     assert (
-        f"the inventory gives it https://10.0.0.9:2380, its membership says https://10.0.0.3:2380: {way}"
+        f"its peer URL is https://10.0.0.9:2380 in the inventory, but https://10.0.0.3:2380 in the member list: {way}"
     ) in problem.hosts["n3"]
     assert not any("-node" in seen for seen in problem.hosts.values())
 
@@ -70,7 +71,7 @@ def test_a_first_start_comes_too_late_once_the_list_has_changed(tmp_path: Path, 
     now = replace(now, hosts={**hosts, "n4": HostState("n4")})
     with pytest.raises(Refused) as caught:
         plan(found, now)
-    assert "`replace-node --name n3` adds it anew" in caught.value.hosts["n3"]
+    assert "`replace-node --name n3` to add it as a new member" in caught.value.hosts["n3"]
 
 
 def test_refuses_a_member_that_was_added_by_hand(tmp_path: Path) -> None:
@@ -104,7 +105,7 @@ def test_a_member_that_was_removed_and_added_again_by_hand(tmp_path: Path) -> No
     hosts = {name: replace(host, members=host.members and listed) for name, host in now.hosts.items()}
     with pytest.raises(Refused) as caught:
         plan(want, replace(now, hosts=hosts))
-    assert "which was removed for good: `replace-node --name n3`" in caught.value.hosts["n3"]
+    assert re.search(r"the removed member \w+: run `replace-node --name n3`", caught.value.hosts["n3"])
     others = replace(hosts["n3"], written_by=(0xBAD, 0xBEEF))
     with pytest.raises(Refused) as caught:
         plan(want, replace(now, hosts={**hosts, "n3": others}))
@@ -126,7 +127,7 @@ def test_a_copy_of_another_members_data(tmp_path: Path, down: tuple[str, ...]) -
     now = replace(now, hosts={**now.hosts, "n3": copy})
     todo = plan_start(want.cluster, now, want.generation)
     assert todo.hosts == down[:-1]
-    assert "n3 is not started: has the data of n2's member" in todo.notes[0]
+    assert "n3 is not started: has the data of n2, so" in todo.notes[0]
     with pytest.raises(Refused) as caught:
         plan(want, now)
     assert "`replace-node --name n3`" in caught.value.hosts["n3"]

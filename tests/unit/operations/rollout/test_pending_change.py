@@ -34,7 +34,7 @@ from tests.unit.operations.roster import Peopled, founded
 from tests.unit.operations.rotating import Worldly
 from tests.unit.operations.world import Crash, run
 
-REMOVAL = "`remove-node --name n3` has not finished: run it again before anything else is done to n3"
+REMOVAL = "`remove-node --name n3` has not finished: run it again before you do anything else to n3"
 
 OFF_THE_LIST = 3
 """Steps of the removal of a follower until it is off the list: the note, the hand-over, the removal."""
@@ -105,11 +105,11 @@ def test_the_note_goes_when_the_removal_is_done(want: DesiredState) -> None:
     del world.machines["n3"]
     again = remove(want, world, "n3")
     assert not again
-    assert "n3 was removed already" in again.notes[0]
+    assert "n3 was already removed" in again.notes[0]
     assert not replace_node(opened(want, world), consent([]), "n3", "n2")
-    with pytest.raises(UsageError, match="no node and no member n9"):
+    with pytest.raises(UsageError, match="no node or member is named n9"):
         remove(want, world, "n9")
-    with pytest.raises(UsageError, match="no node and no member n9"):
+    with pytest.raises(UsageError, match="no node or member is named n9"):
         replace_node(opened(want, world), consent([]), "n9", "n2")
 
 
@@ -120,7 +120,7 @@ def test_a_former_node_is_not_replaced_by_one_that_is_no_member(want: DesiredSta
     want.cluster.source.write_text(PLAIN.replace("n3: 10.0.0.3", "n4: 10.0.0.4"))
     del world.machines["n3"]
     world.machines["n4"] = Machine("n4", "https://10.0.0.4:2380")
-    with pytest.raises(UsageError, match="n3 is no node and no member any more") as caught:
+    with pytest.raises(UsageError, match="n3 is no longer a node or a member") as caught:
         replace_node(opened(want, world), consent([], dry_run=True), "n3", "n4")
     assert "`add-node --name n4`" in caught.value.hint
 
@@ -133,7 +133,7 @@ def test_a_former_node_does_not_end_another_replacement(want: DesiredState) -> N
     remove(want, world, "n3")
     del world.machines["n3"]
     world.machines["n2"].paths.update(noted)
-    with pytest.raises(UsageError, match="n3 is no node and no member any more") as caught:
+    with pytest.raises(UsageError, match="n3 is no longer a node or a member") as caught:
         replace_node(opened(want, world), consent([]), "n3", "n2")
     assert caught.value.hint.startswith("another change of n2 has not finished")
     assert commands(world) == ["replace-node --name n2"]

@@ -206,7 +206,9 @@ def test_data_that_comes_meanwhile_is_refused(tmp_path: Path) -> None:
     want = wish(tmp_path)
     world, left = first_stage_done(want)
     world.machines["n2"].log = ["somebody's"]
-    with pytest.raises(Refused, match="n2: its data directory was absent and is member now"):
+    with pytest.raises(
+        Refused, match='n2: the state of its data directory changed from "absent" to "member"'
+    ):
         run(left, world)
     assert not any(machine.running for machine in world.machines.values())
 
@@ -218,7 +220,9 @@ def test_nobody_begins_anew_beside_members_that_know_him(tmp_path: Path) -> None
     world.history.add("n1")
     world.start("n2")
     world.start("n3")
-    with pytest.raises(Refused, match="have elected a leader since the plan was made, and don't wait for n1"):
+    with pytest.raises(
+        Refused, match="have elected a leader since the plan was made, and are not waiting for n1"
+    ):
         run(left, world)
     assert world.machines["n1"].starts == 0
 
@@ -232,7 +236,7 @@ def test_nobody_is_restarted_once_there_is_a_leader(tmp_path: Path) -> None:
     todo = plan(changed, world.observe())
     assert restarts(todo) == ["n1"]
     world.start("n2")
-    with pytest.raises(Refused, match="don't wait for n1"):
+    with pytest.raises(Refused, match="are not waiting for n1"):
         run(todo, world)
     assert world.machines["n1"].starts == 1
 
@@ -309,7 +313,7 @@ def test_a_member_that_runs_as_wanted_and_does_not_serve_is_no_success(tmp_path:
     todo = plan(want, hung)
     assert (bool(todo), todo.incomplete) == (False, True)
     (note,) = todo.notes
-    assert note.startswith("n3 runs and does not serve: context deadline exceeded; see `logs --node n3`")
+    assert note.startswith("n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`")
     world.machines["n1"].paths.pop("/etc/etcd/etcdctl.env")
     now = world.observe()
     todo = plan(want, replace(now, hosts={**now.hosts, "n3": hangs}))
@@ -329,7 +333,9 @@ def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -
     sent = replace(now.hosts["n3"], unit=replace(now.hosts["n3"].unit, flags=("--data-dir=/srv/etcd",)))
     todo = plan(want, replace(now, hosts={**now.hosts, "n3": sent}))
     assert [step.host for stage in todo.stages for step in stage.steps] == ["n2"]
-    assert todo.notes[-1].startswith("n3 stays as it is for now: etcd was sent to /srv/etcd")
+    assert todo.notes[-1].startswith(
+        "n3 is skipped for now: etcd has been running with its data in /srv/etcd"
+    )
     with pytest.raises(Refused):  # a new CA, say, has to reach all of them
         plan(wish(tmp_path), replace(now, hosts={**now.hosts, "n3": sent}))
     run(todo, world)
@@ -424,7 +430,7 @@ def test_a_closed_gate_refuses(tmp_path: Path) -> None:
     want = wish(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
     todo = plan(want, world.observe())
     world.stop("n3")
-    with pytest.raises(Refused, match="without n2 only 1 of 3 voters would serve"):
+    with pytest.raises(Refused, match="without n2, only 1 of 3 voters would be available"):
         run(todo, world)
     assert {machine.starts for machine in world.machines.values()} == {1}
 
@@ -449,7 +455,9 @@ def test_a_member_whose_data_goes_meanwhile_is_not_started(tmp_path: Path, down:
     todo = plan(want, world.observe())
     world.machines["n3"].log = None
     del world.machines["n3"].paths[MARKER]
-    with pytest.raises(Refused, match="n3: its data directory was member and is absent now"):
+    with pytest.raises(
+        Refused, match='n3: the state of its data directory changed from "member" to "absent"'
+    ):
         run(todo, world)
     assert [world.machines[name].running for name in down] == [False] * len(down)
 
@@ -468,7 +476,7 @@ def test_a_member_whose_data_goes_meanwhile_is_not_restarted(tmp_path: Path, sta
     assert gate(now) is None
     hollow = replace(now.hosts["n1"], data=Data.ABSENT)
     reason = gate(replace(now, hosts={**now.hosts, "n1": hollow}))
-    assert reason == "n1: its data directory was member and is absent now"
+    assert reason == 'n1: the state of its data directory changed from "member" to "absent"'
 
 
 def test_another_client_port_is_a_rolling_restart(tmp_path: Path) -> None:
@@ -533,7 +541,7 @@ def test_beside_a_silent_member_the_operator_stops_them(tmp_path: Path) -> None:
     now = replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], unit=unit)})
     with pytest.raises(Refused) as caught:
         plan(want, now)
-    assert caught.value.hint == "run `sudo systemctl stop etcd` on n2, then `deploy`"
+    assert caught.value.hint == "stop it yourself: run `sudo systemctl stop etcd` on n2, then `deploy`"
     assert {step.host for step in plan(want, as_stopped(now, ["n2"])).stages[-1].steps} == {"n2", "n3"}
 
 

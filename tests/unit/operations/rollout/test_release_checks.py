@@ -51,7 +51,9 @@ def test_refuses_to_undo_an_upgrade_by_hand(tmp_path: Path, copied: str) -> None
         plan(want, now)
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
     for seen in caught.value.hosts.values():
-        assert "runs etcd 3.7.1, the inventory wants 3.6.14: put 3.7.1 into the inventory" in seen
+        assert (
+            "runs etcd 3.7.1, but the inventory asks for 3.6.14: set version 3.7.1 in the inventory" in seen
+        )
     taken = replace(want, cluster=replace(want.cluster, version=Version(3, 7, 1)))
     assert len(plan(taken, now).stages) == 6, "the way out: each is restarted from our own copy of it"
 
@@ -67,7 +69,7 @@ def test_refuses_half_an_upgrade_by_hand(tmp_path: Path, version: str, named: se
         plan(want, replace(now, hosts=hosts))
     assert set(caught.value.hosts) == named
     assert all(
-        "members have 3.6.14 and 3.7.1: `upgrade --to 3.7.1` (or `downgrade --to 3.6`) brings all" in seen
+        "members run 3.6.14 and 3.7.1; `upgrade --to 3.7.1` (or `downgrade --to 3.6`) brings all" in seen
         for seen in caught.value.hosts.values()
     )
 
@@ -85,7 +87,7 @@ def test_refuses_a_program_of_unknown_release(tmp_path: Path, running: bool, pla
     with pytest.raises(Refused) as caught:
         refuse_unsafe(want, replace(now, hosts={**now.hosts, "n2": with_bin(host, place)}))
     assert set(caught.value.hosts) == {"n2"}
-    assert f"{BIN} is no link of ours" in caught.value.hosts["n2"]
+    assert f"etcdctl-remote did not install {BIN}" in caught.value.hosts["n2"]
     assert f"`{BIN} --version`" in caught.value.hosts["n2"]
     away = replace(host, paths={path: state for path, state in host.paths.items() if path != BIN})
     refuse_unsafe(want, replace(now, hosts={**now.hosts, "n2": away}))
@@ -110,7 +112,8 @@ def test_another_link_is_mended_where_the_answer_is_as_wanted(tmp_path: Path) ->
 
 
 @pytest.mark.parametrize(
-    ("odd", "best"), [("3.7.0-rc.1", "etcd 3.7.1"), ("4.0.0-pre", "a release of its line")]
+    ("odd", "best"),
+    [("3.7.0-rc.1", "etcd 3.7.1"), ("4.0.0-pre", "a released version of the same minor version")],
 )
 @pytest.mark.parametrize("any_release", [True, False])
 def test_what_is_no_release_is_named(tmp_path: Path, odd: str, best: str, any_release: bool) -> None:
@@ -118,7 +121,7 @@ def test_what_is_no_release_is_named(tmp_path: Path, odd: str, best: str, any_re
     want = wish(tmp_path)
     now = deployed(want).observe()
     now = replace(now, hosts={**now.hosts, "n2": with_release(now.hosts["n2"], odd)})
-    said = f"runs etcd {odd}, which is no release X.Y.Z: put {best} in the place of {BIN} there by hand"
+    said = f"runs etcd {odd}, which is not a released version (X.Y.Z). On that host, replace {BIN} with {best} by hand"
     with pytest.raises(Refused) as caught:
         refuse_unsafe(want, now, any_release=any_release)
     assert set(caught.value.hosts) == {"n2"}
@@ -153,4 +156,4 @@ def test_a_lost_member_is_replaced_while_the_others_are_on_their_way(
             continue
         with pytest.raises(Refused) as caught:
             refuse(wanted, now, change)
-        assert f"put {named} into the inventory" in caught.value.hosts["n3"]
+        assert f"Set version {named} in the inventory" in caught.value.hosts["n3"]

@@ -36,14 +36,14 @@ def renamed(tmp_path: Path, **names: str) -> tuple[DesiredState, ClusterState]:
 def test_a_renamed_node_is_named_with_the_line_that_puts_it_right(tmp_path: Path) -> None:
     """By `plan` and `deploy`, by `members`, and by the tasks about members: all others are as they should be."""
     want, now = renamed(tmp_path, n2="db2")
-    back = "was the inventory renamed? Put the old name back: inventory.yaml:5, `n2` instead of `db2`"
+    back = "if the node was renamed in the inventory, put the old name back (inventory.yaml:5, `n2` instead of `db2`)"
     with pytest.raises(Refused) as caught:
         planner.plan(want, now)
-    assert caught.value.hosts == {"db2": f"is the member n2, not db2: {back}"}
+    assert caught.value.hosts == {"db2": f"is member n2, not db2: {back}"}
     rows = {row.node: row for row in _rows(want.cluster, now)}
     assert {name: row.fix for name, row in rows.items()} == {
         "n1": "",
-        "db2": f"it is the member n2: {back}",
+        "db2": f"its member is named n2: {back}",
         "n3": "",
     }
     with pytest.raises(Refused) as doubted:
@@ -57,7 +57,8 @@ def test_swapped_names_are_no_copy_alone(tmp_path: Path) -> None:
     rows = {row.node or "": row.fix for row in _rows(want.cluster, now)}
     assert rows["n1"] == ""
     assert (
-        "names of the inventory swapped? Put the old ones back (inventory.yaml:5, `n2` instead" in rows["n3"]
+        "names were swapped in the inventory, put the old ones back (inventory.yaml:5, `n2` instead"
+        in rows["n3"]
     )
     assert "(inventory.yaml:6, `n3` instead of `n2`)" in rows["n2"]
     with pytest.raises(Refused) as caught:
@@ -65,7 +66,7 @@ def test_swapped_names_are_no_copy_alone(tmp_path: Path) -> None:
     assert sorted(caught.value.hosts) == ["n2", "n3"]
     with pytest.raises(Refused) as doubted:
         find(want.cluster, now, "n2")
-    assert "it is n3's" in doubted.value.hosts["n2"]
+    assert "it belongs to node n3" in doubted.value.hosts["n2"]
     assert "remove-node" not in doubted.value.hosts["n2"], "that one serves"
 
 
@@ -76,8 +77,8 @@ def test_status_names_them_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
     advice = status(session(*map(Canned, now.hosts), spec=want.cluster)).advice
     assert [line.partition(":")[0] for line in advice if "swapped" in line] == [
-        "n3 is the member n2, not n3",
-        "n2 is the member n3, not n2",
+        "n3 is member n2, not n3",
+        "n2 is member n3, not n2",
     ]
 
 

@@ -53,7 +53,7 @@ def test_notes(found: Town) -> None:
     machines["n2"].paths[path] = PathState("file", text=f"{PAST.stamp} recover done\n")
     past = read_note(found.cluster, seen(found))
     assert past == replace(PAST, done=True, task="recover")
-    assert str(past).startswith("the recovery that began on 2026-11-21")
+    assert str(past).startswith("the recovery that started on 2026-11-21")
     for text in ("restore done\n", "20269999T999999 restore\n", ""):
         for machine in machines.values():
             machine.paths[path] = PathState("file", text=text)
@@ -79,16 +79,20 @@ def test_who_was_used_for_weeks_was_not_cut_off(found: Town) -> None:
 def noting(*texts: str | Exception) -> Session:
     """A session whose hosts answer with these notes."""
     answers = [said(text) if isinstance(text, str) else text for text in texts]
-    return session(*(Canned(f"n{at}", {"read the note": each}) for at, each in enumerate(answers, 1)))
+    return session(
+        *(Canned(f"n{at}", {"check for an unfinished restore": each}) for at, each in enumerate(answers, 1))
+    )
 
 
 @pytest.mark.parametrize("task", ["deploy", "replace-node", "upgrade", "defrag", "rotate-certs", "readdress"])
 def test_other_tasks_are_refused(task: str) -> None:
     """One host's note is enough, also beside an older one that is done and a host that does not answer."""
     opened = noting(f"{PAST.stamp} restore\n", "20250101T000000 restore done\n", Unreachable("n3: timed out"))
-    with pytest.raises(Refused, match=r"the restore that began on 2026-11-21 .* has not finished") as caught:
+    with pytest.raises(
+        Refused, match=r"the restore that started on 2026-11-21 .* has not finished"
+    ) as caught:
         refuse_task(opened, task)
-    assert caught.value.hint.startswith("`start` ends it and keeps the data in place")
+    assert caught.value.hint.startswith("run `start` to end it and keep the current data")
     assert "`restore --undo --confirm demo`" in caught.value.hint
 
 
@@ -99,7 +103,7 @@ def test_tasks_that_end_it_run() -> None:
         refuse_task(noting(note, note, note), task)
     with pytest.raises(Refused) as caught:
         refuse_task(noting(note, note, note), "deploy")
-    assert caught.value.hint.startswith("`readdress --confirm demo` finishes it")
+    assert caught.value.hint.startswith("run `readdress --confirm demo` to finish it")
     refuse_task(noting(note, f"{PAST.stamp} readdress done\n", ""), "deploy")
     refuse_task(noting("", "", ""), "deploy")
 
@@ -133,14 +137,17 @@ def test_half_of_it_beside_a_quorum(found: Town, monkeypatch: pytest.MonkeyPatch
     now = replace(now, hosts={**now.hosts, "n3": other})
     refuse_half_swapped(found.cluster, now)
     todo = ended_by(found.session(), now, Plan("start demo", (Stage("Start all members", ()),)))
-    assert [stage.title for stage in todo.stages] == ["Note that it is done", "Start all members"]
+    assert [stage.title for stage in todo.stages] == [
+        "Record that the task has finished",
+        "Start all members",
+    ]
     assert todo.notes[1:] == (
-        "n3 is not in the cluster that serves: `sudo systemctl stop etcd` there, then `replace-node --name n3`",
+        "n3 is not in the running cluster: run `sudo systemctl stop etcd` on n3, then `replace-node --name n3`",
     )
     monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
     monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
     advice = status(session(*map(Canned, now.hosts), spec=found.cluster)).advice
-    assert "has not finished: `start` ends it" in advice[0]
+    assert "has not finished: run `start` to end it" in advice[0]
     assert not any("replace-node" in line for line in advice)
 
 
@@ -148,9 +155,11 @@ def test_a_start_says_what_it_brings_up(found: Town) -> None:
     """The backup, or what was there before: that is never left to be guessed."""
     todo = Plan("start demo", ())
     nothing = ended_by(found.session(), seen(found), todo)
-    assert nothing.notes[0].startswith("the data is from before the restore that began on 2026-11-21")
+    assert nothing.notes[0].startswith("the data is from before the restore that started on 2026-11-21")
     assert "remove" in str(nothing.stages[0].steps[0])
     swapped(found, "n1", "n2", "n3")
     brought = ended_by(found.session(), seen(found), todo)
-    assert brought.notes[0].startswith("the data on n1, n2, n3 is from the restore that began on 2026-11-21")
-    assert "that it is done" in str(brought.stages[0].steps[0])
+    assert brought.notes[0].startswith(
+        "the data on n1, n2, n3 is from the restore that started on 2026-11-21"
+    )
+    assert "that the task has finished" in str(brought.stages[0].steps[0])

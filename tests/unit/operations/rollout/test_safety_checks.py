@@ -72,7 +72,7 @@ def test_every_reason_of_every_host_at_once(tmp_path: Path) -> None:
     with pytest.raises(Refused) as caught:
         refuse_unsafe(want, replace(now, hosts=hosts))
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
-    assert "no log of etcd's" in caught.value.hosts["n1"]
+    assert "no etcd write-ahead log" in caught.value.hosts["n1"]
     assert "empty it" not in caught.value.hosts["n1"]
     assert "theirs" in caught.value.hosts["n2"]
     assert "3.5.33" in caught.value.hosts["n3"]
@@ -101,7 +101,10 @@ def test_a_directory_of_others_is_no_place_for_the_log(tmp_path: Path, there: Pa
     with pytest.raises(Refused) as caught:
         refuse_unsafe(want, world.observe())
     assert set(caught.value.hosts) == {"n2"}
-    assert f"{there.owner}:{there.group} {there.mode:04o}, and etcd cannot" in caught.value.hosts["n2"]
+    assert (
+        f"etcd cannot create a log file in /var/log/kv ({there.owner}:{there.group} {there.mode:04o})"
+        in caught.value.hosts["n2"]
+    )
 
 
 @pytest.mark.parametrize(
@@ -129,7 +132,7 @@ def test_a_directory_with_files_of_others_has_to_do_for_ours(
     if fits:
         refuse_unsafe(want, blank.observe())
         return
-    assert f"{path} has files of others in it (theirs)" in refused(want, blank).hosts["n2"]
+    assert f"{path} holds other files (theirs)" in refused(want, blank).hosts["n2"]
 
 
 def test_a_host_installed_anew_with_its_log_elsewhere(tmp_path: Path) -> None:
@@ -147,7 +150,7 @@ def test_a_host_installed_anew_with_its_log_elsewhere(tmp_path: Path) -> None:
     silent = {name: replace(host, endpoint=None) for name, host in hosts.items()}
     with pytest.raises(Refused) as caught:
         refuse_unsafe(want, replace(now, hosts=silent))
-    assert "leave it as it is" in caught.value.hosts["n2"]
+    assert "leave it untouched" in caught.value.hosts["n2"]
 
 
 @pytest.mark.parametrize(
@@ -173,7 +176,7 @@ def test_a_quota_below_what_is_there(tmp_path: Path, runs: str, wanted: str, ref
         return
     with pytest.raises(Refused) as caught:
         refuse_unsafe(want, now)
-    assert "its database has 1.5 GiB, and with a `quota-backend-bytes` of 1 GiB" in caught.value.hosts["n2"]
+    assert "its database is 1.5 GiB, so with a `quota-backend-bytes` of 1 GiB" in caught.value.hosts["n2"]
 
 
 def test_two_clusters_are_refused(tmp_path: Path) -> None:
@@ -189,7 +192,7 @@ def test_two_clusters_are_refused(tmp_path: Path) -> None:
     for id in (own, None):
         with pytest.raises(Refused) as caught:
             refuse_unsafe(want, replace(now, own=id))
-        assert "answers as a member of cluster bad" in caught.value.hosts["n3"]
+        assert "is a member of cluster bad" in caught.value.hosts["n3"]
         assert "`sudo systemctl stop etcd` on" in caught.value.hosts["n3"]
         assert set(caught.value.hosts) == ({"n3"} if id else {"n1", "n2", "n3"})
         assert ("then `replace-node --name n3`" in caught.value.hosts["n3"]) is (id is not None)
@@ -235,9 +238,9 @@ def test_a_cluster_that_served_never_begins_anew(tmp_path: Path) -> None:
     assert plan(want, world.observe())
     with pytest.raises(Refused) as caught:
         plan(served(want), world.observe())
-    assert "cluster abc123, seen serving on 2026-11-21" in caught.value.message
+    assert "cluster abc123, seen running on 2026-11-21" in caught.value.message
     assert "nothing was changed" in caught.value.message
-    assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "/var/lib/etcd is absent")
+    assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "/var/lib/etcd does not exist")
     for way in ("mount", "restore", "`destroy --confirm demo`", "move certs/demo aside"):
         assert way in caught.value.hint
 
@@ -254,7 +257,7 @@ def test_nor_beside_data_that_nobody_vouches_for(tmp_path: Path) -> None:
     with pytest.raises(Refused) as caught:
         plan(served(want), world.observe())
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
-    assert caught.value.hosts["n1"] == "/var/lib/etcd holds a member of nobody knows which cluster"
+    assert caught.value.hosts["n1"] == "/var/lib/etcd holds the data of an unknown cluster"
 
 
 def test_what_is_remembered_hinders_nothing_else(tmp_path: Path) -> None:
@@ -286,7 +289,7 @@ def test_refuses_a_wiped_member(tmp_path: Path) -> None:
     world = deployed(want)
     world.machines["n2"].log = None
     world.stop("n2")
-    assert "must be replaced" in refused(want, world).hosts["n2"]
+    assert "Never start it without its data. Replace it" in refused(want, world).hosts["n2"]
 
 
 @pytest.mark.parametrize(
@@ -307,7 +310,10 @@ def test_without_a_quorum_nobody_is_replaced(tmp_path: Path, gone: tuple[str, ..
         world.machines[name].log = None
     seen = refused(want, world).hosts
     assert set(seen) == set(gone)
-    assert all(f"never be started; get the quorum back first: {way}" in line for line in seen.values())
+    assert all(
+        f"Never start it without its data. Get the quorum back first: run {way}" in line
+        for line in seen.values()
+    )
 
 
 @pytest.mark.parametrize("answers", [True, False])
@@ -321,7 +327,9 @@ def test_a_wiped_member_that_runs_must_not_be_restarted(tmp_path: Path, answers:
     )
     with pytest.raises(Refused) as caught:
         plan(want, now)
-    assert caught.value.hosts["n2"].startswith("runs, but /var/lib/etcd is empty: it will not come back")
+    assert caught.value.hosts["n2"].startswith(
+        "is running, but /var/lib/etcd is empty. Do not restart it: it will not come back"
+    )
     assert f"n2 {caught.value.hosts['n2']}" == status(want.cluster, now, {}).advice[0]
 
 
@@ -342,7 +350,7 @@ def test_refuses_a_host_that_was_reinstalled(tmp_path: Path) -> None:
     world = deployed(want)
     world.machines["n2"] = Machine("n2", world.machines["n2"].peer)
     world.settle()
-    assert "must be replaced" in refused(want, world).hosts["n2"]
+    assert "Never start it without its data. Replace it" in refused(want, world).hosts["n2"]
 
 
 @pytest.mark.parametrize("fresh", [True, False])
@@ -355,7 +363,7 @@ def test_refuses_a_drop_in_that_clears_the_guards(tmp_path: Path, fresh: bool) -
     with pytest.raises(Refused) as caught:
         plan(want, replace(now, hosts=hosts))
     assert list(caught.value.hosts) == ["n2"]
-    assert f"take {file}:ExecStartPost= out of it" in caught.value.hosts["n2"]
+    assert f"remove the empty setting {file}:ExecStartPost=" in caught.value.hosts["n2"]
 
 
 @pytest.mark.parametrize("key", ["ExecStartPre", "EnvironmentFile"])
@@ -366,7 +374,7 @@ def test_refuses_a_first_start_that_etcd_would_not_be_told_of(tmp_path: Path, ke
     with pytest.raises(Refused) as caught:
         plan(want, replace(now, hosts=hosts))
     assert list(caught.value.hosts) == ["n2"]
-    assert f"its first start: take /mine.conf:{key}= out of it" in caught.value.hosts["n2"]
+    assert f"its first start: remove the empty setting /mine.conf:{key}=" in caught.value.hosts["n2"]
 
 
 @pytest.mark.parametrize(
@@ -384,7 +392,7 @@ def test_a_member_needs_those_keys_only_where_they_guard(
     if guards:
         with pytest.raises(Refused) as caught:
             plan(want, now)
-        assert f"from starting: take /mine.conf:{key}= out of it" in caught.value.hosts["n2"]
+        assert f"without its data: remove the empty setting /mine.conf:{key}=" in caught.value.hosts["n2"]
     else:
         assert {step.host for stage in plan(want, now).stages for step in stage.steps} <= {"n2"}
 
@@ -412,7 +420,10 @@ def test_refuses_foreign_data(tmp_path: Path) -> None:
 
 def test_refuses_what_is_left_of_another_etcd(tmp_path: Path) -> None:
     """A database without a log is an unfinished first start only under a unit of ours."""
-    data, told = Data.NO_LOG, "no log with a record in it, and no unit of ours has written them"
+    data, told = (
+        Data.NO_LOG,
+        "no write-ahead log with records, and no etcd installed by etcdctl-remote wrote these files",
+    )
     want = wish(tmp_path)
     now = bare(want).observe()
     left = {**now.hosts, "n2": replace(now.hosts["n2"], data=data)}
@@ -439,7 +450,7 @@ def test_refuses_data_of_another_etcd(tmp_path: Path) -> None:
     want = wish(tmp_path)
     world = bare(want)
     world.machines["n2"].log = ["somebody's"]
-    assert "not ours" in refused(want, world).hosts["n2"]
+    assert "not part of this cluster" in refused(want, world).hosts["n2"]
 
 
 def test_refuses_another_version(tmp_path: Path) -> None:
@@ -481,7 +492,7 @@ def test_refuses_when_the_certificates_are_gone_from_the_laptop(tmp_path: Path) 
     world = deployed(want)
     fresh = Store(tmp_path / "other").prepare(want.cluster, datetime(2026, 11, 21, tzinfo=UTC))
     problem = refused(replace(want, generation=fresh), world)
-    assert all("no CA on this laptop" in seen for seen in problem.hosts.values())
+    assert all("no CA on this computer" in seen for seen in problem.hosts.values())
     assert all("`certs.restore --from FILE`" in seen for seen in problem.hosts.values())
     assert not any("cluster token" in seen for seen in problem.hosts.values())
 
@@ -494,7 +505,7 @@ def test_a_renamed_cluster_is_told_by_its_old_name_alone(tmp_path: Path) -> None
     renamed = replace(want, cluster=replace(want.cluster, name="renamed"), generation=fresh)
     problem = refused(renamed, world)
     assert all(f"member of the cluster {want.cluster.name}" in seen for seen in problem.hosts.values())
-    assert not any("no CA on this laptop" in seen for seen in problem.hosts.values())
+    assert not any("no CA on this computer" in seen for seen in problem.hosts.values())
 
 
 def test_a_note_with_a_wrong_cluster_id_is_put_right(tmp_path: Path) -> None:
@@ -531,4 +542,4 @@ def test_a_member_of_another_cluster_is_not_started_beside_the_one_that_serves(t
     )
     with pytest.raises(Refused) as caught:
         refuse_unsafe(want, replace(now, hosts={**now.hosts, "n3": gone}))
-    assert "`replace-node --name n3` moves that aside" in caught.value.hosts["n3"]
+    assert "`replace-node --name n3` to move this data aside" in caught.value.hosts["n3"]

@@ -77,8 +77,8 @@ def test_only_what_is_damaged_is_written_again(found: Found) -> None:
     want, spec, host = looked(town)
     (step,) = switch_certificates.write_steps(want, spec, host)
     assert str(step) == (
-        "put certificates right: ca.crt is not the one that was issued, peer.key is missing, "
-        "server.key has the rights 0644 root:etcd"
+        "fix the certificates: ca.crt is not the one that was issued, peer.key is missing, "
+        "server.key has the wrong mode or owner (0644 root:etcd)"
     )
     assert {file.path.rpartition("/")[2] for file in step.files} == {"ca.crt", "peer.key", "server.key"}
     assert switch_certificates.linked_to(want, spec, host)
@@ -91,7 +91,7 @@ def test_files_of_which_nothing_is_known_are_not_called_missing(found: Found) ->
     unseen = {path: state for path, state in host.paths.items() if path == "/etc/etcd/pki/current"}
     (step,) = switch_certificates.write_steps(want, spec, replace(host, paths=unseen))
     wanted = host.paths["/etc/etcd/pki/current"].target
-    assert str(step) == f"put the certificates pki/{wanted} in place, where they are not there yet"
+    assert str(step) == f"install the certificates pki/{wanted} if they are missing"
     assert len(step.files) == 8
 
 

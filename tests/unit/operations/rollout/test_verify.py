@@ -42,6 +42,6 @@ def test_what_is_left_takes_no_risk_of_its_own(found: Callable[..., Town], agree
     if agreed:
         converge(want, later, agreed)
     else:
-        with pytest.raises(Refused, match=r"just a quorum.*that was not so when the plan was agreed to"):
+        with pytest.raises(Refused, match=r"no spare member.*this risk was not in the confirmed plan"):
             converge(want, later)
     assert town.starts() == {"n1": 2 if agreed else 1, "n2": 1, "n3": 1, "n4": 1, "n5": 1}

@@ -42,7 +42,7 @@ def test_to_a_revision(found: Found) -> None:
     assert [step.host for stage in todo.stages for step in stage.steps] == ["n1", "n2", "n3"]
     assert world.compacted == 900
     assert [(each.file, each.keys, each.history) for each in world.databases.values()] == [(50, 10, 0)] * 3
-    assert run(town, CompactRequest(900)).notes == ("the history before revision 900 is gone already",)
+    assert run(town, CompactRequest(900)).notes == ("the history before revision 900 is already compacted",)
     assert not run(town, CompactRequest(1))
 
 
@@ -50,7 +50,7 @@ def test_not_beyond_where_the_cluster_is(found: Found) -> None:
     """A mistyped number, or an index of raft's, is no revision."""
     town = found()
     world = grown(town)
-    with pytest.raises(UsageError, match=f"the cluster is at {REVISION} only"):
+    with pytest.raises(UsageError, match=f"the cluster is only at revision {REVISION}"):
         run(town, CompactRequest(REVISION + 1))
     assert world.compacted == 0
 
@@ -63,7 +63,7 @@ def test_whose_owner_compacts_is_asked_for(found: Found) -> None:
         run(town, CompactRequest(900), owner="850")
     assert world.compacted == 0
     notes = run(town, CompactRequest(900), owner="850", confirm="demo").notes
-    assert "a kube-apiserver uses this cluster (compact_rev_key is there)" in notes[0]
+    assert "a kube-apiserver uses this cluster (compact_rev_key exists)" in notes[0]
     assert world.compacted == 900
 
 
@@ -76,16 +76,16 @@ def test_a_kube_apiserver_that_has_not_compacted_yet_is_seen(found: Found) -> No
         compact(young, consent(town.shown), CompactRequest(900))
     assert world.compacted == 0
     notes = compact(young, consent(town.shown, confirm="demo"), CompactRequest(900)).notes
-    assert "a kube-apiserver uses this cluster (/registry/ is there)" in notes[0]
+    assert "a kube-apiserver uses this cluster (/registry/ exists)" in notes[0]
 
 
 def test_an_age_has_to_have_been_seen(found: Found) -> None:
     """Nobody noted it: it is refused, and noted now, so that a later run knows."""
     town = found()
     world = grown(town)
-    with pytest.raises(Refused, match="nobody noted which revision was current 1d ago") as caught:
+    with pytest.raises(Refused, match="there is no record of which revision was current 1d ago") as caught:
         run(town, CompactRequest(older_than=DAY))
-    assert "backups note it, too" in caught.value.hint
+    assert "Every backup, and every run of this task except a dry run, records" in caught.value.hint
     journal = beside(town.cluster.source)
     lines = [json.loads(line) for line in journal.read_text().splitlines()]
     yesterday = (datetime.now(UTC) - DAY - timedelta(minutes=1)).isoformat()
@@ -93,7 +93,7 @@ def test_an_age_has_to_have_been_seen(found: Found) -> None:
         "".join(f"{json.dumps({**line, 'at': yesterday, 'revision': 700})}\n" for line in lines)
     )
     todo = run(town, CompactRequest(older_than=DAY))
-    assert todo.title.startswith("compact demo to revision 700, current on ")
+    assert todo.title.startswith("compact demo to revision 700, reached by ")
     assert world.compacted == 700
 
 
@@ -104,7 +104,9 @@ def test_an_age_by_a_wrong_clock(found: Found, monkeypatch: pytest.MonkeyPatch) 
     run(town, CompactRequest(1))
     noted = beside(town.cluster.source).read_text().count('"event": "revision"')
     told(town, monkeypatch, *(-9e7,) * 3)
-    with pytest.raises(Refused, match="by it is told what is old enough; nothing was discarded"):
+    with pytest.raises(
+        Refused, match="this clock decides which history is old enough; nothing was discarded"
+    ):
         run(town, CompactRequest(older_than=DAY))
     assert world.compacted == 0
     run(town, CompactRequest(900))

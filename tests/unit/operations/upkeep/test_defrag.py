@@ -47,7 +47,7 @@ def test_everybody_shrinks_the_leader_last(found: Found, size: int) -> None:
     assert set(files(world).values()) == {100}
     assert world.lowest_alive == size - 1
     assert world.leading == (["n1"] if size == 1 else [])
-    assert "n1: 400 MiB → 100 MiB; it answered nobody for 1.0 s" in town.told
+    assert "n1: 400 MiB → 100 MiB; unavailable for 1.0 s" in town.told
     assert not run(town)
 
 
@@ -65,7 +65,10 @@ def test_only_who_is_worth_it(found: Found) -> None:
     world.quota = 2048
     todo = run(town, budget=60)
     assert turns(todo) == ["n3", "n4"]
-    assert "n1: 90 MiB, 88 % of it free: not worth it (from 100 MiB and 45 % on)" in todo.notes
+    assert (
+        "n1: 90 MiB, 88 % of it free: not worth defragmenting (needs at least 100 MiB and 45 % free)"
+        in todo.notes
+    )
     assert files(world) == {"n1": 90, "n2": 1000, "n3": 100, "n4": 1500, "n5": 2000}
 
 
@@ -83,9 +86,11 @@ def test_data_that_was_removed_under_a_member(found: Found) -> None:
     opened = session(town)
     now = world.observe()
     now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], data=Data.ABSENT)})
-    with pytest.raises(Refused, match="the data of n2 was removed while etcd runs") as caught:
+    with pytest.raises(Refused, match="the data of n2 was removed while etcd was running") as caught:
         observe_databases(opened, now, ["n1", "n2"], DefragLimits(()))
-    assert "/var/lib/etcd is absent: it will not come back after a restart" in caught.value.hosts["n2"]
+    assert (
+        "/var/lib/etcd does not exist. Do not restart it: it will not come back" in caught.value.hosts["n2"]
+    )
     assert "`replace-node --name n2`" in caught.value.hint
     assert list(observe_databases(opened, now, ["n1"], DefragLimits(())).beside) == ["n1"]
 
@@ -94,10 +99,10 @@ def test_above_the_budget_nobody_is_touched(found: Found) -> None:
     """The message has the estimate, how it was got, and what to do."""
     town = found()
     world = stored(town, n1=ragged(), n2=ragged(file=2000, keys=900))
-    with pytest.raises(Refused, match="longer than the 10 s that are allowed") as caught:
+    with pytest.raises(Refused, match="longer than the allowed 10 s") as caught:
         run(town)
     assert caught.value.hosts == {"n2": "900 MiB to copy: up to 25 s"}
-    assert "the slowest seen with any etcd" in caught.value.hint
+    assert "the slowest speed seen with any etcd" in caught.value.hint
     assert "`defrag --budget 25`" in caught.value.hint
     assert files(world) == {"n1": 400, "n2": 2000, "n3": 1}
 
@@ -107,11 +112,11 @@ def test_the_first_one_tells_how_long_the_others_take(found: Found) -> None:
     town = found()
     world = stored(town, n1=ragged(), n2=ragged(), n3=ragged())
     world.speed = 5.0
-    with pytest.raises(Refused, match="longer than the 10 s that are allowed") as caught:
+    with pytest.raises(Refused, match="longer than the allowed 10 s") as caught:
         run(town)
-    assert "what n2 took last, 20 s for 100 MiB, times 1.5" in caught.value.hint
+    assert "the last run on n2 (20 s for 100 MiB), times 1.5" in caught.value.hint
     assert files(world) == {"n1": 400, "n2": 100, "n3": 400}
-    with pytest.raises(Refused, match="longer than the 10 s that are allowed"):
+    with pytest.raises(Refused, match="longer than the allowed 10 s"):
         run(town)
     run(town, budget=40)
     assert set(files(world).values()) == {100}
@@ -137,7 +142,9 @@ def test_the_gate_closes_when_another_goes(found: Found) -> None:
     town = found()
     world = stored(town, n1=ragged(), n2=ragged(), n3=ragged())
     world.stop("n3")
-    with pytest.raises(Refused, match="without n2 only 1 of 3 voters would serve, 2 are needed"):
+    with pytest.raises(
+        Refused, match="without n2, only 1 of 3 voters would be available, but a quorum needs 2"
+    ):
         run(town)
     assert files(world) == {"n1": 400, "n2": 400, "n3": 400}
 
@@ -146,7 +153,9 @@ def test_there_has_to_be_room_for_the_copy(found: Found) -> None:
     """Looked for on all before the first; what a cut-off run left counts, as it goes first."""
     town = found()
     world = stored(town, n1=ragged(room=100), n2=ragged(room=120, left=300))
-    with pytest.raises(Refused, match="has 100 MiB free, and the copy and the log take up to 164 MiB"):
+    with pytest.raises(
+        Refused, match="has 100 MiB free, but the database copy and the log need up to 164 MiB"
+    ):
         run(town)
     assert files(world)["n2"] == 400
     todo = run(town, "n2")
@@ -160,7 +169,7 @@ def test_copies_that_were_left_go_also_where_nothing_else_is_to_do(found: Found)
     world = stored(town, n2=Database(5, 5, left=800))
     todo = run(town)
     assert [str(step) for step in todo.stages[0].steps] == [
-        "remove what a defragmentation left that was cut off (800 MiB)"
+        "remove the files left by an interrupted defragmentation (800 MiB)"
     ]
     assert world.databases["n2"].left == 0
     assert not run(town)
@@ -206,4 +215,4 @@ def test_who_does_not_serve_is_left_out(found: Found) -> None:
     world.stop("n4")
     todo = run(town, confirm="demo")
     assert (turns(todo), todo.left_out, todo.incomplete) == (["n2"], ("n4",), True)
-    assert "n4 is left out: etcd is inactive (dead, success)" in todo.notes
+    assert "n4 is skipped: etcd is inactive (dead, success)" in todo.notes

@@ -48,7 +48,7 @@ def test_the_last_one_of_the_same_node_says_more() -> None:
     assert estimate("n2", ENOUGH * 20, known).seconds == pytest.approx(START + MARGIN * 8)
     found = estimate("n3", ENOUGH * 20, known)
     assert found.seconds == pytest.approx(START + MARGIN * 8)
-    assert found.by == "what n2 took last, 4.0 s for 320 MiB, times 1.5"
+    assert found.by == "the last run on n2 (4.0 s for 320 MiB), times 1.5"
 
 
 def test_it_is_read_from_the_journal() -> None:

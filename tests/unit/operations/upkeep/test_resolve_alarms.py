@@ -42,10 +42,10 @@ def test_a_full_database_takes_writes_again(found: Found, size: int) -> None:
     world = full(town)
     todo = run(town, "demo")
     assert kinds(todo) == [kind for kind in ORDER if size > 1 or kind != "MoveLeader"]
-    assert any("has to list anew" in note for note in todo.notes)
+    assert any("must list their keys again" in note for note in todo.notes)
     assert (world.alarms, {each.file for each in world.databases.values()}) == ([], {500})
     assert world.lowest_alive == size - 1
-    assert run(town).notes == ("no alarm stands",)
+    assert run(town).notes == ("no alarm is active",)
 
 
 def test_killed_after_each_step_the_rest_is_done(found: Found) -> None:
@@ -79,10 +79,10 @@ def test_too_many_keys_leave_the_alarm(found: Found) -> None:
     """Nobody disarms what the next write would raise again; the others are spared a silence that helps nobody."""
     town = found()
     world = full(town, keys=2049)
-    with pytest.raises(Failed, match="takes all of the quota") as caught:
+    with pytest.raises(Failed, match="the keys fill the whole quota") as caught:
         run(town)
     assert caught.value.hosts == {"n2": "2 GiB of 2 GiB"}
-    assert "raise `settings.quota-backend-bytes` and `deploy`" in caught.value.hint
+    assert "raise `settings.quota-backend-bytes` and run `deploy`" in caught.value.hint
     assert world.alarms
     assert {name: each.file for name, each in world.databases.items()} == {"n1": 2050, "n2": 2049, "n3": 2050}
     for each in world.databases.values():
@@ -109,7 +109,7 @@ def test_members_that_hold_the_same_are_let_write_again(found: Found) -> None:
         world.alarms = [(accused, "CORRUPT")]
         todo = run(town)
         assert (kinds(todo), world.alarms) == (["DisarmAlarms", "ProveWrites"], [])
-    assert "n1, n2, n3 hold the same: one HashKV, at one revision" in town.told
+    assert "n1, n2, n3 hold the same data: same HashKV at the same revision" in town.told
 
 
 def test_whose_data_differs_is_named_and_nothing_disarmed(found: Found) -> None:
@@ -120,7 +120,7 @@ def test_whose_data_differs_is_named_and_nothing_disarmed(found: Found) -> None:
     world.alarms = [(world.id("n3"), "CORRUPT")]
     with pytest.raises(Refused, match="hold different data; no alarm was disarmed") as caught:
         run(town)
-    assert caught.value.hint.startswith("`replace-node --name n3 --confirm demo`")
+    assert caught.value.hint.startswith("run `replace-node --name n3 --confirm demo`")
     assert len(caught.value.hosts) == 3
     assert (world.alarms, world.done) == ([(world.id("n3"), "CORRUPT")], [])
 
@@ -133,12 +133,14 @@ def test_nobodys_alarm_is_given_to_who_differs(found: Found) -> None:
     world.alarms = [(0, "CORRUPT")]
     with pytest.raises(Refused) as caught:
         run(town, dry_run=True)
-    assert caught.value.hint.startswith("without --dry-run this says to etcd whose data it is")
+    assert caught.value.hint.startswith(
+        "without --dry-run, this task first reports the member with the wrong data"
+    )
     assert world.alarms == [(0, "CORRUPT")]
     with pytest.raises(Refused, match="no alarm was disarmed") as caught:
         run(town)
     assert caught.value.hint.startswith(
-        "`replace-node --name n3 --confirm demo`: it takes what the others hold; then"
+        "run `replace-node --name n3 --confirm demo` to copy the data from the other members; then"
     )
     assert world.alarms == [(0, "CORRUPT"), (world.id("n3"), "CORRUPT")]
     assert world.done == [("n1", "raise the alarm CORRUPT for n3, whose data differs")]
@@ -154,7 +156,7 @@ def test_a_leader_whose_data_differs_goes_first(found: Found) -> None:
     world.alarms = [(0, "CORRUPT")]
     with pytest.raises(Refused) as caught:
         run(town)
-    assert caught.value.hint.startswith("`replace-node --name n4 --confirm demo`")
+    assert caught.value.hint.startswith("run `replace-node --name n4 --confirm demo`")
 
 
 def test_without_a_majority_nobody_is_accused(found: Found) -> None:
@@ -165,7 +167,7 @@ def test_without_a_majority_nobody_is_accused(found: Found) -> None:
     world.alarms = [(0, "CORRUPT")]
     with pytest.raises(Refused) as caught:
         run(town, "demo")
-    assert caught.value.hint.startswith("no majority agrees")
+    assert caught.value.hint.startswith("no majority agrees, so check each member")
     assert world.alarms == [(0, "CORRUPT")]
 
 
@@ -178,7 +180,7 @@ def test_who_is_silent_takes_the_name(found: Found) -> None:
     world.stop("n3")
     with pytest.raises(UsageError, match="nobody to ask"):
         run(town)
-    assert any("n3 does not answer and was not compared" in note for note in town.shown[-1].notes)
+    assert any("n3 did not respond and could not be compared" in note for note in town.shown[-1].notes)
     assert world.alarms
     assert any("`replace-node --name n3 --confirm demo`" in note for note in run(town, "demo").notes)
     assert world.alarms == []
@@ -190,7 +192,7 @@ def test_the_accused_has_to_be_seen(found: Found) -> None:
     world = stored(town)
     world.alarms = [(world.id("n3"), "CORRUPT")]
     world.stop("n3")
-    with pytest.raises(Refused, match="n3 raised the alarm CORRUPT, and does not answer") as caught:
+    with pytest.raises(Refused, match="n3 raised the alarm CORRUPT and does not respond") as caught:
         run(town, "demo")
     assert "`replace-node --name n3 --confirm demo`" in caught.value.hint
 
@@ -200,15 +202,15 @@ def test_one_that_is_away_keeps_the_others_from_shrinking(found: Found) -> None:
     town = found()
     world = full(town)
     world.stop("n3")
-    with pytest.raises(Refused, match="n3 does not answer") as caught:
+    with pytest.raises(Refused, match="n3 does not respond") as caught:
         run(town, "demo")
-    assert caught.value.hint == "`start`; then `alarms.resolve`"
+    assert caught.value.hint == "run `start`; then run `alarms.resolve`"
     now = world.observe({})
     gone = replace(now, hosts={n: h for n, h in now.hosts.items() if n != "n3"}, unreachable={"n3": "late"})
     at = DefragState(gone, {}, DefragLimits(()))
-    with pytest.raises(Refused, match="n3 does not answer") as caught:
+    with pytest.raises(Refused, match="n3 does not respond") as caught:
         refuse_short(town.cluster, gone, plan(town.cluster, at, judged(town.cluster, gone)))
-    assert caught.value.hint.endswith("`remove-node --name n3`; then `alarms.resolve`")
+    assert caught.value.hint.endswith("`remove-node --name n3`); then run `alarms.resolve`")
     assert (world.alarms, world.done) == ([(world.id("n1"), "NOSPACE")], [])
 
 
@@ -230,7 +232,7 @@ def test_they_are_listed_with_what_to_do(found: Found) -> None:
     seen = alarms(session(town))
     assert [(each.kind, each.who) for each in seen.standing] == [
         ("NOSPACE", "n2"),
-        ("CORRUPT", "nobody in particular"),
+        ("CORRUPT", "the cluster"),
         ("CORRUPT", "member ff"),
     ]
     assert all("`alarms.resolve`" in each.fix for each in seen.standing)
