@@ -226,7 +226,7 @@ TASKS = (
     Task("upgrade", ("upgrade", "--to", NEXT, "-y"), nothing, RESTARTS, 1),
     Task("downgrade", ("downgrade", "--to", LINE, "-y"), nothing, RESTARTS, 1, version=NEXT),
     Task("defrag", ("defrag", "--free", "1", "--size", "1", "-y"), leave_free_pages, "defragment"),
-    Task("move-leader", ("move-leader", "-y"), nothing, "hand leadership over"),
+    Task("move-leader", ("move-leader", "-y"), nothing, "transfer leadership"),
     Task(
         "add-node",
         ("add-node", *FOURTH, "-y"),

@@ -81,4 +81,4 @@ def state(lab: Lab) -> State:
 def repeated(lab: Lab) -> int:
     """Count the steps with which the next run begins although they are done: leadership is handed over anew."""
     done = [entry["step"] for entry in last_run(lab) if entry["event"] == "done"]
-    return int(bool(done) and done[-1].startswith("hand leadership over"))
+    return int(bool(done) and done[-1].startswith("transfer leadership"))

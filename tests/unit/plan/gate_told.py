@@ -13,29 +13,29 @@ from tests.unit.plan.gate import ACTS, BEHIND, Case, Gate, agrees, cases, said, 
 
 # -- what it says ------------------------------------------------------------------------------
 
-ALONE = "without n0 only 1 of 3 voters would serve, 2 are needed"
-LONELY = "without n0 only 1 of 2 voters would serve, 2 are needed"
-GHOST = "n1 is a voter that is in no inventory: put it there, or `remove-node --name n1`"
-UNSTARTED = "n1 is a voter that never started: `remove-node --name n1`, or start it"
-SILENT = "n0 does not answer: start it first (`add-node`), see `logs --node n0`"
-LOST = "no member answers a linearizable read: the quorum is lost; `start`, or see `status`"
+ALONE = "without n0, only 1 of 3 voters would be available, but a quorum needs 2"
+LONELY = "without n0, only 1 of 2 voters would be available, but a quorum needs 2"
+GHOST = "n1 is a voter but is not in the inventory: add it there, or run `remove-node --name n1`"
+UNSTARTED = "n1 is a voter that never started: run `remove-node --name n1`, or start it"
+SILENT = "n0 does not respond: start it first with `add-node`, or see `logs --node n0`"
+LOST = "the cluster has no quorum (no member answers a linearizable read): run `start`, or see `status`"
 SAID: tuple[tuple[str, tuple[str, ...], str], ...] = (
-    ("restart", ("steady", "dead", "steady"), f"{ALONE} (n1 does not answer: mend that first)"),
-    ("restart", ("steady", "behind", "steady"), f"{ALONE} (n1 is 5001 entries behind: mend that first)"),
-    ("restart", ("steady", "shaky", "steady"), f"{ALONE} (its host came up 3 s ago: mend that first)"),
+    ("restart", ("steady", "dead", "steady"), f"{ALONE} (n1 does not respond: fix that first)"),
+    ("restart", ("steady", "behind", "steady"), f"{ALONE} (n1 is 5001 entries behind: fix that first)"),
+    ("restart", ("steady", "shaky", "steady"), f"{ALONE} (its host came up 3 s ago: fix that first)"),
     ("restart", ("steady", "ghost", "steady", "steady", "steady"), GHOST),
     ("stop", ("steady", "unstarted", "steady", "steady", "steady"), UNSTARTED),
-    ("remove", ("steady",), "n0 is the only voter: `destroy` ends a cluster"),
+    ("remove", ("steady",), "n0 is the only voter: to remove the whole cluster, use `destroy`"),
     ("remove", ("steady", "dead", "steady"), ""),
-    ("remove", ("steady", "unstarted", "steady"), f"{LONELY} (n1 never started: mend that first)"),
-    ("remove", ("steady", "ghost", "steady"), f"{LONELY} (n1 is in no inventory: mend that first)"),
+    ("remove", ("steady", "unstarted", "steady"), f"{LONELY} (n1 never started: fix that first)"),
+    ("remove", ("steady", "ghost", "steady"), f"{LONELY} (n1 is not in the inventory: fix that first)"),
     ("stop", ("steady", "steady"), LONELY),
-    ("restart", ("leaving", "steady", "steady"), "its host goes down: wait until that is over"),
-    ("promote", ("steady", "steady"), "n0 is a voter already"),
+    ("restart", ("leaving", "steady", "steady"), "its host goes down: wait until that has finished"),
+    ("promote", ("steady", "steady"), "n0 is already a voter"),
     ("promote", ("dead learner", "steady"), SILENT),
     ("promote", ("late learner", "steady"), "n0 is 5001 entries behind the leader: wait until it has caught up"),
-    ("move-leader", ("steady", "learner"), "no other voter is well enough to lead"),
-    ("move-leader", ("steady", "behind"), "no other voter is well enough to lead"),
+    ("move-leader", ("steady", "learner"), "no other voter is healthy enough to become the leader"),
+    ("move-leader", ("steady", "behind"), "no other voter is healthy enough to become the leader"),
     ("move-leader", ("dead", "dead"), LOST),
 )  # fmt: skip
 """An act on the first of some members, and the refusal; empty for none."""
@@ -59,7 +59,7 @@ def spare_or_thin(gate: Gate) -> None:
 def counts_links(gate: Gate) -> None:
     """Who of the others has no link is named; and so is who is corrupt."""
     cut = Case("restart", (0,), ("steady",) * 3, frozenset({frozenset({1, 2})}))
-    why = "n1 has no link to n2; n2 has no link to n1: mend that first"
+    why = "n1 has no link to n2; n2 has no link to n1: fix that first"
     assert cut.asked(gate).refusals == (f"{ALONE} ({why})",)
     for one, other in (("n1", "n2"), ("n2", "n1")):
         cuts = {one: frozenset({other})}
@@ -76,7 +76,7 @@ def bad_data(gate: Gate) -> None:
     for act in ACTS:
         mine, others = (gate.judge(gate.Act(act), [name], on) for name in ("n0", "n1"))
         assert told in others.refusals
-        replaced = "n0 raised the alarm CORRUPT: replace it (`replace-node`), nothing else"
+        replaced = "n0 raised the alarm CORRUPT: replace it with `replace-node`, and do nothing else to it"
         assert (replaced in mine.refusals) == (act not in ("remove", "move-leader")), act
     assert gate.judge(gate.Act.REMOVE, ["n0"], on).refusals == ()
     assert not first.steady
@@ -91,11 +91,11 @@ def who_is_meant(gate: Gate) -> None:
     for act in ACTS:
         found = gate.judge(gate.Act(act), ["n9"], on)
         free = act == "stop"
-        assert found.refusals == (() if free else ("n9 is no member of the cluster: see `members`",)), act
+        assert found.refusals == (() if free else ("n9 is not a member of the cluster: see `members`",)), act
     poor = gate.QuorumView((on.members[0], *(gate.MemberView(f"n{n}", lag=BEHIND) for n in (1, 2))), on.nodes)
     assert gate.judge(gate.Act.STOP, ["n9"], poor).refusals == (), "it was removed: nobody misses it"
     two = gate.judge(gate.Act.STOP, ["n0", "n1"], on)
-    assert two.refusals == ("without n0, n1 only 1 of 3 voters would serve, 2 are needed",)
+    assert two.refusals == ("without n0, n1, only 1 of 3 voters would be available, but a quorum needs 2",)
 
 
 def untold(gate: Gate) -> None:
@@ -104,7 +104,7 @@ def untold(gate: Gate) -> None:
     assert gate.judge(gate.Act.RESTART, ["n0"], on).refusals == ("denied",)
     assert said(gate.judge(gate.Act.STOP, ["n0", "n1"], on)) == "outage"
     dark = gate.QuorumView((), ("n0", "n1"), uncertain=("n1",))
-    why = "n1 runs, and does not tell whether there is a quorum: see `health` and `logs`"
+    why = "etcd is running on n1 but does not report whether it has a quorum: see `health` and `logs`"
     assert gate.judge(gate.Act.RESTART, ["n0"], dark).refusals == (why,)
     assert said(gate.judge(gate.Act.RESTART, ["n0", "n1"], dark)) == "outage"
     denied = gate.QuorumView((), ("n0",), untold="denied")
@@ -222,12 +222,12 @@ def sees_hosts(gate: Gate) -> None:
     """A host that goes down, changes packages, came up a moment ago, or whose etcd is about to restart."""
     now = observed([Voter()] * 3)
     for what, why, leaving in (
-        ({"halting": "reboot is scheduled"}, "n1 is going down (reboot is scheduled)", True),
-        ({"packaging": "dpkg (process 7)"}, "n1: packages are being changed there (dpkg (process 7))", True),
-        ({"booted": 14.9}, "n1 came up 15 s ago", False),
+        ({"halting": "reboot is scheduled"}, "n1 is shutting down (reboot is scheduled)", True),
+        ({"packaging": "dpkg (process 7)"}, "packages are being changed on n1 (dpkg (process 7))", True),
+        ({"booted": 14.9}, "n1 booted only 15 s ago", False),
         ({"booted": 15.0}, "", False),
         ({"booted": None}, "", False),
-        ({"unit": UnitState("active", "running", pid=7, job=3)}, "n1: etcd is about to restart there", False),
+        ({"unit": UnitState("active", "running", pid=7, job=3)}, "etcd is about to restart on n1", False),
     ):
         member = _told(gate, _with(now, "n1", **what))["n1"]
         assert (member.unsteady, bool(member.leaving)) == (why, leaving), what
@@ -328,7 +328,7 @@ def sees_whose(gate: Gate) -> None:
 def sees_who_may_judge(gate: Gate) -> None:
     """Denied by etcd's auth, two clusters, or nobody knows whose data is wrong: what is said stands for every answer."""
     two = observed([Voter(), Voter(), Voter(cluster=0xC2)])
-    assert gate.quorum_view(two).untold == "more than one cluster answers: c1 on n1 n2, c2 on n3"
+    assert gate.quorum_view(two).untold == "more than one cluster responds: c1 on n1 n2, c2 on n3"
     one = observed([Voter()] * 3)
     assert gate.quorum_view(one).untold == ""
     denied = _with(one, "n1", endpoint=None, endpoint_error="etcdserver: permission denied")
@@ -345,7 +345,7 @@ def sees_who_may_judge(gate: Gate) -> None:
         (("alarm:CORRUPT ", "memberID:99 alarm:CORRUPT "), False),
     ):
         seen = _with(one, "n2", endpoint=replace(told, errors=alarms))
-        assert ("not whose is wrong" in gate.quorum_view(seen).untold) is nobodys, (
+        assert ("does not name the faulty one" in gate.quorum_view(seen).untold) is nobodys, (
             "one that answers is enough"
         )
 
@@ -362,7 +362,7 @@ def waits(gate: Gate) -> None:
     sick = gate.may(both, observed([Voter(), Voter(), Voter(alive=False)]))
     assert len(sick.refusals) == 1
     assert gate.may([gate.Intent(gate.Act.REMOVE, "n9"), *ask], now).refusals == (
-        "n9 is no member of the cluster: see `members`",
+        "n9 is not a member of the cluster: see `members`",
     )
 
 
