@@ -117,7 +117,7 @@ def refuse(want: DesiredState, now: ClusterState, change: Replacement) -> None:
     after = once_removed(change, now)
     if not _joins_first(change, now) and (reason := unaddable(cluster, change.new, after)):
         raise Refused(
-            f"{new} could not be added after removing {old}: {reason}; nothing was changed",
+            f"etcd would not add {new} once the old member {old} is removed: {reason}; nothing was changed",
             _bring_back(cluster, after),
         )
 

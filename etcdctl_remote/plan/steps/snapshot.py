@@ -115,7 +115,7 @@ def _received(host: Host, command: Command, into: Path, sent: Callable[[int], No
             trailed.take(data)
             if trailed.size > most:
                 raise Failed(
-                    f"{host.name}: {command.about}: the download was stopped at its limit of {size(most)}",
+                    f"{host.name}: {command.about}: the download exceeded its limit of {size(most)}",
                     f"if `status` shows that the database is that large, free some space in {into.parent}, or set "
                     f"XDG_CACHE_HOME to another folder; otherwise see `logs --node {host.name}`, and use another member",
                 )
@@ -124,7 +124,7 @@ def _received(host: Host, command: Command, into: Path, sent: Callable[[int], No
 
         host.stream(command, None, take, errors.take)
     if not trailed.sound:
-        why = said(str(errors)) if trailed.size < _LEAST else "the download was interrupted"
+        why = said(str(errors)) if trailed.size < _LEAST else "the download is incomplete or damaged"
         raise Incomplete(host.name, command.about, why, trailed.size)
     return Sums(trailed.size, trailed.whole)
 
