@@ -22,7 +22,7 @@ def old_revisions(lab: Lab, ask: Asking) -> None:
     """One megabyte was written again and again."""
     overfill(ask, "again", 1)
     assert {alarm["alarm"] for alarm in drive.document(lab, "alarms")["alarms"]} == {"NOSPACE"}
-    drive.tells(drive.must(lab, "alarms.resolve", "-y"), "has to list anew")
+    drive.tells(drive.must(lab, "alarms.resolve", "-y"), "must list their keys again")
     filling.fill(ask, 1, "again")
     assert drive.document(lab, "alarms")["alarms"] == []
     assert execute(lab.nodes[0], "etcdctl.sh get etcdctl-remote --prefix --keys-only").strip() == ""

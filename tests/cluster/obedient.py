@@ -160,7 +160,7 @@ def _answered(talk: Talk, words: list[str]) -> drive.Done:
     words = words if words[0] in LOOKING or "--confirm" in words else [*words, "-y"]
     done = drive.run(talk.lab, *words)
     talk.said.append(f"$ {shlex.join(words)}\n{done.out}{done.err}")
-    if done.code == 2 and f"to agree, give --confirm {talk.lab.name}" in done.err:
+    if done.code == 2 and f"to confirm, give --confirm {talk.lab.name}" in done.err:
         return _answered(talk, [*words, "--confirm", talk.lab.name])
     return done
 

@@ -79,6 +79,6 @@ def state(lab: Lab) -> State:
 
 
 def repeated(lab: Lab) -> int:
-    """Count the steps with which the next run begins although they are done: leadership is handed over anew."""
+    """Count the steps with which the next run begins although they are done: leadership is transferred again."""
     done = [entry["step"] for entry in last_run(lab) if entry["event"] == "done"]
     return int(bool(done) and done[-1].startswith("transfer leadership"))

@@ -81,8 +81,6 @@ def test_a_strange_name_stays_where_it_is(lab_factory: LabFactory) -> None:
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")
     done = drive.run(lab, "replace-node", "--name", "n4", "-y", "--confirm", lab.name)
     assert done.code == 4, done
-    drive.tells(
-        done, "at an address that no member has", f"`remove-node --name {ghost['id']}` before n4 is added"
-    )
+    drive.tells(done, "has an unusable peer URL", f"`remove-node --name {ghost['id']}` before you add n4")
     drive.must(lab, "remove-node", "-y", "--name", ghost["id"])
     drive.settle_nothing(lab)

@@ -145,14 +145,14 @@ def test_bad_input_changes_nothing(lab: Lab) -> None:
     with drive.untouched(lab, "/var/lib/etcd"):
         text = lab.inventory.read_bytes()
         for words, code, said in (
-            (("remove-node", "-y", "--name", "n9"), 2, "no node and no member n9"),
+            (("remove-node", "-y", "--name", "n9"), 2, "no node or member is named n9"),
             (("remove-node", "-y"), 2, "--name is missing"),
             (("remove-node", "-y", "--name", "n2"), 2, "--confirm"),
             (("add-node", "-y", "--name", "n1"), 2, "not in inventory.yaml"),
             (("replace-node", "-y", "--name", "n2", "--with", "n8"), 2, "not in inventory.yaml"),
-            (("replace-node", "-y", "--name", "n2"), 2, "is a voter that serves"),
-            (("replace-node", "-y", "--name", "n2", "--with", "n3"), 4, "n3 is a voter already"),
-            (("replace-node", "-y", "--name", "n9", "--with", "n3"), 2, "no node and no member n9"),
+            (("replace-node", "-y", "--name", "n2"), 2, "is a healthy voter"),
+            (("replace-node", "-y", "--name", "n2", "--with", "n3"), 4, "n3 is already a voter"),
+            (("replace-node", "-y", "--name", "n9", "--with", "n3"), 2, "no node or member is named n9"),
             (("move-leader", "-y", "--to", "n1"), 2, "not in inventory.yaml"),
             (("promote", "-y", "--name", "n1"), 2, "not in inventory.yaml"),
             (("readdress", "-y", "--name", "n2", "--address", near_of(lab, "n3")), 2, "is the address of n3"),
@@ -186,7 +186,10 @@ def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
     assert done.code == KILLED, done
     row = next(row for row in drive.document(lab, "members")["members"] if row["node"] == "n4")
     assert (row["role"], row["learner"]) == ("unstarted", True)
-    assert row["fix"] == "n4 is in the member list but never started: `add-node --name n4` goes on with it"
+    assert (
+        row["fix"]
+        == "n4 is in the member list but never started: run `add-node --name n4` to finish adding it"
+    )
     drive.tells(drive.fails(lab, 4), "n4:", "`add-node --name n4`")
     done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=CUT)
     assert done.code == KILLED, done
@@ -228,7 +231,7 @@ def test_a_ghost_and_a_dead_one_go(lab: Lab) -> None:
     are(lab, "n1", "n2", "n3", "n5")
     faults.power_off(lab.node("n5"))
     done = drive.must(lab, "remove-node", "-y", "--name", "n5", "--confirm", lab.name)
-    drive.tells(done, "n5 cannot be reached")
+    drive.tells(done, "n5 is unreachable, so its etcd and its data stay")
     are(lab, "n1", "n2", "n3")
     faults.power_on(lab.node("n5"))
     inventory(lab, "n1", "n2", "n3", "n5")
@@ -242,14 +245,14 @@ def test_corrupt_data_is_told_and_goes_with_its_member(lab: Lab, tmp_path: Path)
     ensure(lab, "n2", "n3", "n5")
     drive.must(lab, "move-leader", "-y", "--to", "n3")
     corrupt(lab, tmp_path, "0")
-    drive.tells(drive.run(lab, "restart", "-y", "--node", "n2"), "not whose is wrong: see `alarms`")
+    drive.tells(drive.run(lab, "restart", "-y", "--node", "n2"), "does not name the faulty one: see `alarms`")
     assert "`alarms.resolve`" in drive.must(lab, "status").out
     drive.tells(drive.must(lab, "alarms.resolve", "-y"), "n2, n3, n5 hold the same")
     ids = {row["node"]: row["id"] for row in drive.document(lab, "members")["members"]}
     corrupt(lab, tmp_path, str(int(ids["n3"], 16)))
     drive.tells(drive.run(lab, "restart", "-y", "--node", "n2"), "n3 raised the alarm CORRUPT")
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
-    assert "it is gone, its alarm still stands" in drive.must(lab, "status").out
+    assert "the member was removed, but its alarm is still active" in drive.must(lab, "status").out
     drive.must(lab, "alarms.resolve", "-y")
     are(lab, "n2", "n3", "n5")
 
@@ -286,7 +289,7 @@ def test_a_dead_one_of_three_is_replaced(lab: Lab, tmp_path: Path) -> None:
         )
         inventory(lab, "n1", "n2", "n3", "n5")
         done = drive.must(lab, *replace_node, "n2", "--with", "n1")
-        drive.tells(done, "n2 cannot be reached")
+        drive.tells(done, "n2 is unreachable, so its etcd and its data stay")
         execute(lab.node("n3"), WIPE)
         inventory(lab, "n1", "n3", "n4", "n5")
         drive.must(lab, *replace_node, "n3", "--with", "n4")
@@ -325,6 +328,8 @@ def test_who_joins_says_how_much_of_the_database_it_has(lab: Lab) -> None:
     inventory(lab, "n1", "n3", "n4", "n5")
     with faults.slowed([lab.node(name) for name in ("n1", "n3", "n5")], megabytes=5):
         done = drive.must(lab, "add-node", "-y")
-    said = r"n4 has [\d.]+ MiB of the database's [\d.]+ MiB, [\d.]+ [KM]iB a second, about \d+ s more"
+    said = (
+        r"n4 has received [\d.]+ MiB of the database's [\d.]+ MiB, [\d.]+ [KM]iB per second, about \d+ s left"
+    )
     assert re.search(said, done.err), done
     are(lab, "n1", "n3", "n4", "n5")

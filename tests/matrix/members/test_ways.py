@@ -63,7 +63,7 @@ def test_the_certificates_are_gone(lab: Lab, release: Release) -> None:
     for task in ("certs.init", "deploy", "add-node", "rotate-certs"):
         done = drive.run(lab, task, "-y")
         assert done.code == 4, done
-        drive.tells(done, "Only if there is none: `certs.restore --from-hosts`")
+        drive.tells(done, "Only if there is no copy, run `certs.restore --from-hosts`")
     assert obedient.obey(lab) == [
         "certs.restore --from-hosts",
         "rotate-certs --ca",
@@ -100,7 +100,7 @@ def test_a_full_database_and_a_host_that_is_gone(lab: Lab, release: Release, tmp
     full.overfill(ask, "again", 1)
     refused = drive.run(lab, "alarms.resolve", "-y")
     assert refused.code == 4
-    drive.tells(refused, "→ ", f"`remove-node --name {gone.name}`; then `alarms.resolve`")
+    drive.tells(refused, "→ ", f"`remove-node --name {gone.name}`); then run `alarms.resolve`")
     agreed = ("-y", "--confirm", lab.name)
     drive.must(lab, "remove-node", "--name", gone.name, *agreed)
     drive.must(lab, "alarms.resolve", *agreed)

@@ -41,20 +41,20 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
                 'error parsing CompactionRetention: time: invalid duration "abc"',
             )
         ],
-        "--auto-compaction-retention cannot be read: time: invalid duration",
-        "mend `settings.auto-compaction-retention`",
+        "--auto-compaction-retention is invalid: time: invalid duration",
+        "fix `settings.auto-compaction-retention`",
     ),
     (
         "log level",
         [entry('panic: unrecognized level: "foo"'), entry("goroutine 1 [running]:")],
         "--log-level cannot be foo",
-        "mend `settings.log-level`",
+        "fix `settings.log-level`",
     ),
     (
         "unknown flag",
         [entry("flag provided but not defined: -enable-v2")],
         "--enable-v2",
-        "take `enable-v2` out",
+        "remove `enable-v2` from `settings`",
     ),
     (
         "bad value",
@@ -83,7 +83,7 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
                 "listen tcp 10.99.99.99:2380: bind: cannot assign requested address",
             )
         ],
-        "10.99.99.99:2380 is no address of this host",
+        "10.99.99.99:2380 is not an address of this host",
         "nodes.n1",
     ),
     (
@@ -132,7 +132,7 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
     (
         "mixed key",
         [zap("fatal", "discovery failed", "tls: private key does not match public key")],
-        "do not belong together",
+        "does not match its key",
         "deploy again",
     ),
     (
@@ -170,8 +170,8 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
                 "current time 2026-11-21T06:07:41Z is after 2026-07-09T06:07:14Z",
             )
         ],
-        "ended on 2026-07-09T06:07:14Z",
-        "renews",
+        "expired on 2026-07-09T06:07:14Z",
+        "renew the expired",
     ),
     (
         "clock behind",
@@ -208,7 +208,7 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
                 **{"remote-addr": "192.0.2.7:37488"},
             )
         ],
-        "a peer dials from 192.0.2.7",
+        "a peer that connects from 192.0.2.7",
         "add 192.0.2.7 to that node's `names`",
     ),
     (
@@ -254,8 +254,8 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
             zap("warn", "server error", "the member has been permanently removed from the cluster"),
             zap("warn", "data-dir used by this member must be removed"),
         ],
-        "removed from the cluster for good",
-        "take n1 out of the inventory",
+        "permanently removed from the cluster",
+        "remove n1 from the inventory",
     ),
     (
         "disk full",
@@ -276,7 +276,7 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
             )
         ],
         "damaged",
-        "replace the member",
+        "replace this member",
     ),
     (
         "few descriptors",
@@ -305,7 +305,7 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
                 "cannot fetch cluster info from peer urls: could not retrieve cluster information",
             )
         ],
-        "no other member answers",
+        "no other member responds",
         "health",
     ),
     (
@@ -362,21 +362,21 @@ SYSTEMD: list[tuple[str, Sequence[str], str, str]] = [
     (
         "architecture",
         ["etcd.service: Failed to execute /usr/local/bin/etcd: Exec format error"],
-        "another architecture",
+        "a different CPU architecture",
         "file -L /usr/local/bin/etcd",
     ),
     (
         "user",
         ["etcd.service: Main process exited, code=exited, status=217/USER"],
         "does not exist",
-        "creates the user",
+        "create the user",
     ),
     (
         "a directory of the unit",
         [
             "etcd.service: Failed to set up mount namespacing: /run/systemd/unit-root/var/log/kv: No such file or directory"
         ],
-        "/var/log/kv, which the unit names",
+        "/var/log/kv is missing, and the unit needs to write there",
         "deploy again",
     ),
     (

@@ -72,7 +72,7 @@ def test_damage_is_named_once_a_run(tmp_path: Path, line: str) -> None:
     opened = replace(session(spec=replace(cluster(), source=path)), ui=UserInterface(tell=told.append))
     beside(path).write_text(f"{json.dumps(SOUND[0])}\n{line}\n\n{line}\n" + '{"run": "a", "at": "20')
     assert list(opened.past()) == [SOUND[0]]
-    assert told == [f"passed over a damaged line of the journal: {line!r}, and 1 more"]
+    assert told == [f"skipped a damaged line of the journal: {line!r}, and 1 more"]
 
 
 def test_a_journal_that_cannot_be_read_ends_no_task(tmp_path: Path) -> None:

@@ -36,7 +36,7 @@ def test_a_closed_gate_stops_the_run_before_the_first_step() -> None:
             Stage("third", (Do("n1", "c"),)),
         )
     assert caught.value.message == "second: not now"
-    assert "goes on from here" in caught.value.hint
+    assert "continues from here" in caught.value.hint
     assert scene.of("n1") == ["start a", "done a"]
 
 
@@ -55,7 +55,7 @@ def test_an_open_gate_is_asked_once() -> None:
 def test_a_stale_observation_decides_nothing(takes: float) -> None:
     """The gate would open, but what it saw is too old by then; for a minute a quicker look is hoped for."""
     scene = Scene(takes=takes)
-    with pytest.raises(Refused, match=r"a stale answer decides nothing"):
+    with pytest.raises(Refused, match=r"too slow for a reliable safety check"):
         scene.run(Stage("restart", (Do("n1", "restart"),), gate=OPEN))
     assert scene.of("n1") == []
     assert scene.observations >= ATTEMPTS

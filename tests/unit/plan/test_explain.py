@@ -43,7 +43,7 @@ def test_a_kill_by_the_units_own_limit() -> None:
     line = "etcd.service: A process of this unit has been killed by the OOM killer."
     why, helps = told(entry(line, systemd=True))
     assert "its own MemoryMax" in why
-    assert "raise `MemoryMax` under `service` in the inventory" in helps
+    assert "if `MemoryMax` is set, raise it under `service` in the inventory" in helps
     assert "give n1 more memory" in helps
 
 
@@ -90,7 +90,7 @@ def test_what_died_too_fast_for_journald_is_told_too() -> None:
         ],
     )
     assert "--enable-v2" in told
-    assert "take `enable-v2` out" in fix
+    assert "remove `enable-v2` from `settings`" in fix
 
 
 def test_a_start_that_was_stopped_in_order_explains_nothing() -> None:
@@ -119,7 +119,7 @@ def test_an_unknown_failure_shows_the_gravest_lines() -> None:
             "accept tcp: use of closed network connection",
         ),
     )
-    assert why.splitlines()[0] == "etcd says"
+    assert why.splitlines()[0] == "etcd logged"
     assert "the moon is in the wrong house" in why
     assert "closed network connection" not in why
     assert fix == ""
@@ -162,9 +162,9 @@ def test_the_error_names_each_node_with_cause_and_fix() -> None:
 
 def test_a_deadline_is_a_timeout() -> None:
     """Nothing failed, it only takes too long: said as such, with the way to the journals."""
-    problem = explain(ClusterState({"n1": HostState("n1")}), "n1: etcd does not answer yet", {"n1": []})
+    problem = explain(ClusterState({"n1": HostState("n1")}), "n1: etcd does not respond yet", {"n1": []})
     assert isinstance(problem, TimedOut)
-    assert problem.hint.startswith("mend what the journal names (`logs` shows")
+    assert problem.hint.startswith("fix the error in etcd's log (`logs` shows")
 
 
 def test_the_journal_is_read_without_writing() -> None:

@@ -53,4 +53,4 @@ def test_what_is_borne(now, bears, told):
     line = fault_tolerance.describe(now)
     assert bool(line) == bool(fault_tolerance.broken_links(now))
     assert told in line
-    assert (f"bears the loss of {bears} more, not of {now.tolerates}" in line) == (bears != now.tolerates)
+    assert (f"failure tolerance is {bears} instead of {now.tolerates}" in line) == (bears != now.tolerates)

@@ -86,7 +86,7 @@ def test_all_serve_is_all(size: int) -> None:
 def test_all_serve_in_one_cluster() -> None:
     """Everybody serves, but not the same."""
     now = observed([Voter(), Voter(), Voter(cluster=0xC2)])
-    assert gates.all_serve(["n1", "n2", "n3"])(now) == "more than one cluster answers: c1 on n1 n2, c2 on n3"
+    assert gates.all_serve(["n1", "n2", "n3"])(now) == "more than one cluster responds: c1 on n1 n2, c2 on n3"
 
 
 @pytest.mark.parametrize(
@@ -97,7 +97,7 @@ def test_all_serve_in_one_cluster() -> None:
             HostState("n1", unit=UnitState("failed", "failed", result="exit-code")),
             "n1: etcd is failed (failed, exit-code)",
         ),
-        (HostState("n1", unit=UnitState("activating", "start", pid=7)), "n1: etcd does not answer yet"),
+        (HostState("n1", unit=UnitState("activating", "start", pid=7)), "n1: etcd does not respond yet"),
         (
             HostState("n1", unit=UnitState("active", pid=7), endpoint_error="refused", members_error="late"),
             "n1: refused",
@@ -175,9 +175,9 @@ def test_restarted_says_what_is_missing() -> None:
     """The old process, that there is none, the silence, or the host; nothing of it is a fault yet."""
     old = observed([Voter(digest="old"), Voter(), Voter()])
     gate = gates.restarted("n1", outdated)
-    assert gate(old) == "n1: the former process has not ended yet"
+    assert gate(old) == "n1: the old process has not exited yet"
     between = replace(old.hosts["n1"], unit=UnitState("inactive", "dead", result="success"), endpoint=None)
-    said = "n1: the former process has ended, and no other is there yet (etcd is inactive)"
+    said = "n1: the old process has exited, and the new one has not started yet (etcd is inactive)"
     assert gate(replace(old, hosts={**old.hosts, "n1": between})) == said
     failed = replace(between, unit=UnitState("failed", "failed", result="exit-code"))
     assert gate(replace(old, hosts={**old.hosts, "n1": failed})) == "n1: etcd is failed (failed, exit-code)"
@@ -214,7 +214,7 @@ def test_a_member_shows_what_it_was_given() -> None:
 
 def test_what_nobody_has_dialled_is_not_shown() -> None:
     """A stage that forgot to dial, or a host that was lost: never taken for shown."""
-    assert shown(None) == "n1: nobody has dialled it"
+    assert shown(None) == "n1: its ports were not checked"
     gate = gates.shows("n1", SERVER[1], PEER[1])
     assert gate(lost(dialled(GOOD), "n1")) == "n1: timed out"
 
@@ -223,9 +223,12 @@ def test_what_nobody_has_dialled_is_not_shown() -> None:
 @pytest.mark.parametrize(
     ("served", "reason"),
     [
-        (Served(error="connection refused"), "what its {} port shows was not seen: connection refused"),
-        (Served(OTHER[0], True), "its {} port still shows another certificate"),
-        (Served(OTHER[0], False, "bad certificate"), "its {} port still shows another certificate"),
+        (
+            Served(error="connection refused"),
+            "cannot read the certificate on its {} port: connection refused",
+        ),
+        (Served(OTHER[0], True), "its {} port still serves a different certificate"),
+        (Served(OTHER[0], False, "bad certificate"), "its {} port still serves a different certificate"),
     ],
 )
 def test_either_port_is_looked_at(port: str, served: Served, reason: str) -> None:
@@ -236,7 +239,9 @@ def test_either_port_is_looked_at(port: str, served: Served, reason: str) -> Non
 
 def test_the_ports_are_not_confused() -> None:
     """The peer certificate on the client port is another certificate."""
-    assert shown(replace(GOOD, client=GOOD.peer)) == "n1: its client port still shows another certificate"
+    assert (
+        shown(replace(GOOD, client=GOOD.peer)) == "n1: its client port still serves a different certificate"
+    )
 
 
 @pytest.mark.parametrize("port", ["client", "peer"])
@@ -244,7 +249,9 @@ def test_the_right_certificate_and_ours_refused_is_not_enough(port: str) -> None
     """Whoever shows the new one and takes nobody's has not the right bundle."""
     served = Served((SERVER if port == "client" else PEER)[0], False, "tls alert unknown ca")
     wire = replace(GOOD, client=served) if port == "client" else replace(GOOD, peer=served)
-    assert shown(wire) == f"n1: its {port} port does not take our certificate: tls alert unknown ca"
+    assert (
+        shown(wire) == f"n1: its {port} port rejects the certificate of etcdctl-remote: tls alert unknown ca"
+    )
 
 
 def test_a_member_that_shows_all_and_lost_a_link_is_not_done() -> None:

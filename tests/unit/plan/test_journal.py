@@ -247,12 +247,12 @@ def test_a_run_that_stopped_in_mid_line_is_waited_for_once(
     journal.start("deploy", "demo", {})
     with path.open("a") as other:
         fcntl.flock(other, fcntl.LOCK_EX)
-        with pytest.raises(Failed, match="cannot write the journal: another run holds it"):
+        with pytest.raises(Failed, match="cannot write the journal: another run has locked it"):
             Journal(path).start("deploy", "demo", {})
         for _ in range(2):
             journal(StepDone("n1", "step", 1.0))
     assert len(told) == 1
-    assert "another run holds it" in told[0]
+    assert "another run has locked it" in told[0]
     journal.end(0)
     assert [entry["event"] for entry in entries(path)] == ["start", "end"]
 

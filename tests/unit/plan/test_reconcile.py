@@ -207,7 +207,7 @@ def test_a_difference_that_no_line_shows() -> None:
     """A missing line end at the end of the file, or those of another system."""
     for text in ("A=1\nB=2", "A=1\r\nB=2\r\n"):
         step = written(but(ENV.path, sha256="0" * 64, text=text))
-        assert step.diff == "/etc/etcd/etcdctl.env: 0640 root:etcd (only line ends differ)"
+        assert step.diff == "/etc/etcd/etcdctl.env: 0640 root:etcd (only line endings differ)"
 
 
 def test_titles() -> None:

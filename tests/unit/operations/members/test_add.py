@@ -152,7 +152,7 @@ def test_data_that_comes_meanwhile_is_not_begun_beside(tmp_path: Path) -> None:
     want, world = grown(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
     world.machines["n4"].log = ["somebody's"]
-    with pytest.raises(Refused, match="must be proven empty"):
+    with pytest.raises(Refused, match="its data directory must be empty"):
         run(todo, world)
     assert len(world.roster) == 3
 
@@ -161,7 +161,7 @@ def test_another_learner_comes_first(tmp_path: Path) -> None:
     """etcd has one at a time."""
     want, world = grown(tmp_path, 3, 4)
     world.roster[0x99] = Entry(0x99, "", "https://10.9.9.9:2380", learner=True, started=False)
-    with pytest.raises(Refused, match="99 is a learner: `promote` it, or `remove-node --name 99`"):
+    with pytest.raises(Refused, match="99 is a learner: `promote` it, or run `remove-node --name 99`"):
         add(want, world)
     assert len(world.roster) == 4
 
@@ -204,14 +204,14 @@ def test_catching_up_is_told(tmp_path: Path) -> None:
         return catching(replace(now, hosts=hosts, taken_at=at))
 
     catching = CatchUp("n4")
-    assert seen(0, 9.0) == "n4: etcd does not answer yet"
-    assert seen(20 << 20, 10.0) == "n4 has 20 MiB of the database's 400 MiB"
+    assert seen(0, 9.0) == "n4: etcd does not respond yet"
+    assert seen(20 << 20, 10.0) == "n4 has received 20 MiB of the database's 400 MiB"
     assert seen(100 << 20, 12.0) == (
-        "n4 has 100 MiB of the database's 400 MiB, 40 MiB a second, about 8 s more"
+        "n4 has received 100 MiB of the database's 400 MiB, 40 MiB per second, about 8 s left"
     )
-    assert seen(400 << 20, 20.0) == "n4 has the database, 400 MiB, and reads it"
+    assert seen(400 << 20, 20.0) == "n4 has received the database (400 MiB) and is loading it"
     assert applied(100, 21.0) == "n4 has applied 100 of 90000 entries"
-    assert applied(40100, 23.0) == "n4 has applied 40100 of 90000 entries, 20000 a second, about 2 s more"
+    assert applied(40100, 23.0) == "n4 has applied 40100 of 90000 entries, 20000 per second, about 2 s left"
     assert catching(now) is None
 
 
@@ -219,7 +219,9 @@ def test_nobody_is_added_while_etcd_would_not(tmp_path: Path) -> None:
     """One of three is down: with four all three are needed. Nothing is installed, and it is said what to do."""
     want, world = grown(tmp_path, 3, 4)
     world.stop("n3")
-    with pytest.raises(Refused, match="n3 does not serve, and etcd adds nobody unless 3 of 3 voters do"):
+    with pytest.raises(
+        Refused, match="n3 is unhealthy, and etcd adds a member only if 3 of 3 voters are healthy"
+    ):
         run(plan(want, world.observe(), ["n4"]), world)
     assert world.machines["n4"].releases == set()
 
@@ -272,4 +274,4 @@ def test_nobody_joins_beside_a_member_at_no_address(tmp_path: Path) -> None:
     first = plan(want, replace(now, hosts=hosts), ["n4"]).stages[0]
     assert first.gate
     assert first.gate(now) is None
-    assert "`remove-node --name bad` before n4 is added" in (first.gate(replace(now, hosts=hosts)) or "")
+    assert "`remove-node --name bad` before you add n4" in (first.gate(replace(now, hosts=hosts)) or "")

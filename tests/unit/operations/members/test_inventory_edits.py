@@ -91,7 +91,7 @@ def test_an_edit_that_cannot_be_made_is_refused_first(
     town = found()
     town.cluster.source.write_text(text)
     done = len(town.world.done)
-    with pytest.raises(Refused, match=r"could not be done; nothing was changed: .*inventory\.yaml:5"):
+    with pytest.raises(Refused, match=r"at the end, and cannot; nothing was changed: .*inventory\.yaml:5"):
         task(town.session(), consent([], confirm="demo"), *words)
     assert len(town.world.done) == done
     assert town.cluster.source.read_text() == text
@@ -105,7 +105,7 @@ def test_a_node_that_is_no_member_leaves_the_inventory_only_if_agreed_to(tmp_pat
     asker = Answers()
     with pytest.raises(Declined):
         remove_node(opened(want, world), Consent(lambda plan: None, asker), "n3")
-    assert asker.asked == ["Do what the notes say?"]
+    assert asker.asked == ["Continue as the notes describe?"]
     assert want.cluster.source.read_text() == PLAIN
     remove_node(opened(want, world), consent([]), "n3")
     assert [node.name for node in reader.load(want.cluster.source).nodes] == ["n1", "n2"]

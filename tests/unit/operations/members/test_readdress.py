@@ -29,7 +29,7 @@ def test_learners_strangers_and_taken_addresses_stay(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="n2 is a learner; nothing was changed"):
         refuse_non_voter(there, world.observe(), "n2")
     del world.roster[0x77], world.roster[world.who["n2"]]
-    with pytest.raises(UsageError, match="n2 is no member; nothing was changed"):
+    with pytest.raises(UsageError, match="n2 is not a member; nothing was changed"):
         refuse_non_voter(there, world.observe(), "n2")
 
 
@@ -38,10 +38,10 @@ def test_learners_strangers_and_taken_addresses_stay(tmp_path: Path) -> None:
     [
         ("n9", NEW, "n9: not in"),
         ("n2", "10.0.0", "is not an IP address"),
-        ("n2", "127.0.0.1", "the others cannot dial it"),
+        ("n2", "127.0.0.1", "which other members cannot reach"),
         ("n2", "10.0.0.3", "is the address of n3"),
-        ("ported", NEW, "known by its `interface`"),
-        ("behind", NEW, "known by its `advertise`"),
+        ("ported", NEW, "configured with `interface`"),
+        ("behind", NEW, "configured with `advertise`"),
     ],
 )
 def test_bad_input_is_refused_before_anybody_is_asked(

@@ -80,7 +80,7 @@ def test_a_blank_machine_in_place_of_a_lost_one(tmp_path: Path, moving: dict[str
         with pytest.raises(Refused) as caught:
             plan(asked, world.observe())
         found = caught.value.hosts["n3"]
-        assert found.startswith(f"was member {world.who['n3']:x}, but /var/lib/etcd is absent")
+        assert found.startswith(f"was member {world.who['n3']:x}, but /var/lib/etcd does not exist")
         assert found.split("`")[1] == "replace-node --name n3"
     run(replacing(want, world.observe(), "n3", ""), world)
     run(plan(want, world.observe()), world)
@@ -136,13 +136,15 @@ def test_deploy_names_the_way_before_anything_else(tmp_path: Path) -> None:
     with pytest.raises(Refused) as caught:
         plan(replace(want, cluster=replace(want.cluster, nodes=nodes), moving=frozenset()), world.observe())
     assert list(caught.value.hosts) == ["n1"]
-    assert "`readdress` takes the members to where the inventory has them" in caught.value.hosts["n1"]
+    assert (
+        "run `readdress` to move the members to their addresses in the inventory" in caught.value.hosts["n1"]
+    )
 
 
 def test_the_inventory_names_the_way_off_the_loopback(tmp_path: Path) -> None:
     """Whoever adds nodes to a trial on one machine reads this first."""
     text = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1, n2: 10.0.0.2}\n'
-    with pytest.raises(UsageError, match="a member that runs already is taken there by `readdress`"):
+    with pytest.raises(UsageError, match="To move a member that is already running, use `readdress`"):
         reader.parse(text, tmp_path / "inventory.yaml")
 
 
@@ -164,7 +166,7 @@ def test_without_a_quorum_all_name_the_same_way(tmp_path: Path) -> None:
     ):
         with pytest.raises(Refused) as caught:
             refusing()
-        assert caught.value.hint.startswith("`readdress --confirm demo`")
+        assert caught.value.hint.startswith("run `readdress --confirm demo`")
 
 
 def test_a_host_gets_no_certificate_for_what_it_only_says(tmp_path: Path) -> None:
@@ -176,7 +178,7 @@ def test_a_host_gets_no_certificate_for_what_it_only_says(tmp_path: Path) -> Non
         flag.replace("10.0.0.2", "10.0.0.3") for flag in world.machines["n2"].flags or ()
     )
     with pytest.raises(
-        Refused, match=r"n2 says that it is at 10\.0\.0\.3, which its certificate does not name"
+        Refused, match=r"n2 reports the address 10\.0\.0\.3, which its certificate does not name"
     ):
         staying(want.cluster, world.observe(), "n2", want.generation)
 
@@ -226,7 +228,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
     assert world.strangers == []
     again = relocate.relocate(session, consent(shown), tmp_path, "")
     assert not again
-    assert "every member is where inventory.yaml has it" in again.notes
+    assert "every member already has the address given in inventory.yaml" in again.notes
 
 
 def test_a_new_address_is_in_the_inventory_before_the_first_step(

@@ -75,12 +75,14 @@ def test_a_host_that_came_back_with_a_disk_from_before(
     world.machines["n3"].token, world.machines["n3"].log = "before", ["old"]
     world.terms = {"before": 7}
     world.machines["n1"].log = world.machines["n2"].log = ["first", "second"]
-    with pytest.raises(Refused, match="data of 2 clusters named demo") as caught:
+    with pytest.raises(Refused, match="data of 2 different clusters named demo") as caught:
         readdress(found, tmp_path)
-    assert caught.value.hint.startswith("`recover --node n2 --confirm demo` takes what n2 has")
+    assert caught.value.hint.startswith(
+        "choose a node of the cluster that was in use last: `recover --node n2 --confirm demo` uses the data of n2"
+    )
     recover.recover(opened(found), consent(found.shown, confirm="demo"), tmp_path, "n2")
     assert world.holds() == [["first", "second"]] * 3
-    assert not any("keeps it" in note for note in found.shown[-1].notes)
+    assert not any("to keep them" in note for note in found.shown[-1].notes)
 
 
 def test_a_unit_that_names_too_few(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -113,7 +115,7 @@ def test_one_that_was_cut_off_before_its_last_note(
         machine.paths[f"{DATA}/moved-aside.{stamp_of(began)}/whole"] = PathState("other")
     starts = found.starts()
     todo = [readdress(found, tmp_path) for _ in range(2)][-1]
-    assert "every member is where inventory.yaml has it" in todo.notes
+    assert "every member already has the address given in inventory.yaml" in todo.notes
     assert found.starts() == starts
 
 
@@ -122,12 +124,12 @@ def test_members_that_are_only_stopped(tmp_path: Path, monkeypatch: pytest.Monke
     found = scattered(tmp_path, monkeypatch)
     found.world.stop_all()
     want = DesiredState(found.cluster, opened(found).prepare(), {})
-    for way in ("`start`, then `readdress`:", "`readdress --confirm demo`"):
+    for way in ("run `start`, then `readdress` to move", "run `readdress --confirm demo`"):
         with pytest.raises(Refused) as caught:
             planner.plan(want, found.world.observe())
         assert caught.value.hint.startswith(way)
         now = found.world.observe()
-        if way.startswith("`start`"):
+        if way.startswith("run `start`"):
             assert plan_start(found.cluster, now, want.generation).changes == 3
         for name in found.world.machines:
             found.world.start(name)

@@ -114,8 +114,8 @@ def test_a_dead_one_goes_from_afar(tmp_path: Path) -> None:
     lost = replace(now, hosts=hosts, unreachable={"n3": "no route to host"})
     todo = planned(want, lost, "n3")
     assert todo.hosts == ("n1", "n2")
-    assert any("n3 cannot be reached" in note for note in todo.notes)
-    assert not any("n3 leads" in note for note in todo.notes)
+    assert any("n3 is unreachable" in note for note in todo.notes)
+    assert not any("n3 is the leader" in note for note in todo.notes)
     run(todo, world)
     assert len(world.roster) == 2
     assert world.machines["n3"].log == world.acknowledged
@@ -161,7 +161,7 @@ def test_a_removal_that_costs_the_quorum_is_refused(tmp_path: Path) -> None:
     world = founded(want)
     world.stop("n3")
     todo = planned(want, world.observe(), "n2")
-    with pytest.raises(Refused, match="without n2 only 1 of 2 voters would serve"):
+    with pytest.raises(Refused, match="without n2, only 1 of 2 voters would be available"):
         run(todo, world)
     assert len(world.roster) == 3
 
@@ -183,12 +183,12 @@ def test_two_of_one_name_are_told_apart_by_their_ids(tmp_path: Path) -> None:
     world = founded(want)
     for id in (0x77, 0x78):
         world.roster[id] = Entry(id, "old", f"https://10.9.9.{id}:2380")
-    with pytest.raises(UsageError, match="2 members call themselves old"):
+    with pytest.raises(UsageError, match="2 members are named old"):
         planned(want, world.observe(), "old")
     own = world.who["n2"]
     with pytest.raises(UsageError, match="is the node n2"):
         planned(want, world.observe(), f"{own:x}")
-    with pytest.raises(UsageError, match="no node and no member n9; nothing was changed"):
+    with pytest.raises(UsageError, match="no node or member is named n9; nothing was changed"):
         planned(want, world.observe(), "n9")
 
 
@@ -198,7 +198,7 @@ def test_without_a_quorum_nothing_is_planned(tmp_path: Path) -> None:
     world = founded(want)
     world.stop("n1")
     world.stop("n2")
-    with pytest.raises(Refused, match="nobody can tell who is a member"):
+    with pytest.raises(Refused, match="the member list is unknown"):
         planned(want, world.observe(), "n3")
 
 
@@ -216,11 +216,11 @@ def test_the_leader_moves_where_it_is_told(tmp_path: Path) -> None:
     assert world.leader != "n3"
     todo = move_leader.plan(want.cluster, world.observe(), world.leader or "")
     assert not todo
-    assert "leads already" in todo.notes[0]
+    assert "is already the leader" in todo.notes[0]
     assert isinstance(todo.notes[0], Fact)
     world.leader = "n1"
     world.stop("n2")
-    with pytest.raises(Refused, match="n2 does not serve: it cannot lead"):
+    with pytest.raises(Refused, match="n2 is unhealthy, so it cannot become the leader"):
         move_leader.plan(want.cluster, world.observe(), "n2")
     steps = [s for stage in move_leader.plan(want.cluster, world.observe(), "").stages for s in stage.steps]
     assert [(s.host, s.to) for s in steps if isinstance(s, MoveLeader)] == [("n1", "n3")]
@@ -234,7 +234,7 @@ def test_nobody_leads_who_is_about_to_go(tmp_path: Path, ill: dict[str, str]) ->
     world.leader = "n1"
     before = world.observe()
     now = replace(before, hosts={**before.hosts, "n3": replace(before.hosts["n3"], **ill)})  # type: ignore[arg-type]
-    with pytest.raises(Refused, match=r"n3.*: it should not lead; nothing was changed"):
+    with pytest.raises(Refused, match=r"n3.*, so it should not become the leader; nothing was changed"):
         move_leader.plan(want.cluster, now, "n3")
     steps = [s for stage in move_leader.plan(want.cluster, now, "").stages for s in stage.steps]
     assert [s.to for s in steps if isinstance(s, MoveLeader)] == ["n2"]
@@ -242,7 +242,7 @@ def test_nobody_leads_who_is_about_to_go(tmp_path: Path, ill: dict[str, str]) ->
     assert gate
     assert "n3" in (gate(now) or "")
     hosts = {name: host if name == "n1" else replace(host, **ill) for name, host in before.hosts.items()}  # type: ignore[arg-type]
-    with pytest.raises(Refused, match=r"no other voter can be counted on: .*n2"):
+    with pytest.raises(Refused, match=r"no other voter is ready to take over: .*n2"):
         move_leader.plan(want.cluster, replace(before, hosts=hosts), "")
 
 
@@ -263,7 +263,7 @@ def test_a_host_that_just_came_up_is_waited_for(tmp_path: Path) -> None:
         gate = move_leader.plan(want.cluster, booted("n2", "n3"), to).stages[0].gate
         reason = gate(booted("n2", "n3"))
         assert isinstance(reason, Transient)
-        assert reason == "n3 came up 4 s ago"
+        assert reason == "n3 booted only 4 s ago"
         assert gate(later) is None
 
 
@@ -271,14 +271,14 @@ def test_only_learners_are_promoted(tmp_path: Path) -> None:
     """A voter is one already; a stranger has to be added first."""
     want = wish(tmp_path)
     world = founded(want)
-    assert "n2 is a voter already" in promote.plan(want.cluster, world.observe(), "n2").notes
+    assert "n2 is already a voter" in promote.plan(want.cluster, world.observe(), "n2").notes
     assert "there is no learner" in promote.plan(want.cluster, world.observe(), "").notes
     world.roster[world.who["n3"]].learner = True
     run(promote.plan(want.cluster, world.observe(), ""), world)
     assert not world.roster[world.who["n3"]].learner
     del world.roster[world.who["n3"]]
     world.stop("n3")
-    with pytest.raises(UsageError, match="n3 is no member"):
+    with pytest.raises(UsageError, match="n3 is not a member"):
         promote.plan(want.cluster, world.observe(), "n3")
 
 
@@ -293,7 +293,7 @@ def test_who_is_out_of_reach_gets_the_new_list_later(tmp_path: Path) -> None:
     )
     todo = promote.plan(want.cluster, away, "n3")
     assert (todo.left_out, todo.incomplete) == (("n2",), True)
-    assert "n2 is left out, its unit keeps the old list of members: timed out" in todo.notes
+    assert "n2 is left out, so its unit keeps the old member list: timed out" in todo.notes
     run(todo, world)
     machine = world.machines["n2"]
     old = machine.unit.replace(",n3=https://10.0.0.3:2380", "")
@@ -327,7 +327,10 @@ def test_every_member_is_listed_with_what_to_do(tmp_path: Path) -> None:
     assert rows["n1"].fix == ""
     assert "`replace-node --name n3`" in rows["n3"].fix
     assert "`readdress`" in rows["n4"].fix
-    assert rows["n5"].fix == "n5 is in the inventory but not in the member list: `add-node --name n5` adds it"
+    assert (
+        rows["n5"].fix
+        == "n5 is in the inventory but not in the member list: run `add-node --name n5` to add it"
+    )
     assert "`remove-node --name 77`" in rows["77"].fix
 
 
@@ -338,7 +341,9 @@ def test_a_leader_out_of_reach_cannot_hand_over(tmp_path: Path) -> None:
     leader = now.leader or ""
     hosts = {name: host for name, host in now.hosts.items() if name != leader}
     lost = replace(now, hosts=hosts, unreachable={leader: "timed out"})
-    assert any(f"{leader} leads, and cannot be asked" in note for note in planned(want, lost, leader).notes)
+    assert any(
+        f"{leader} is the leader and cannot be asked" in note for note in planned(want, lost, leader).notes
+    )
 
 
 @pytest.mark.parametrize("linked", [True, False])
@@ -353,7 +358,10 @@ def test_who_may_still_vote_is_told(tmp_path: Path, linked: bool) -> None:
     hosts = {name: replace(host, wire=Wire(Served(), Served(), links)) for name, host in now.hosts.items()}
     lost = replace(now, hosts={"n1": hosts["n1"], "n2": now.hosts["n2"]}, unreachable={"n3": "timed out"})
     todo = planned(want, lost, "n3")
-    assert any("n3 may run and vote: n1 told of a link to it" in note for note in todo.notes) == linked
+    assert (
+        any("n3 may still be running and voting: n1 reported a link to it" in note for note in todo.notes)
+        == linked
+    )
     assert risks(todo) == ((Risk.THIN,) if linked else ())
 
 
@@ -365,8 +373,8 @@ def test_another_goes_while_the_leader_is_out_of_reach(tmp_path: Path) -> None:
     now = world.observe()
     hosts = {name: host for name, host in now.hosts.items() if name != "n5"}
     lost = replace(now, hosts=hosts, unreachable={"n5": "timed out"})
-    handing = next(stage for stage in planned(want, lost, "n4").stages if stage.title.startswith("Hand"))
+    handing = next(stage for stage in planned(want, lost, "n4").stages if stage.title.startswith("Transfer"))
     assert handing.until
     assert handing.until(lost) is None
     world.leader = "n4"
-    assert handing.until(world.observe()) == "n4 leads still"
+    assert handing.until(world.observe()) == "n4 is still the leader"

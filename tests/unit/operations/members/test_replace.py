@@ -106,7 +106,10 @@ def test_nobody_is_removed_who_could_not_be_replaced(tmp_path: Path) -> None:
     run(replace(todo, stages=tuple(s for s in todo.stages if not s.title.startswith("Promote"))), world)
     with pytest.raises(Refused) as caught:
         planned(want, world.observe(), "n3", "")
-    assert "n3 could be removed, and n3 not added then: n4 is a learner: `promote` it" in caught.value.message
+    assert (
+        "would not add n3 once the old member n3 is removed: n4 is a learner: `promote` it"
+        in caught.value.message
+    )
     assert len(world.roster) == 4
     run(growth(want, world.observe(), ["n4"]), world)
     run(planned(want, world.observe(), "n3", ""), world)
@@ -138,7 +141,7 @@ def test_the_new_member_is_kept_while_the_note_is_there(tmp_path: Path) -> None:
     run(before, world)
     again = planned(want, world.observe(), "n2", "")
     assert not again
-    assert "added the new member already, and it is kept" in " ".join(again.notes)
+    assert "already added the new member, and it is kept" in " ".join(again.notes)
     assert planned(want, world.observe(), "n3", "").changes == before.changes, "the note is about n2"
     lose(world, "n2")
     second = world.who["n2"]
@@ -191,7 +194,7 @@ def test_who_votes_already_takes_nobodys_place(tmp_path: Path) -> None:
     """One would go, and nobody come: only a run that was cut off, and brought the new one, is gone on with."""
     want = wish(tmp_path, 5)
     world = founded(wish(tmp_path, 5), [want])
-    with pytest.raises(Refused, match="n4 is a voter already: n5 would go") as caught:
+    with pytest.raises(Refused, match="n4 is already a voter, so n5 would be removed") as caught:
         planned(want, world.observe(), "n5", "n4")
     assert "`remove-node --name n5`" in (caught.value.hint or "")
 
@@ -217,7 +220,7 @@ def test_only_the_note_of_this_replacement_lets_a_voter_take_the_place(
         run(planned(want, world.observe(), "n5", "n4"), world)
         settled(want, world, "n5")
     else:
-        with pytest.raises(Refused, match="n4 is a voter already"):
+        with pytest.raises(Refused, match="n4 is already a voter"):
             planned(want, world.observe(), "n5", "n4")
 
 
@@ -228,7 +231,7 @@ def test_the_only_voter_stays(tmp_path: Path, by: str) -> None:
     world = founded(wish(tmp_path, 1), [want])
     with pytest.raises(Refused, match="n1 is the only voter of demo; nothing was changed") as caught:
         planned(want, world.observe(), "n1", by)
-    assert "`add-node` another first" in (caught.value.hint or "")
+    assert "first add another node with `add-node`" in (caught.value.hint or "")
 
 
 @pytest.mark.parametrize(("lost", "first"), [("", JoinAsLearner), ("n2", RemoveMember)])

@@ -26,13 +26,13 @@ def reached(tmp_path: Path, node: str) -> ClusterSpec:
 @pytest.mark.parametrize(
     ("node", "follows", "told"),
     [
-        (OLD, True, f"from then on SSH dials {NEW}"),
-        (f"{{address: {OLD}}}", True, f"from then on SSH dials {NEW}"),
+        (OLD, True, f"SSH will use {NEW} after the move"),
+        (f"{{address: {OLD}}}", True, f"SSH will use {NEW} after the move"),
         (f"{{host: {OLD}, address: {OLD}}}", False, f"{OLD} must not be removed from its host while SSH"),
         (
             f"{{host: gate, address: {OLD}}}",
             False,
-            "SSH stays on gate, the `host` that inventory.yaml gives n2",
+            "SSH keeps using gate, the `host` of n2 in inventory.yaml",
         ),
     ],
 )
@@ -46,7 +46,7 @@ def test_a_host_that_is_written_stays(tmp_path: Path, node: str, follows: bool, 
 
 
 def booted(boot: str) -> Canned:
-    return Canned("n2", {"ask which machine": said(f"{boot}\n")})
+    return Canned("n2", {"read the boot id": said(f"{boot}\n")})
 
 
 @pytest.mark.parametrize("boot", ["a", "b"])
@@ -63,7 +63,7 @@ def test_only_the_node_itself_answers_there(
         ssh_address.refuse_out_of_reach(opened, cluster.node("n2"), OLD, NEW)
     else:
         with pytest.raises(
-            Refused, match=f"another machine than n2 answers SSH at {NEW}; nothing was changed"
+            Refused, match=f"SSH to {NEW} reaches a different machine than n2; nothing was changed"
         ):
             ssh_address.refuse_out_of_reach(opened, cluster.node("n2"), OLD, NEW)
     assert closed == [True]
@@ -77,7 +77,7 @@ def test_where_ssh_gets_no_answer_nothing_is_begun(tmp_path: Path, monkeypatch: 
 
     monkeypatch.setattr(Fleet, "connect", nobody)
     cluster = reached(tmp_path, OLD)
-    with pytest.raises(Refused, match=f"SSH dials {NEW} from then on, and does not get in there"):
+    with pytest.raises(Refused, match=f"SSH will use {NEW} after the move, but cannot log in there"):
         ssh_address.refuse_out_of_reach(session(booted("a"), spec=cluster), cluster.node("n2"), OLD, NEW)
     written = reached(tmp_path, f"{{host: {OLD}, address: {OLD}}}")
     ssh_address.refuse_out_of_reach(session(booted("a"), spec=written), written.node("n2"), OLD, NEW)

@@ -59,7 +59,7 @@ def test_a_host_made_anew_elsewhere_is_removed(tmp_path: Path) -> None:
     want, world = rebuilt(tmp_path)
     now, node = world.observe(), want.cluster.node("n5")
     reason = membership.confirmed(now, partial(listed_as, want.cluster, now, node), but="n5")
-    assert "at https://10.0.0.5:2380 is listed" in (reason or "")
+    assert "at https://10.0.0.5:2380 is still in the member list" in (reason or "")
     run(planned(want, now, "n5"), world)
     assert len(world.roster) == 4
     now = world.observe()
@@ -99,7 +99,7 @@ def test_a_copied_disk_makes_nobody_a_member(tmp_path: Path) -> None:
     copied = replace(first, node="n6", unit=idle, endpoint=None, members=None)
     now = replace(now, hosts={**now.hosts, "n6": copied})
     assert member_of(wide.cluster, now, wide.cluster.node("n6")) is None
-    for name, seen in (("n6", "is marked as the member n1"), ("n1", "n6 says that it is member")):
+    for name, seen in (("n6", "is marked as the member n1"), ("n1", "n6 also claims to be member")):
         with pytest.raises(Refused) as caught:
             find(wide.cluster, now, name)
         assert seen in caught.value.hosts[name]
@@ -116,7 +116,7 @@ def test_an_id_alone_is_not_enough(tmp_path: Path) -> None:
     hosts = {name: host for name, host in now.hosts.items() if name != "n3"}
     with pytest.raises(Refused) as caught:
         find(cluster, replace(now, hosts={**hosts, "db3": host}), "db3")
-    assert "calls itself n3, at https://10.0.0.3:2380" in caught.value.hosts["db3"]
+    assert "is named n3 and is at https://10.0.0.3:2380" in caught.value.hosts["db3"]
 
 
 def test_a_namesake_goes_first_and_by_its_id(tmp_path: Path) -> None:
@@ -126,6 +126,6 @@ def test_a_namesake_goes_first_and_by_its_id(tmp_path: Path) -> None:
     world.roster[0x77] = Entry(0x77, "n3", "https://10.9.9.9:2380")
     with pytest.raises(Refused) as caught:
         planned(want, world.observe(), "n3")
-    assert "member 77 at https://10.9.9.9:2380 calls itself n3, too" in caught.value.hosts["n3"]
+    assert "member 77 at https://10.9.9.9:2380 is also named n3" in caught.value.hosts["n3"]
     assert "`remove-node --name 77`" in caught.value.hosts["n3"]
     assert find(want.cluster, world.observe(), "77").node is None

@@ -136,7 +136,7 @@ def test_a_binary_of_another_architecture_is_not_installed(tmp_path: Path) -> No
 def test_an_archive_of_something_else_is_not_installed(tmp_path: Path, missing: str) -> None:
     """Its sum was right, it was meant: the error names the file on the laptop, and the key that chose it."""
     step = archive(tmp_path / "prometheus.tar.gz", without=missing)
-    with pytest.raises(CommandFailed, match=f"holds no {missing} one folder down") as caught:
+    with pytest.raises(CommandFailed, match=f"has no {missing} in its top folder") as caught:
         step.run(host(tmp_path), quiet)
     assert str(tmp_path / "prometheus.tar.gz") in caught.value.hint
     assert "`release` in the inventory" in caught.value.hint
@@ -146,7 +146,7 @@ def test_an_archive_of_something_else_is_not_installed(tmp_path: Path, missing: 
 def test_an_archive_that_changed_on_the_way(tmp_path: Path) -> None:
     """Verified on the host: nothing is unpacked, nothing is left."""
     step = replace(archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz"), sha256="0" * 64)
-    with pytest.raises(CommandFailed, match="not what was sent"):
+    with pytest.raises(CommandFailed, match="arrived with a wrong checksum"):
         step.run(host(tmp_path), quiet)
     assert list((tmp_path / "opt/etcd").iterdir()) == []
 
@@ -206,7 +206,7 @@ def test_only_a_leader_hands_over(tmp_path: Path, leader: str, member: str, move
 def test_that_nobody_leads_is_no_hand_over(tmp_path: Path) -> None:
     """A leader that lost its followers steps down, and knows none."""
     step = MoveLeader("n1", "n2", 0xA2, ("etcdctl",), stops=False)
-    with pytest.raises(CommandFailed, match="it knows no leader"):
+    with pytest.raises(CommandFailed, match="the member has no leader"):
         step.run(host(tmp_path, etcdctl=STATUS % LEADERLESS, sleep=""), quiet)
 
 
@@ -216,7 +216,7 @@ def test_a_member_that_is_cut_off_may_stop(tmp_path: Path) -> None:
     said = step.run(host(tmp_path, etcdctl=STATUS % LEADERLESS, sleep=""), quiet)
     slept = [float(call.removeprefix("sleep ")) for call in calls(tmp_path) if call.startswith("sleep ")]
     assert sum(slept) > FRESH
-    assert "it knows no leader" in (said or "")
+    assert "the member has no leader" in (said or "")
     assert not [call for call in calls(tmp_path) if "move-leader" in call]
 
 
@@ -257,7 +257,7 @@ def test_a_hand_over_that_etcd_refuses_fails_the_step(tmp_path: Path) -> None:
     """It leads still: what etcd said is told, and nothing that comes after is done. Asked twice."""
     with pytest.raises(CommandFailed, match="exit 69: Error: context deadline exceeded") as caught:
         refused(tmp_path, "context deadline exceeded")
-    assert "n1 leads on, and its etcd is as it was" in caught.value.hint
+    assert "n1 is still the leader, and its etcd is unchanged" in caught.value.hint
     assert [call for call in calls(tmp_path) if "move-leader" in call] == ["etcdctl move-leader a2"] * 2
 
 
@@ -272,14 +272,14 @@ def test_leadership_that_went_elsewhere_by_itself_is_as_good(tmp_path: Path) -> 
 def test_a_hand_over_that_we_may_not_ask_for_is_told(tmp_path: Path, said: str) -> None:
     """etcd's own auth denies it to us, not to the member: that hands over as it stops."""
     told = refused(tmp_path, said) or ""
-    assert f"etcd's auth denies us `move-leader` (Error: {said})" in told
+    assert f"etcd's auth denies `move-leader` (Error: {said})" in told
 
 
 def test_where_nothing_stops_a_hand_over_we_may_not_ask_for_fails(tmp_path: Path) -> None:
     """At once: nobody hands over by himself, and to wait for it is in vain."""
-    with pytest.raises(CommandFailed, match="etcd's auth denies us `move-leader`") as caught:
+    with pytest.raises(CommandFailed, match="etcd's auth denies `move-leader`") as caught:
         refused(tmp_path, "etcdserver: permission denied", stops=False)
-    assert "n1 leads on, and nothing stops: it takes an etcd user" in caught.value.hint
+    assert "n1 is still the leader, and nothing was stopped. This needs an etcd user" in caught.value.hint
     assert "--user root move-leader a2" in caught.value.hint
 
 
@@ -461,7 +461,7 @@ def test_load_unit(tmp_path: Path, state: str, then: str) -> None:
 def test_a_unit_that_systemd_complains_of_is_mended_in_the_inventory() -> None:
     """The way out is told; a full disk keeps its own."""
     unit = FileSpec("/etc/systemd/system/etcd.service", b"")
-    for status, hint in ((units.MISFIT, "mend it under `service`"), (28, "free some space")):
+    for status, hint in ((units.MISFIT, "fix it under `service`"), (28, "free some space")):
         there = Canned("n1", {"write": said(stderr="what was seen", exit=status)})
         with pytest.raises(CommandFailed, match="what was seen") as caught:
             InstallUnit("n1", unit).run(cast("Host", there), quiet)
@@ -514,7 +514,7 @@ def test_steps_are_verb_phrases() -> None:
     ] == [
         "create system user etcd",
         "start etcd",
-        "hand leadership over to n2, if n1 leads",
+        "transfer leadership to n2, if n1 is the leader",
         "move /d aside to /d.S",
         "load and enable etcd.service",
     ]

@@ -138,7 +138,9 @@ def test_a_directory_in_one_of_his(data: Path) -> None:
     for name in ("logs", "disk"):
         files.write(host, dirs=[DirSpec(f"{data}/{name}", 0o750, "daemon", "daemon")])
         assert ((data / name).owner(), (data / name).stat().st_mode & 0o777) == ("daemon", 0o750)
-    with pytest.raises(CommandFailed, match=r"link is a link, and .*/data/, in which it lies, is not root's"):
+    with pytest.raises(
+        CommandFailed, match=r"link is a symbolic link inside .*/data/, which is not owned by root"
+    ):
         files.write(host, dirs=[DirSpec(f"{data}/link", 0o750, "daemon", "daemon")])
     assert (data.parent / "theirs").owner() == "root"
     files.write(host, dirs=[DirSpec(f"{data.parent}/own/logs", 0o750, "daemon", "daemon")])

@@ -86,7 +86,7 @@ def test_a_snapshot_is_verified_in_pieces_of_any_size(tmp_path: Path, size: int)
 def test_a_damaged_snapshot_is_none(tmp_path: Path, content: bytes) -> None:
     """Nothing is left of it."""
     into = tmp_path / "a.db"
-    with pytest.raises(Failed, match="bytes came"):
+    with pytest.raises(Failed, match="bytes received"):
         save(Streaming([content]), into)
     assert not list(tmp_path.glob("a.db*"))
 
@@ -108,18 +108,20 @@ def test_a_snapshot_without_an_end(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(snapshot, "GROWTH", 5 << 20)
     host: Any = Endless([])
     step = SaveSnapshot("n1", ("etcdctl",), tmp_path / "a.db", size=10 << 20)
-    with pytest.raises(Failed, match=r"^n1: save .*: it did not end after 25 MiB; nothing was stopped"):
+    with pytest.raises(
+        Failed, match=r"^n1: save .*: the download exceeded its limit of 25 MiB; nothing was stopped"
+    ):
         step.run(host, no_progress)
     assert host.sent == 25 << 20
     assert not list(tmp_path.glob("a.db*"))
     monkeypatch.setattr(shutil, "disk_usage", lambda place: SimpleNamespace(free=20 << 20))
     for told in (None, 1 << 40):
         host = Endless([])
-        with pytest.raises(Failed, match="it did not end after 19 MiB") as caught:
+        with pytest.raises(Failed, match="the download exceeded its limit of 19 MiB") as caught:
             snapshot.received(
                 host, Command("", about="take"), tmp_path / f"{told}.db", lambda size: None, told
             )
-        assert f"make room in {tmp_path}" in caught.value.hint
+        assert f"free some space in {tmp_path}" in caught.value.hint
         assert host.sent == 19 << 20
 
 
@@ -161,7 +163,7 @@ def test_one_that_cannot_be_opened_is_not_sent(tmp_path: Path, tool: str) -> Non
     step = SaveSnapshot("n1", (str(tmp_path / "etcdctl"),), tmp_path / "a.db")
     host: Any = Local("n1", rename=lambda arg: str(tmp_path / "own") if arg == OWN else arg)
     with pytest.raises(
-        Failed, match=r"what was saved cannot be read: Error: invalid database .*; nothing was stopped"
+        Failed, match=r"the saved snapshot cannot be read: Error: invalid database .*; nothing was stopped"
     ):
         step.run(host, no_progress)
     assert not list(tmp_path.glob("a.db*"))
@@ -205,8 +207,10 @@ def test_trailer() -> None:
 
 def test_v2_data_is_refused() -> None:
     step = CheckV2Store("n1", "etcd", "/opt/etcd/v3.5.33/etcdutl", "/var/lib/etcd", "/wal/wal")
-    host = Canned("n1", {"look": ended("", "Error: detected custom v2 content in WAL records\n", 1)})
-    with pytest.raises(Refused, match="n1: detected custom v2 content in WAL records"):
+    host = Canned("n1", {"check for v2": ended("", "Error: detected custom v2 content in WAL records\n", 1)})
+    with pytest.raises(
+        Refused, match=r"n1: etcd 3\.6 would not start .*: detected custom v2 content in WAL records"
+    ):
         step.run(host, no_progress)  # type: ignore[arg-type]
     assert host.asked[0].args[-1] == "--wal-dir=/wal/wal"
 

@@ -317,16 +317,16 @@ def test_what_cannot_be_restored_leaves_nothing(make: Make) -> None:
     disks.live("before")
     before = disks.seen()
     (disks.place / "backup").write_text("damaged")
-    with pytest.raises(Refused, match=r"n1: .*sha256 does not match.*stays as it is"):
+    with pytest.raises(Refused, match=r"n1: .*sha256 does not match.*the existing data is unchanged"):
         disks.prepare()
     (disks.place / "backup").write_text("too big")
     with pytest.raises(Refused, match="no space left on device") as caught:
         disks.prepare()
-    assert "make room" in caught.value.hint
+    assert "free some space" in caught.value.hint
     disks.room(1 << 20)
     with pytest.raises(Refused, match="has 1024 KiB free, 262144 KiB are needed") as caught:
         disks.prepare()
-    assert "make room" in caught.value.hint
+    assert "free some space" in caught.value.hint
     assert disks.seen() == before
     assert [path.name for path in disks.data.iterdir()] == ["member"]
     assert [path.name for path in disks.log.iterdir()] == (["wal"] if disks.apart else [])
@@ -365,7 +365,7 @@ def test_under_an_etcd_nothing_moves(make: Make) -> None:
     disks = make()
     disks.live("before")
     before = disks.seen()
-    with pytest.raises(CommandFailed, match="nothing was prepared"):
+    with pytest.raises(CommandFailed, match="no restored data was prepared"):
         disks.swap()
     disks.prepare()
     for move in (disks.swap, disks.undo):

@@ -19,24 +19,24 @@ REFUSED = '{"level":"warn","msg":"rejected connection","error":"tls: no cipher s
             1,
             "flag provided but not defined: -x\nUsage:\n  etcd\n",
             "would not start: flag provided but",
-            "take `x` out",
+            "remove `x` from `settings`",
         ),
         (
             CLIENTS,
             REFUSED,
-            "would start, and no client could use it: tls: no cipher",
-            "mend that under `settings`",
+            "would start, but no client could use it: tls: no cipher",
+            "fix that under `settings`",
         ),
         (
             MEMBERS,
             REFUSED,
-            "would start, and no member could connect: tls: no cipher",
-            "mend that under `settings`",
+            "would start, but no member could connect: tls: no cipher",
+            "fix that under `settings`",
         ),
         (
             OTHERS,
             REFUSED,
-            "would start, and not come to terms with the members that run: tls",
+            "would start, but could not talk to the running members: tls",
             "deploy twice",
         ),
         (
@@ -50,7 +50,7 @@ REFUSED = '{"level":"warn","msg":"rejected connection","error":"tls: no cipher s
 def test_a_release_that_does_not_take_its_settings(code: int, text: str, told: str, hint: str) -> None:
     """With what it said, and what helps."""
     with pytest.raises(Refused) as caught:
-        STEP.run(Canned("n1", {"ask": said("", text, code)}), lambda done, total: None)  # type: ignore[arg-type]
+        STEP.run(Canned("n1", {"check that etcd": said("", text, code)}), lambda done, total: None)  # type: ignore[arg-type]
     assert told in caught.value.message
     assert caught.value.message.endswith("; nothing was stopped")
     assert hint in (caught.value.hint or "")

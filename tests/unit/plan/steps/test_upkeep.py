@@ -109,7 +109,7 @@ def test_a_defragmentation_looks_for_room_first(tmp_path: Path, etcdctl: Program
     """Of what is free on the disk at that moment."""
     place = str(data(tmp_path))
     free = database_copies.look(HERE, place).free
-    with pytest.raises(Refused, match="it was not defragmented"):
+    with pytest.raises(Refused, match="the member was not defragmented"):
         run(Defragment("n1", etcdctl("exit 0"), place, 2 * free, 2 * free, 1.0))
     assert not (tmp_path / "calls").exists()
     run(Defragment("n1", etcdctl("exit 0"), place, 100, 100, 1.0))
@@ -165,7 +165,7 @@ def test_alarms_are_disarmed(
 def test_an_alarm_that_came_meanwhile_stays(tmp_path: Path, etcdctl: Program) -> None:
     """About data that differs, while the space was made: nobody has compared."""
     told = etcdctl("printf 'memberID:7 alarm:NOSPACE\nmemberID:8  alarm:CORRUPT \n'")
-    with pytest.raises(Refused, match="CORRUPT was raised meanwhile; nothing was disarmed"):
+    with pytest.raises(Refused, match="CORRUPT was raised in the meantime; no alarm was disarmed"):
         run(DisarmAlarms("n1", told))
     assert calls(tmp_path) == ["alarm list"]
 
@@ -213,4 +213,4 @@ def test_a_member_is_accused() -> None:
     mute: Any = Member("the JSON gateway is off there")
     with pytest.raises(Failed, match="the JSON gateway is off there") as caught:
         run(RaiseCorruptAlarm("n1", "n3", 7, lambda: mute))
-    assert "on n3 `sudo systemctl disable --now etcd`" in caught.value.hint
+    assert "run `sudo systemctl disable --now etcd` on n3" in caught.value.hint
