@@ -116,9 +116,8 @@ class Applications:
         if rotation.of(first).state is State.TRUST_BOTH:
             yield (
                 f"clients must trust both the new CA and {old.common_name!r} before the members get new "
-                "certificates "
-                "(--pause-before-leaves stops before that step). `certs.export` writes a file with both CAs. "
-                "Restart clients that read it only at startup, such as kube-apiserver"
+                "certificates (--pause-before-leaves stops before that step). `certs.export` writes a file "
+                "with both CAs. Restart clients that read it only at startup, such as kube-apiserver"
             )
         pause = (
             "" if rotation.of(first).state is State.TRUST_NEW else " (--pause-before-drop stops before that)"

@@ -105,8 +105,8 @@ def _notes(wanted: Application, one: Issued, held: Generation, now: datetime) ->
     if held.rotation and held.rotation.state is State.TRUST_BOTH and "client" in rotation.under_way(held):
         said.append(
             f"this certificate is from the CA {signer.common_name!r}, which is being replaced. "
-            "Members will refuse it "
-            "once `rotate-certs --ca` reaches its last state, so issue it again after state 2"
+            "Members will refuse it once `rotate-certs --ca` reaches its last state, "
+            "so issue it again after state 2"
         )
     if wanted.profile.common_name == "root":
         said.append(

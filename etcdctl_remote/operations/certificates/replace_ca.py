@@ -186,7 +186,7 @@ def _confirm(consent: Consent, route: Route, todo: Plan) -> None:
             raise
         line = f"`rotate-certs --ca --pause-before-leaves --confirm {consent.cluster}`"
         raise UsageError(
-            error.message, f"to agree and then pause so that you can update the applications, run {line}"
+            error.message, f"to confirm and then pause so that you can update the applications, run {line}"
         ) from error
 
 

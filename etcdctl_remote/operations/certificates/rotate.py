@@ -140,7 +140,7 @@ def _other_cas(want: DesiredState, behind: Collection[str]) -> Refused:
     folder = f"certs/{want.cluster.name}"
     return Refused(
         f"{names}: running with other CAs than those in {folder}; nothing was changed",
-        f"if {folder} is an older copy, replace it with the newer one. If a run with --back was interrupted, "
+        f"if {folder} is an old copy, replace it with the newer one. If a run with --back was interrupted, "
         "run `deploy` to finish it",
     )
 
