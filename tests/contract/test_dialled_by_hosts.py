@@ -42,7 +42,7 @@ def test_each_way_is_told(server: Sshd, connect: Connect) -> None:
     assert said == {opened: "open", lost: "", refused: "Connection refused"}
     assert [connected(each, said.get(each)) for each in (opened, lost, refused)] == [
         Trial(opened, "connected"),
-        Trial(lost, "lost", "no answer in 2 s"),
+        Trial(lost, "lost", "no response in 2 s"),
         Trial(refused, "refused", "Connection refused"),
     ]
 

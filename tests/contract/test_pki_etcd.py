@@ -300,6 +300,6 @@ def test_a_snapshot_is_opened_before_it_is_sent(member: Member, tmp_path: Path) 
     if (member.programs / "etcdutl").exists():
         (tmp_path / "etcdutl").symlink_to(member.programs / "etcdutl")
     step = SaveSnapshot("n1", (str(damaging), *flags), tmp_path / "damaged.db")
-    with pytest.raises(Failed, match=r"what was saved cannot be read: .+; nothing was stopped"):
+    with pytest.raises(Failed, match=r"the saved snapshot cannot be read: .+; nothing was stopped"):
         step.run(host, lambda done, total: None)
     assert not list(tmp_path.glob("damaged.db*"))

@@ -87,7 +87,7 @@ def monitored(lab: Lab) -> None:
     assert (soon.code, "fails: n1 (server" in soon.out) == (1, True), soon
     bad = drive.run(lab, "certs", "--fail-within", "soon", "--metrics", str(lab.state / "none" / "x.prom"))
     assert bad.code == 2, bad
-    assert "'soon' is no span of time" in bad.err
+    assert "'soon' is not a duration" in bad.err
     assert "there is no directory" in bad.err
 
 
@@ -148,4 +148,4 @@ def without_store(lab: Lab) -> None:
     seen = {(r["node"], r["role"], r["place"]): r["verdict"] for r in found["certificates"]}
     assert seen["n3", "peer", "wire:2380"] == seen["n1", "peer", "disk"] == "ok"
     assert seen["n2", "peer", "wire:2380"] == "wrong names"
-    assert "nothing is compared" in found["notes"][0]
+    assert "the nodes are not compared" in found["notes"][0]

@@ -53,7 +53,7 @@ def test_a_command_signs(lab1: Lab, authority: openssl.Made, peers: openssl.Made
     drive.edit(lab, pki=external(authority, peers, more))
     plan = drive.run(lab, "plan")
     assert plan.code == 5, plan
-    assert f"to be signed elsewhere, by {commands[0]}: n1-server, n1-peer, n1-client" in plan.out
+    assert f"to be signed externally, by {commands[0]}: n1-server, n1-peer, n1-client" in plan.out
     assert not (tmp_path / "log").exists()
     asked = drive.run(lab, "deploy")
     assert (asked.code, "--yes" in asked.err) == (2, True), asked
@@ -96,11 +96,11 @@ def their_list_is_taken(lab: Lab, authority: openssl.Made, folder: Path) -> None
     """Revoke by the list of the intermediate that issues; without one nothing is begun."""
     refused = drive.run(lab, "certs.revoke", "--name", "app", "-y", "--confirm", lab.name)
     assert refused.code == 4, refused
-    drive.tells(refused, "no list can be signed", "nothing was changed")
-    drive.tells(refused, "give the list by --crl FILE")
+    drive.tells(refused, "no revocation list can be signed", "nothing was changed")
+    drive.tells(refused, "give the new list with --crl FILE")
     made = openssl.revoke(authority, folder / "app" / "app.crt", folder)
     done = drive.must(lab, "certs.revoke", "--name", "app", "--crl", str(made), "-y", "--confirm", lab.name)
-    assert "every member refuses it" in done.out
+    assert "every member rejects the revoked certificate" in done.out
     drive.settle_nothing(lab)
 
 
@@ -126,7 +126,7 @@ def test_through_a_folder(lab1: Lab, authority: openssl.Made, peers: openssl.Mad
     before, running = shown(lab), drive.pids(lab)
     again = drive.run(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
     assert again.code == 4, again
-    drive.tells(again, "n1-server.crt there is of an earlier request: not yet signed")
+    drive.tells(again, "not signed yet: the existing n1-server.crt answers an earlier request")
     assert shown(lab) == before
     answer(lab, authority, peers)
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
@@ -147,12 +147,14 @@ def to_own_cas_and_back(lab: Lab, authority: openssl.Made, peers: openssl.Made) 
     drive.settle_nothing(lab)
     drive.edit(lab, pki=external(authority, peers))
     planned = drive.must(lab, "rotate-certs", "--ca", "-n").out
-    assert "to be signed elsewhere, their requests would lie in" in planned
-    assert "it stops there with exit 4 until they are signed" in planned
+    assert "to be signed externally, from requests in" in planned
+    assert "the task then stops with exit code 4; when they are signed" in planned
     assert "stand-in" not in planned
     stopped = drive.run(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
     assert stopped.code == 4, stopped
-    drive.tells(stopped, "3 of 3 certificates are to be signed elsewhere", "what needs them is not begun")
+    drive.tells(
+        stopped, "3 of 3 certificates must be signed by the external CA", "before the task can continue"
+    )
     assert "state 1 of 3" in drive.must(lab, "certs").out
     answer(lab, authority, peers)
     drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
@@ -167,7 +169,7 @@ def an_application_through_it(lab: Lab, authority: openssl.Made, peers: openssl.
     asked = drive.run(lab, *wanted)
     assert asked.code == 4, asked
     drive.tells(asked, "app-application.csr: CN app", "usages clientAuth")
-    drive.tells(asked, "put the chain beside it as app-application.crt", "run the task again")
+    drive.tells(asked, "its chain in the same folder as app-application.crt", "run the task again")
     assert not out.exists()
     csr = lab.state / "certs" / lab.name / "requests" / "app-application.csr"
     assert openssl.openssl("req", "-verify", "-noout", "-subject", "-in", csr).strip().endswith(b"CN = app")
@@ -195,14 +197,14 @@ def test_sealed_keys_and_a_backup(lab1: Lab, tmp_path: Path) -> None:
     drive.must(lab, "health")
     drive.settle_nothing(lab)
     before = shown(lab)
-    assert "the key of the CA is sealed" in drive.must(lab, "rotate-certs", "--force", "-n").out
+    assert "the CA key is encrypted" in drive.must(lab, "rotate-certs", "--force", "-n").out
     for agreed, *words in (
         ("--yes", "rotate-certs", "--force"),
         ("--confirm", "certs.revoke", "--name", "app"),
     ):
         asked = drive.run(lab, *words)
         assert (asked.code, agreed in asked.err) == (2, True), asked
-        assert "the key of the CA is sealed" in asked.out + asked.err
+        assert "the CA key is encrypted" in asked.out + asked.err
     done = drive.run(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
     assert done.code == 2, done
     assert f"the identity {identity} cannot be read" in done.err

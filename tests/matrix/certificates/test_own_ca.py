@@ -130,7 +130,7 @@ def a_former_peer(lab: Lab, folder: Path) -> None:
     serial = x509.load_pem_x509_certificate(former[0].read_bytes()).serial_number
     done = drive.must(lab, "certs.revoke", "--serial", f"{serial:X}", "-y")
     assert "the former peer certificate of n2" in done.err
-    assert "proven on n1, n2, n3" in done.err
+    assert "verified on n1, n2, n3" in done.err
     present = {node: authorities.saved(lab, node, folder / node.name) for node in (one, two)}
     for member in lab.nodes:
         assert authorities.from_node(lab, two, member, former) == 0

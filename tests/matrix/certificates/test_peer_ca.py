@@ -43,7 +43,7 @@ def an_older_store(lab: Lab, backup: Path) -> None:
         for words in (("deploy", "-y"), ("rotate-certs", "--force", "-y"), ("rotate-certs", "--ca", "-y")):
             done = drive.run(lab, *words)
             assert done.code == 4, done
-            drive.tells(done, "older copy", "the newer one here")
+            drive.tells(done, "old copy", "replace it with the newer one")
     (certs / lab.name).rename(certs / "older")
     (certs / "newer").rename(certs / lab.name)
     drive.settle_nothing(lab)
@@ -54,11 +54,11 @@ def back(lab: Lab, own: Files) -> None:
     starts = drive.started(lab)
     done = drive.must(lab, "rotate-certs", "--back", "-y")
     drive.tells(
-        done, "which was dropped, is trusted again", "if its key may be in wrong hands, do not go back"
+        done, "the removed CA", "will be trusted again", "Do not roll back if its key may have leaked"
     )
     assert authorities.restarts(lab, starts) == {1}
     assert taken(lab, own) == {200}
     drive.must(lab, "health")
     drive.settle_nothing(lab)
-    state = "a CA is being replaced (state 2 of 3, leaves from the new)"
+    state = "a CA is being replaced (state 2 of 3, use new certificates)"
     assert any(note.startswith(state) for note in drive.document(lab, "certs")["notes"])

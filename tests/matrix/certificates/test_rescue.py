@@ -67,7 +67,7 @@ def test_leaves_that_have_expired(lab3: Lab) -> None:
     assert verdicts(lab3) >= {"expired"}
     done = drive.must(lab3, "rotate-certs", "-y")
     drive.tells(done, "server certificate for n1", "expired on")
-    drive.tells(done, "n1, n2, n3", "do not serve")
+    drive.tells(done, "n1, n2, n3", "are unhealthy")
     drive.tells(done, "n2 was stopped", "not started")
     drive.must(lab3, "start", "-y")
     drive.must(lab3, "health")

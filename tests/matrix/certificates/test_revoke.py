@@ -95,9 +95,9 @@ def test_an_application_is_shut_out_and_nobody_else(lab3: Lab, programs: Release
     older, before = shutil.copytree(store(lab3), tmp_path / "older", symlinks=True), drive.pids(lab3)
     with traffic(lab3, lab3.nodes[0]) as seen:
         done = drive.must(lab3, "certs.revoke", "--name", "app", "-y")
-    drive.tells(done, "every member restarts once")
-    assert "proven on n1, n2, n3" in done.err
-    assert "every member refuses it" in done.out
+    drive.tells(done, "restarts every member once")
+    assert "verified on n1, n2, n3" in done.err
+    assert "every member rejects the revoked certificate" in done.out
     assert seen.acknowledged > 10
     after = drive.pids(lab3)
     assert all(after[name] not in (0, before[name]) for name in before)
@@ -123,8 +123,8 @@ def by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None:
     with connection(lab3.nodes[1], out, "other") as opened:
         assert members(lab3, release, other) == {True}
         done = drive.must(lab3, "certs.revoke", "--serial", f"{serial:X}", "-y")
-        drive.tells(done, "twin of the same serial")
-        drive.tells(done, "stays open until it breaks")
+        drive.tells(done, "temporary certificate with the same serial")
+        drive.tells(done, "connections that are already open keep working")
         assert asked(opened) == 200
     assert drive.pids(lab3) == before
     assert members(lab3, release, other) == {False}
@@ -132,13 +132,13 @@ def by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None:
     unheard = ("certs.revoke", "--serial", f"serial={UNHEARD}", "-y")
     refused = drive.run(lab3, *unheard)
     assert refused.code == 2, refused
-    drive.tells(refused, "error: ", "nobody here knows a certificate of this serial")
-    drive.tells(refused, f"to agree, give --confirm {lab3.name}")
+    drive.tells(refused, "error: ", "no certificate with this serial is known")
+    drive.tells(refused, f"to confirm, give --confirm {lab3.name}")
     before = drive.pids(lab3)
     done = drive.must(lab3, *unheard, "--confirm", lab3.name)
-    drive.tells(done, "twin of the same serial")
-    assert "proven on n1, n2, n3" in done.err
-    assert "goes along" not in done.out + done.err
+    drive.tells(done, "temporary certificate with the same serial")
+    assert "verified on n1, n2, n3" in done.err
+    assert "also includes the changes of `deploy`" not in done.out + done.err
     after = drive.pids(lab3)
     assert all(after[name] not in (0, before[name]) for name in before), "the first list for peers"
     for node in lab3.nodes:
@@ -164,8 +164,8 @@ def an_older_store(lab3: Lab, older: Path) -> None:
     given = ",".join(map(str, lists))
     with drive.untouched(lab3, "/var/lib/etcd"):
         done = drive.must(lab3, "certs.revoke", "--serial", UNHEARD, "--crl", given, "-y")
-    drive.tells(done, "only the store here takes it in")
-    drive.tells(done, "proven on n1, n2, n3")
+    drive.tells(done, "only imported into the certificate store")
+    drive.tells(done, "verified on n1, n2, n3")
     drive.settle_nothing(lab3)
 
 
@@ -173,10 +173,10 @@ def again_and_refused(lab3: Lab) -> None:
     """What is revoked is proven only; what a node itself uses is not revoked."""
     again = drive.must(lab3, "certs.revoke", "--name", "app", "-y")
     assert "nothing to do" in again.out
-    assert "proven on n1, n2, n3" in again.err
+    assert "verified on n1, n2, n3" in again.err
     own = drive.certificates(lab3)["n2/etcdctl"]
     refused = drive.run(lab3, "certs.revoke", "--serial", f"{own:x}", "-y")
-    assert (refused.code, "it would be cut off" in refused.err) == (4, True), refused
+    assert (refused.code, "would lock that node out" in refused.err) == (4, True), refused
 
 
 def test_the_oldest_release_refuses_it_too(

@@ -63,7 +63,7 @@ def test_the_link_leads_into_the_store(target: str, tmp_path: Path) -> None:
 )
 def test_nothing_is_written_elsewhere(entries: list[tuple[str, bytes | str]]) -> None:
     """Through a link, or by its name."""
-    with pytest.raises(UsageError, match=r"x\.age holds no backup of certificates.*; nothing was changed"):
+    with pytest.raises(UsageError, match=r"x\.age is not a backup of certificates.*; nothing was changed"):
         unpack(tar(entries), "x.age")
 
 
@@ -83,7 +83,7 @@ def test_a_few_bytes_do_not_become_many() -> None:
     """A file with holes is as large as it says; and there are only so many files."""
     with tarfile.open(fileobj=io.BytesIO(sparse(1 << 50).reveal)) as file:
         assert file.getmembers()[0].size == 1 << 50
-    with pytest.raises(UsageError, match="neither a file nor the link"):
+    with pytest.raises(UsageError, match="is not a regular file or the link"):
         unpack(sparse(1 << 50), "x.age")
 
 

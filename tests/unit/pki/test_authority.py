@@ -128,7 +128,7 @@ def test_a_leaf_never_outlives_its_ca() -> None:
 
 @pytest.mark.parametrize(
     ("days", "word", "way"),
-    [(31, "expired", "`rotate-certs --ca`"), (-1, "clock", "move its folder below certs/ aside")],
+    [(31, "expired", "`rotate-certs --ca`"), (-1, "clock", "move the cluster's folder in certs/ aside")],
 )
 def test_outside_its_lifetime_a_ca_signs_nothing(days: int, word: str, way: str) -> None:
     """The refusal says which CA, when, and what to do."""

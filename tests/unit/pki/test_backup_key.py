@@ -38,7 +38,7 @@ def test_made_with_the_first_signature(cluster: ClusterSpec, store: Store) -> No
 def test_only_beside_certificates(cluster: ClusterSpec) -> None:
     """A new laptop is to get back the key that there was, with them."""
     store = Store.beside(cluster)
-    with pytest.raises(Refused, match="holds no certificates, and so no key that signs"):
+    with pytest.raises(Refused, match="contains no certificates and no signing key"):
         store.signer()
     assert not store.root.exists()
 
@@ -75,7 +75,7 @@ def test_a_damaged_file(store: Store, content: bytes) -> None:
     """Is told, and never replaced: it may be all that knows the backups that there are."""
     (store.root / backup_key.FILE).touch(0o600)
     (store.root / backup_key.FILE).write_bytes(content)
-    with pytest.raises(UsageError, match=r"backups\.key (cannot be read|holds no key)"):
+    with pytest.raises(UsageError, match=r"backups\.key (cannot be read|does not contain a valid key)"):
         store.signer()
     assert (store.root / backup_key.FILE).read_bytes() == content
 
@@ -85,8 +85,8 @@ def test_a_key_of_another_kind(store: Store) -> None:
     key = ec.generate_private_key(ec.SECP256R1())
     pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     (store.root / backup_key.FILE).write_bytes(pem)
-    with pytest.raises(UsageError, match="is open to other users"):
+    with pytest.raises(UsageError, match="is accessible to other users"):
         store.signer()
     (store.root / backup_key.FILE).chmod(0o600)
-    with pytest.raises(UsageError, match="holds no key that signs backups"):
+    with pytest.raises(UsageError, match="does not contain a valid key for signing backups"):
         store.signer()

@@ -49,8 +49,8 @@ def test_another_cluster_of_the_same_name_gets_nothing(store: Store, cluster: Cl
     said = caught.value.message
     assert "n1 (10.0.0.1, " in said
     assert "n3 (10.9.9.9, etcd.example, fd00::3)" in said
-    assert f"{cluster.source} names none of these addresses, but n1 (10.1.0.1), n2 (10.1.0.2)" in said
-    assert "another `cluster:` name, or a folder of its own" in caught.value.hint
+    assert f"{cluster.source} has none of these addresses. It lists n1 (10.1.0.1), n2 (10.1.0.2)" in said
+    assert "another `cluster:` name or put its inventory in its own folder" in caught.value.hint
 
 
 @pytest.mark.parametrize(
@@ -84,7 +84,7 @@ def test_what_was_saved_since_counts(store: Store, cluster: ClusterSpec) -> None
 def test_what_others_dial_is_compared_not_what_is_bound(store: Store, cluster: ClusterSpec) -> None:
     """Behind two NATs the same private addresses are different hosts; an extra name is no address."""
     behind = replace(nodes({"n1": "10.0.0.1"})[0], advertise="198.51.100.1", names=("n1",))
-    with pytest.raises(Refused, match=r"but n1 \(198\.51\.100\.1\)"):
+    with pytest.raises(Refused, match=r"It lists n1 \(198\.51\.100\.1\)"):
         store.prepare(replace(cluster, nodes=(behind,)), NOW)
     dialled = replace(behind, address="192.168.0.1", advertise="10.0.0.1")
     assert store.prepare(replace(cluster, nodes=(dialled,)), NOW).token == held(store).token
@@ -125,7 +125,7 @@ def test_a_cluster_that_served_is_remembered_once(store: Store, cluster: Cluster
     store.remember(held(store).token, SERVED)
     store.remember(held(store).token, replace(SERVED, seen=NOW.replace(year=2031)))
     assert held(store).formed == SERVED
-    assert str(SERVED) == "cluster abc123, seen serving on 2030-05-17"
+    assert str(SERVED) == "cluster abc123, seen running on 2030-05-17"
     store.save(store.prepare(replace(cluster, pki=PkiSpec(names=("more.example",))), NOW))
     assert held(store).formed == SERVED
     assert store.prepare(cluster, NOW).formed == SERVED

@@ -139,7 +139,7 @@ def test_nobody_goes_back_to_what_is_revoked(store: Store, cluster: ClusterSpec)
     entry = Revoked(serial, "", NOW, None, ("peer",))
     lists = crl.revoke(fresh.revocations, (entry,), signers(fresh), NOW)
     store.save(replace(fresh, revocations=lists))
-    with pytest.raises(Refused, match="revoked since"):
+    with pytest.raises(Refused, match="are now revoked"):
         store.former()
 
 
@@ -183,7 +183,7 @@ def test_lists_of_strangers_and_what_etcd_cannot_read_are_refused(store: Store, 
     x509.load_der_x509_crl(old)
     with pytest.raises(UsageError, match="version 2"):
         crl.imported(old, "f", ours)
-    with pytest.raises(UsageError, match="f is no list"):
+    with pytest.raises(UsageError, match="f is not a revocation list"):
         crl.imported(b"garbage", "f", ours)
 
 

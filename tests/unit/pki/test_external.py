@@ -30,7 +30,7 @@ ALL = Due(force=True)
 def test_a_command_signs(commanded: ClusterSpec, tmp_path: Path) -> None:
     """It is told whose, what for and how long; the plan before runs nothing."""
     plan = planned(commanded)
-    assert plan.news[2].startswith("server certificate for n1 (new; to be signed elsewhere)")
+    assert plan.news[2].startswith("server certificate for n1 (new; to be signed by the external CA)")
     assert not (tmp_path / "log").exists()
     assert not Store.beside(commanded).root.exists()
     fine(deploy(commanded), commanded, tmp_path)
@@ -61,7 +61,7 @@ def test_what_outlives_its_intermediate_is_renewed_once_that_has_ended(
     assert [line.partition(" (")[0] for line in lines] == [
         f"{kind} certificate for {node}" for node in ("n1", "n2", "n3") for kind in ("server", "client")
     ]
-    assert all("signer above it expired on" in line for line in lines)
+    assert all("its intermediate CA signer expired on" in line for line in lines)
 
 
 def test_a_command_around_openssl_ca(cluster: ClusterSpec, tmp_path: Path) -> None:
@@ -99,7 +99,7 @@ def test_what_a_command_says_is_shown(
     problem = refusal(broken, Failed)
     assert "9 of 9 certificates were not signed" in problem.message
     assert len(problem.hosts) == 9
-    assert problem.hosts["n1-peer"] == "sh ended with exit code 3: the vault is sealed"
+    assert problem.hosts["n1-peer"] == "sh exited with code 3: the vault is sealed"
     assert problem.hosts["n1-server"] == "./none cannot be run: No such file or directory"
     assert not Store.beside(broken).root.exists()
 
@@ -111,7 +111,7 @@ def test_a_command_that_hangs_is_waited_for_once(
     monkeypatch.setattr("etcdctl_remote.pki.external.TIMEOUT", 0.1)
     problem = refusal(by(cluster, ca, peer_ca, ["sleep", "9"], ["sleep", "9"]), Failed)
     assert "9 of 9 certificates were not signed" in problem.message
-    assert problem.hosts == {"n1-server": "sleep did not end within 0 s"}
+    assert problem.hosts == {"n1-server": "sleep did not finish within 0 s"}
 
 
 def test_what_comes_back_is_checked(
@@ -124,19 +124,19 @@ def test_what_comes_back_is_checked(
     (tmp_path / "wrong.pem").write_bytes(openssl.sign(stranger, csr, tmp_path))
     wrong = by(cluster, ca, peer_ca, ["cat", "wrong.pem"], ["cat"])
     said = refusal(wrong, Failed).hosts
-    assert said["n1-peer"].startswith("holds no certificate")
+    assert said["n1-peer"].startswith("contains no certificate")
     for part in (
-        "has another key than the request",
+        "has a different key than the request",
         "has the common name 'root', not 'etcd-server-n1'",
         "lacks the names 10.0.0.1, 127.0.0.1, ::1, localhost",
         "lacks the usages serverAuth, clientAuth",
-        "does not lead to 'root': it was signed by 'stranger'",
+        "does not chain to 'root': it was signed by 'stranger'",
     ):
         assert part in said["n1-server"], part
     bare = by(
         cluster, ca, peer_ca, openssl.command(ca, tmp_path, behind=False), openssl.command(peer_ca, tmp_path)
     )
-    assert "does not lead to 'root': it was signed by 'signer'" in refusal(bare, Failed).hosts["n1-server"]
+    assert "does not chain to 'root': it was signed by 'signer'" in refusal(bare, Failed).hosts["n1-server"]
 
 
 # -- whom to trust -------------------------------------------------------------------------------
@@ -150,7 +150,7 @@ def test_trust_files_are_roots_that_can_be_read(
     assert spec
     wrong = replace(spec, trust=ca.certificate, peer_trust=tmp_path / "none.crt")
     problem = refusal(replace(folder, pki=PkiSpec(external=wrong)), UsageError)
-    assert "'signer' is no root" in problem.hosts[str(ca.certificate)]
+    assert "'signer' is not a root" in problem.hosts[str(ca.certificate)]
     assert problem.hosts[str(tmp_path / "none.crt")] == "cannot be read: No such file or directory"
 
 
@@ -179,11 +179,11 @@ def test_to_and_from_outside_is_no_deploys_business(
     assert external
     changed = replace(commanded, pki=PkiSpec(external=replace(external, trust=other.certificate)))
     problem = refusal(changed, Refused)
-    assert "does not hold the CA that demo trusts, 'root'" in problem.message
+    assert "does not contain the CA that demo trusts, 'root'" in problem.message
     assert "rotate-certs --ca" in problem.hint
     ours = replace(cluster, name="ours")
     deploy(ours)
-    assert "but those of ours are not" in refusal(replace(commanded, name="ours"), Refused).message
+    assert "but ours does not use one" in refusal(replace(commanded, name="ours"), Refused).message
 
 
 def test_an_outside_ca_is_replaced_in_three_states(
@@ -197,7 +197,7 @@ def test_an_outside_ca_is_replaced_in_three_states(
     assert spec
     coming = replace(spec, trust=other.certificate, command=tuple(openssl.command(other, tmp_path)))
     wish = replace(commanded, pki=PkiSpec(external=coming))
-    with pytest.raises(Refused, match="trusts already"):
+    with pytest.raises(Refused, match="already trusts"):
         rotation.trust_both(before, commanded, now)
 
     both = rotation.trust_both(store.prepare(wish, now, replacing=True), wish, now, ["client"])

@@ -30,7 +30,7 @@ def test_through_a_folder_in_two_runs(
     assert not root.exists()
     problem = refusal(folder, Refused)
     assert problem.exit_code == 4
-    assert "9 of 9 certificates are to be signed elsewhere" in problem.message
+    assert "9 of 9 certificates must be signed by the external CA" in problem.message
     assert (
         problem.hosts["n1-peer.csr"]
         == "CN etcd-peer-n1; names n1, 10.0.0.1; usages serverAuth, clientAuth; 365 days"
@@ -53,7 +53,10 @@ def test_through_a_folder_in_two_runs(
     assert not list(root.glob("requests/*.csr"))
 
     problem = refusal(folder, Refused, Due(kinds=(Kind.SERVER,), only=("n1",), force=True))
-    assert "n1-server.crt there is of an earlier request: not yet signed" in problem.hosts["n1-server.csr"]
+    assert (
+        "not signed yet: the existing n1-server.crt answers an earlier request"
+        in problem.hosts["n1-server.csr"]
+    )
 
 
 def test_an_answer_that_was_taken_is_not_taken_again(
@@ -68,7 +71,7 @@ def test_an_answer_that_was_taken_is_not_taken_again(
     for name, content in before.items():
         (pending / name).write_bytes(content)
     problem = refusal(folder, Refused, Due(kinds=(Kind.PEER,), only=("n2",), force=True))
-    assert "not yet signed" in problem.hosts["n2-peer.csr"]
+    assert "not signed yet" in problem.hosts["n2-peer.csr"]
     assert (pending / "n2-peer.key").read_bytes() not in before.values()
     assert Store.beside(folder).load() == found
 
@@ -98,8 +101,8 @@ def test_wrong_answers_are_named_all_at_once(
     problem = refusal(folder, UsageError)
     assert problem.exit_code == 2
     assert len(problem.hosts) == 9
-    assert problem.hosts["n1-peer.crt"].startswith("does not lead to 'peer-root': it was signed by")
-    assert problem.hosts["n3-client.crt"].startswith("holds no certificate as PEM, DER or PKCS#7")
+    assert problem.hosts["n1-peer.crt"].startswith("does not chain to 'peer-root': it was signed by")
+    assert problem.hosts["n3-client.crt"].startswith("contains no certificate in PEM, DER or PKCS#7 format")
     assert Store.beside(folder).load() is None
 
 
@@ -142,7 +145,7 @@ def test_an_application_is_signed_elsewhere_too(
     handed = issue(commanded, wanted, now)
     assert handed.certificate.leaf.issuer == "signer"
     assert handed.certificate.credential
-    with pytest.raises(Refused, match="to be signed elsewhere") as caught:
+    with pytest.raises(Refused, match="must be signed by the external CA") as caught:
         issue(folder, wanted, now)
     assert list(caught.value.hosts) == ["app-application.csr"]
     answer(folder, ca, peer_ca)
@@ -166,4 +169,4 @@ def test_an_applications_answer_is_not_taken_again(
         (pending / name).write_bytes(content)
     with pytest.raises(Refused) as caught:
         issue(folder, wanted, now)
-    assert "not yet signed" in caught.value.hosts["app-application.csr"]
+    assert "not signed yet" in caught.value.hosts["app-application.csr"]

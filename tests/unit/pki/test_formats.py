@@ -79,7 +79,7 @@ def test_a_missing_intermediate_is_named(asked: KeyedCsr, tmp_path: Path) -> Non
     now, request = datetime.now(UTC), trusting(root)
     for sent, lacks in ((leaf, "signer"), (leaf + above[signer], "middle"), (leaf + above[middle], "signer")):
         with pytest.raises(
-            ValueError, match=f"append the certificate of '{lacks}', if 'root' has signed that"
+            ValueError, match=f"if 'root' signed that CA, append the certificate of '{lacks}'"
         ):
             accepted(asked, request, sent, now)
     made = accepted(asked, request, leaf + above[middle] + above[signer], now)
@@ -94,7 +94,7 @@ def test_of_two_issuers_the_first_is_followed(asked: KeyedCsr, tmp_path: Path) -
     other = chain.load(openssl.sign(new, csr, tmp_path, openssl.CA))
     leaf = chain.load(openssl.sign(signer, asked.csr, tmp_path))
     first = chain.load(signer.chain.read_bytes())
-    with pytest.raises(ValueError, match="does not lead to 'new': it was signed by 'old'"):
+    with pytest.raises(ValueError, match="does not chain to 'new': it was signed by 'old'"):
         accepted(asked, trusting(new), (*leaf, *first, *other), datetime.now(UTC))
     made = accepted(asked, trusting(new), (*leaf, *other, *first), datetime.now(UTC))
     assert made.carried == other
@@ -108,7 +108,9 @@ def test_what_is_something_else_is_told(tmp_path: Path) -> None:
     openssl.openssl("pkcs12", *words)
     request = openssl.openssl("req", "-new", "-key", ca.key, "-subj", "/CN=x")
     for content in (ca.key.read_bytes(), request, b" \n", b"junk", packed.read_bytes()):
-        with pytest.raises(ValueError, match="holds no certificate as PEM, DER or PKCS#7") as caught:
+        with pytest.raises(
+            ValueError, match="contains no certificate in PEM, DER or PKCS#7 format"
+        ) as caught:
             formats.certificates(content)
     line = str(caught.value).split("`")[1].replace("FILE", str(packed)).split()[1:]
     printed = openssl.openssl(*line, "-passin", "pass:x")

@@ -94,7 +94,7 @@ def test_keys_of_every_form_are_taken(form: str, shared: ClusterSpec, tmp_path: 
     ca = openssl.root(tmp_path, "theirs", kind=kind)
     assert b"Certificate:" in ca.certificate.read_bytes()[:40]
     result = init(shared, f"{ca.certificate},{written(ca.key)}", passphrase="secret")
-    assert "CA 'theirs' for clients, servers and peers (taken in" in result.done[0]
+    assert "CA 'theirs' for clients, servers and peers (imported" in result.done[0]
     found = deployed(shared)
     assert b"BEGIN PRIVATE KEY" in (Store.beside(shared).root / "ca/0001/ca.key").read_bytes()
     assert found.leaf("n1", Kind.SERVER).issuer == "theirs"
@@ -113,7 +113,7 @@ def test_an_intermediate_signs_and_the_root_is_trusted(cluster: ClusterSpec, tmp
         root.chain.read_bytes() + signer.certificate.read_bytes() + middle.certificate.read_bytes()
     )
     result = init(cluster, f"{mixed},{signer.key}")
-    assert [line.split("(")[1].split(",")[0] for line in result.done] == ["taken in", "made here"]
+    assert [line.split("(")[1].split(",")[0] for line in result.done] == ["imported", "created"]
     found = deployed(cluster)
     assert found.ca_bundle.count(b"BEGIN CERTIFICATE") == 1
     assert found.credential("n1", Kind.SERVER).certificate_pem.count(b"BEGIN CERTIFICATE") == 3
@@ -160,7 +160,7 @@ def test_a_second_time_nothing_is_done_and_another_is_refused(shared: ClusterSpe
     before = contents(Store.beside(shared).root)
     for given in (f"{one.certificate},{one.key}", ""):
         assert init(shared, given).done == ()
-    with pytest.raises(Refused, match="has a CA already, 'one'") as caught:
+    with pytest.raises(Refused, match="already has the CA 'one'") as caught:
         init(shared, f"{two.certificate},{two.key}")
     assert "rotate-certs --ca" in caught.value.hint
     assert contents(Store.beside(shared).root) == before
@@ -169,7 +169,7 @@ def test_a_second_time_nothing_is_done_and_another_is_refused(shared: ClusterSpe
 def test_made_ahead_a_deploy_takes_them(cluster: ClusterSpec) -> None:
     """Without an import both CAs are made here."""
     result = init(cluster, "")
-    assert [line.rpartition("made here")[1] for line in result.done] == ["made here"] * 2
+    assert [line.rpartition("created")[1] for line in result.done] == ["created"] * 2
     assert deployed(cluster).authorities.client.common_name == result.authorities.client.common_name
 
 
@@ -178,16 +178,16 @@ def test_a_ca_that_ends_soon_is_taken_with_a_warning(shared: ClusterSpec, tmp_pa
     root = openssl.root(tmp_path, "root")
     signer = openssl.below(root, tmp_path, "signer", days=30)
     result = init(shared, f"{signer.chain},{signer.key}")
-    assert "before certificates of 365 days would" in result.warnings[0]
+    assert "valid only until then, not for 365 days" in result.warnings[0]
     assert deployed(shared).leaf("n1", Kind.SERVER).not_after == deployed(shared).authorities.client.not_after
 
 
 # -- what is refused -----------------------------------------------------------------------------
 
 UNFIT = {
-    "is no CA (basicConstraints)": "basicConstraints=CA:FALSE\n",
+    "is not a CA (basicConstraints)": "basicConstraints=CA:FALSE\n",
     "may not sign certificates (keyUsage": "basicConstraints=critical,CA:TRUE\nkeyUsage=cRLSign\n",
-    "not to be both server and client": f"{openssl.CA}extendedKeyUsage=serverAuth\n",
+    "does not allow certificates for both server and client use": f"{openssl.CA}extendedKeyUsage=serverAuth\n",
     "forbids the names 10.0.0.1, 10.0.0.2, 10.0.0.3 (nameC": f"{openssl.CA}nameConstraints=permitted;IP:127.0.0.0/255.0.0.0,"
     f"permitted;IP:0:0:0:0:0:0:0:1/{':'.join(['FFFF'] * 8)}\n",
     "forbids the names n2 (nameC": f"{openssl.CA}nameConstraints=excluded;DNS:n2\n",
@@ -211,7 +211,7 @@ def test_key_types_that_are_not_taken_are_named(
     ca = openssl.root(tmp_path, "odd", kind=kind)
     message = refused(shared, f"{ca.certificate},{ca.key}")
     assert said in message
-    assert "taken are RSA from 2048 bits, ECDSA P-256 and P-384" in message
+    assert "use RSA with at least 2048 bits, ECDSA P-256 or P-384" in message
 
 
 def test_everything_wrong_is_said_at_once(cluster: ClusterSpec, tmp_path: Path) -> None:
@@ -219,11 +219,11 @@ def test_everything_wrong_is_said_at_once(cluster: ClusterSpec, tmp_path: Path) 
     one = openssl.root(tmp_path, "one", extensions="basicConstraints=CA:FALSE\nkeyUsage=cRLSign\n")
     other = openssl.key(tmp_path / "other.key")
     message = refused(cluster, f"{one.certificate},{other}", f"{tmp_path}/none.crt,{one.certificate}")
-    assert f"{other} is not the key of {one.certificate}: that is of 'one'" in message
-    assert "'one' is no CA" in message
+    assert f"{other} is not the key of {one.certificate}, which contains 'one'" in message
+    assert "'one' is not a CA" in message
     assert "'one' may not sign" in message
     assert "none.crt cannot be read: No such file" in message
-    assert f"{one.certificate}: holds no private key" in message
+    assert f"{one.certificate}: contains no private key" in message
 
 
 def test_chains_are_checked(shared: ClusterSpec, tmp_path: Path) -> None:
@@ -232,10 +232,12 @@ def test_chains_are_checked(shared: ClusterSpec, tmp_path: Path) -> None:
     signer = openssl.below(root, tmp_path, "signer")
     stranger = openssl.root(tmp_path, "stranger")
     assert "chain ends at 'signer'" in refused(shared, f"{signer.certificate},{signer.key}")
-    assert "'root' allows 0 CAs below it, and here are 1" in refused(shared, f"{signer.chain},{signer.key}")
+    assert "'root' allows 0 CAs below it, but the chain has 1" in refused(
+        shared, f"{signer.chain},{signer.key}"
+    )
     both = tmp_path / "both.crt"
     both.write_bytes(stranger.certificate.read_bytes() + root.certificate.read_bytes())
-    assert "'stranger' is not of this chain" in refused(shared, f"{both},{root.key}")
+    assert "'stranger' is not part of this chain" in refused(shared, f"{both},{root.key}")
 
 
 def test_a_weak_signature_below_the_root_is_refused(shared: ClusterSpec, tmp_path: Path) -> None:
@@ -259,7 +261,9 @@ def test_a_weak_signature_below_the_root_is_refused(shared: ClusterSpec, tmp_pat
         stdin=csr,
     )
     weak.write_bytes(made + root.certificate.read_bytes())
-    assert "'weak' is signed with sha1, which nobody accepts" in refused(shared, f"{weak},{signer.key}")
+    assert "'weak' is signed with sha1, which is too weak to be accepted" in refused(
+        shared, f"{weak},{signer.key}"
+    )
 
 
 def test_an_expired_and_a_future_ca_are_refused(shared: ClusterSpec, tmp_path: Path) -> None:
@@ -283,10 +287,10 @@ def test_a_wrong_passphrase_is_told(form: str, shared: ClusterSpec, tmp_path: Pa
     kind, written = FORMS[form]
     ca = openssl.root(tmp_path, "theirs", kind=kind)
     key = written(ca.key)
-    assert "does not open: the passphrase is wrong" in refused(
+    assert "cannot be decrypted: the passphrase is wrong" in refused(
         shared, f"{ca.certificate},{key}", passphrase="wrong"
     )
-    assert "there is nobody to ask" in refused(shared, f"{ca.certificate},{key}")
+    assert "there is no terminal to ask for it" in refused(shared, f"{ca.certificate},{key}")
 
 
 def test_flags_that_contradict_the_inventory_are_refused(shared: ClusterSpec, tmp_path: Path) -> None:

@@ -67,7 +67,7 @@ def test_a_request_whose_signature_is_wrong_is_refused() -> None:
     der = bytearray(request(ec.generate_private_key(ec.SECP256R1()), Encoding.DER))
     place = der.index(b"evil.example")
     der[place] ^= 1
-    with pytest.raises(UsageError, match="the signature is not that of the key"):
+    with pytest.raises(UsageError, match="its signature does not match its key"):
         requested_key(bytes(der), "f", ("client",))
 
 
@@ -83,7 +83,7 @@ def test_a_request_whose_signature_is_wrong_is_refused() -> None:
 )
 def test_garbage_is_refused(content: bytes) -> None:
     """With the file's name, and how to make a request."""
-    with pytest.raises(UsageError, match="f is no request for a certificate") as caught:
+    with pytest.raises(UsageError, match="f is not a certificate signing request") as caught:
         requested_key(content, "f", ("client",))
     assert "openssl req -new" in caught.value.hint
     assert caught.value.message.endswith("(PKCS#10, PEM or DER)")

@@ -109,7 +109,9 @@ def test_one_of_two(cluster: ClusterSpec, store: Store, which: Which) -> None:
 def test_every_state_says_what_is_new(cluster: ClusterSpec, store: Store) -> None:
     """In the words that a plan shows."""
     both = rotation.trust_both(held(store), cluster, NOW)
-    assert sum("(new, trusted beside the old one)" in line for line in both.news) == len(both.news) == 2
+    assert (
+        sum("(new, trusted in addition to the old one)" in line for line in both.news) == len(both.news) == 2
+    )
     new = renewed(rotation.advanced(replace(both, issued=())), cluster, NOW)
     assert sum("(signs from now on)" in line for line in new.news) == 2
     assert sum("issuer changed: " in line for line in new.news) == 9
@@ -187,7 +189,7 @@ def test_a_ca_that_lives_is_not_replaced_with_the_other(
     after = rotation.at_once(before, cluster, late)
     assert (after.authorities.client == before.authorities.client) is (which == "client")
     assert (after.authorities.peer == before.authorities.peer) is (which == "peer")
-    assert sum("(new, at once" in line for line in after.news) == 1
+    assert sum("(new, used immediately" in line for line in after.news) == 1
 
 
 def test_a_state_on_disk_is_what_it_was(cluster: ClusterSpec, store: Store) -> None:
@@ -242,7 +244,7 @@ def test_cas_of_a_rotation_that_are_gone_are_named(cluster: ClusterSpec, store: 
 
 def test_the_state_before(cluster: ClusterSpec, store: Store) -> None:
     """Is the newest older one with other certificates; saved, it is a state of its own."""
-    with pytest.raises(Refused, match="holds nothing before the current state"):
+    with pytest.raises(Refused, match="has no earlier certificates"):
         store.former()
     first, both, new, *_ = states(store, cluster)
     back = store.former()
@@ -258,9 +260,9 @@ def test_the_state_before(cluster: ClusterSpec, store: Store) -> None:
 def test_the_state_before_a_destroy_is_none(cluster: ClusterSpec, store: Store) -> None:
     """Another token: those certificates were another cluster's."""
     store.save(held(store).with_new_token())
-    with pytest.raises(Refused, match="generation 0001 is of a cluster that was destroyed since"):
+    with pytest.raises(Refused, match="generation 0001 belongs to a cluster that has been destroyed"):
         store.former()
-    with pytest.raises(Refused, match="holds nothing before"):
+    with pytest.raises(Refused, match="has no earlier certificates"):
         Store(store.root.parent / "none").former()
 
 

@@ -81,7 +81,7 @@ def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> No
     save(opened(sealed, person), sealed)
     assert person.asked == [
         "New passphrase for the CA keys of demo",
-        "Again: new passphrase for the CA keys of demo",
+        "Repeat the new passphrase for the CA keys of demo",
     ]
     root = Store.beside(sealed).root
     assert {path.name for path in root.glob("ca/*/*")} == {"ca.crt", "ca.key.age"}
@@ -91,11 +91,13 @@ def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> No
     assert nobody.prepare(sealed, NOW).issued == ()
     planned = nobody.prepare(sealed, NOW, ALL)
     assert len(planned.issued) == 9
-    with pytest.raises(UsageError, match="there is nobody to ask"):
+    with pytest.raises(UsageError, match="there is no terminal to ask for it"):
         nobody.signed(planned, sealed, NOW)
 
     written = contents(root)
-    with pytest.raises(UsageError, match=r"ca\.key\.age does not open: the passphrase is wrong") as caught:
+    with pytest.raises(
+        UsageError, match=r"cannot decrypt \S+/ca\.key\.age: the passphrase is wrong"
+    ) as caught:
         save(opened(sealed, Person("wrong")), sealed, ALL)
     assert "nothing was changed" in caught.value.message
     assert contents(root) == written
@@ -191,10 +193,10 @@ def test_a_missing_passphrase_has_a_way_out(monkeypatch: pytest.MonkeyPatch) -> 
     for given in (Passphrase(), Passphrase("env:NOPE")):
         with pytest.raises(UsageError) as caught:
             given.get("of x")
-        assert "by `pki.ca_key.passphrase`" in caught.value.hint
+        assert "with `pki.ca_key.passphrase`" in caught.value.hint
         with pytest.raises(UsageError) as flagged:
             replace(given, by="--passphrase").of_each("of x")
-        assert "by --passphrase" in flagged.value.hint
+        assert "set --passphrase" in flagged.value.hint
 
 
 def test_a_recipient_that_is_a_file_is_told(tmp_path: Path) -> None:
@@ -271,7 +273,7 @@ def test_an_age_identity_opens_and_another_does_not(
     assert not list(Store.beside(fresh).root.glob("ca/*"))
     (tmp_path / "junk").write_text("no identity")
     junk = kept(cluster, replace(age, identity=tmp_path / "junk"))
-    with pytest.raises(UsageError, match="holds no identity that can be used"):
+    with pytest.raises(UsageError, match="does not contain a usable identity"):
         save(opened(junk), junk, ALL)
 
 
@@ -345,14 +347,15 @@ def test_keys_that_lie_otherwise_are_told(cluster: ClusterSpec) -> None:
     save(opened(plain, Person()), plain)
     assert protection_warnings(Store.beside(plain)) == ()
     assert protection_warnings(Store.beside(sealed)) == (
-        "the key of ca/0001/ca.crt lies in the clear, though the inventory says `pki.ca_key.protect: passphrase`: "
-        "`certs.init` seals it so",
+        "the key of ca/0001/ca.crt is stored unencrypted, "
+        "but the inventory says `pki.ca_key.protect: passphrase`; "
+        "run `certs.init` to encrypt it that way",
     )
     certs_init(sealed, opened(sealed, Person()), Imports(), dry_run=False)
     assert protection_warnings(Store.beside(sealed)) == ()
     (found,) = protection_warnings(Store.beside(plain))
-    assert "lies sealed by a passphrase" in found
-    assert "`pki.ca_key.protect: none`: `certs.init` opens it for good" in found
+    assert "is stored encrypted with a passphrase" in found
+    assert "`pki.ca_key.protect: none`; run `certs.init` to decrypt it permanently" in found
 
 
 def test_a_sealed_key_that_cannot_be_read_is_told(cluster: ClusterSpec) -> None:

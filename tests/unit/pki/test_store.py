@@ -27,8 +27,8 @@ from .stores import NODES, NOW, before_each_change, contents
 def test_the_first_time_everything_is_issued_and_said(cluster: ClusterSpec) -> None:
     """Two CAs and three leaves a node, a line each, and nothing on the disk before `save`."""
     generation = Store.beside(cluster).prepare(cluster, NOW)
-    assert re.fullmatch(r"CA 'demo etcd CA \w{8}' \(new, until 2040-05-14\)", generation.news[0])
-    assert re.fullmatch(r"CA 'demo etcd peer CA \w{8}' \(new, until 2040-05-14\)", generation.news[1])
+    assert re.fullmatch(r"CA 'demo etcd CA \w{8}' \(new, valid until 2040-05-14\)", generation.news[0])
+    assert re.fullmatch(r"CA 'demo etcd peer CA \w{8}' \(new, valid until 2040-05-14\)", generation.news[1])
     assert generation.news[2:5] == (
         "server certificate for n1 (new)",
         "peer certificate for n1 (new)",
@@ -166,7 +166,7 @@ def test_expired_leaves_are_replaced_and_ending_ones_on_demand(store: Store, clu
 def test_a_leaf_cut_short_by_its_ca_says_so(store: Store, cluster: ClusterSpec) -> None:
     """A CA of ten years signs no full year in its tenth."""
     line = store.prepare(cluster, NOW + timedelta(days=3500)).news[0]
-    assert line.endswith("(expired on 2031-05-17; cut to 2040-05-14, the end of its CA)")
+    assert line.endswith("(expired on 2031-05-17; valid only until 2040-05-14, when its CA expires)")
 
 
 def test_an_expired_ca_is_refused_with_the_way_out(store: Store, cluster: ClusterSpec) -> None:
@@ -182,7 +182,7 @@ def test_the_peer_ca_of_a_cluster_cannot_be_switched(cluster: ClusterSpec, first
     specs = {"separate": PkiSpec(peer_ca="separate"), "same": PkiSpec(peer_ca="same")}
     store = Store.beside(cluster)
     store.save(store.prepare(replace(cluster, pki=specs[first]), NOW))
-    with pytest.raises(Refused, match=f"made with `peer_ca: {first}`"):
+    with pytest.raises(Refused, match=f"created with `peer_ca: {first}`"):
         store.prepare(replace(cluster, pki=specs[then]), NOW)
 
 
@@ -277,7 +277,7 @@ def test_a_node_name_never_leaves_the_store(cluster: ClusterSpec, name: str) -> 
     """Whatever passes elsewhere for a member name is not used as a path."""
     store = Store.beside(cluster)
     generation = store.prepare(replace(cluster, nodes=(replace(NODES[0], name=name),)), NOW)
-    with pytest.raises(UsageError, match="cannot be the name of a directory"):
+    with pytest.raises(UsageError, match="cannot be used as a folder name"):
         store.save(generation)
     assert not store.root.exists()
 

@@ -64,15 +64,15 @@ DAMAGE = {
     "CA without certificate": (_at("ca/0001/ca.crt"), "ca/0001/ca.crt is missing"),
     "peer CA without certificate": (_at("ca/0001/peer-ca.crt"), "ca/0001/peer-ca.crt is missing"),
     "foreign CA key": (_swap_ca_keys, "ca.key is not the key of ca.crt"),
-    "leaf as CA": (_leaf_for_ca, "ca.crt is not the certificate of a CA"),
+    "leaf as CA": (_leaf_for_ca, "ca.crt is not a CA certificate"),
     "no bundle": (_at("current/peer-ca.crt"), "peer-ca.crt is missing"),
-    "foreign bundle": (_write("current/ca.crt", b"zzz"), "ca.crt lacks the CA that signs"),
+    "foreign bundle": (_write("current/ca.crt", b"zzz"), "ca.crt lacks the signing CA"),
     "no meta": (_at("current/generation.json"), "generation.json is missing"),
     "garbled meta": (_write("current/generation.json", b"{"), "generation.json is damaged"),
     "binary meta": (_write("current/generation.json", b"\xff\xfe"), "generation.json is damaged"),
     "meta of another shape": (_write("current/generation.json", b"[]"), "generation.json is damaged"),
     "newer format": (_newer_format, "has format 99"),
-    "dangling link": (_dangling, "points to generations/0001, which is not there"),
+    "dangling link": (_dangling, "points to generations/0001, which does not exist"),
     "no link, two states": (_no_link_of_two, "the link `current` is missing"),
 }
 
@@ -98,7 +98,7 @@ def test_a_key_open_to_others_is_refused(store: Store, cluster: ClusterSpec, fil
     """As OpenSSH does; one command mends this key and all others that were copied the same way."""
     before = store.prepare(cluster, NOW)
     (store.root / file).chmod(0o640)
-    with pytest.raises(UsageError, match=r"open to other users \(mode 0640\)") as caught:
+    with pytest.raises(UsageError, match=r"accessible to other users \(mode 0640\)") as caught:
         store.prepare(cluster, NOW)
     assert caught.value.hint == f"chmod -R go= {shlex.quote(str(store.root))}"
     for key in store.root.glob("**/*.key"):

@@ -99,10 +99,10 @@ def test_silence_and_what_is_not_understood_are_neither(monkeypatch: pytest.Monk
 
     with monkeypatch.context() as patch:
         patch.setattr(acceptance, "DIAL_SECONDS", 0.2)
-        assert asked(silent) == Acceptance(None, "it did not answer in time")
+        assert asked(silent) == Acceptance(None, "it did not respond in time")
     over.set()
     assert asked(says(b"SSH-2.0-x\r\n")).accepted is None
-    assert asked(None) == Acceptance(None, "cannot be dialled: Connection refused")
+    assert asked(None) == Acceptance(None, "cannot connect: Connection refused")
 
 
 def test_what_ends_before_the_handshake_tells_nothing() -> None:

@@ -91,7 +91,7 @@ def test_a_root_alone_has_none() -> None:
     ("outside", "do"),
     [
         (False, "`rotate-certs --ca`"),
-        (True, "have its owner make another, then `rotate-certs --force`"),
+        (True, "ask the owner of the CA for a new intermediate, then run `rotate-certs --force`"),
     ],
 )
 def test_its_end_is_told_and_fails(outside: bool, do: str) -> None:
@@ -144,9 +144,11 @@ def test_a_file_without_it() -> None:
     found = {(row.node, row.place, row.verdict): row for row in between(sight) if row.faults}
     assert set(found) == {("n2", "disk", Verdict.MISSING), ("n2", "wire:2379", Verdict.MISSING)}
     disk, shown = found.values()
-    assert "server.crt lacks it" in disk.faults[0].seen
-    assert "does not show it on 2379" in shown.faults[0].seen
-    assert {row.faults[0].do for row in found.values()} == {"`deploy` puts the laptop's there"}
+    assert "server.crt lacks this CA" in disk.faults[0].seen
+    assert "does not send this CA on port 2379" in shown.faults[0].seen
+    assert {row.faults[0].do for row in found.values()} == {
+        "`deploy` installs the files from the certificate store"
+    }
 
 
 def test_what_cannot_be_told_is_not_missing() -> None:

@@ -92,7 +92,7 @@ def test_the_clock_of_a_node_that_lags() -> None:
     found = rows(changed(healthy(), "n2", ahead=-DAY))
     for role, place in (("server", "disk"), ("peer", "wire:2380"), ("client CA", "disk")):
         assert str(found["n2", role, place].verdict) == "not yet valid"
-        assert "by the clock of n2, which says 2030-05-16 12:00 UTC → set the clock of n2" in said(
+        assert "by the clock of n2, which shows 2030-05-16 12:00 UTC → correct the clock of n2" in said(
             found["n2", role, place]
         )
     assert not found["n2", "server", "laptop"].faults
@@ -103,7 +103,7 @@ def test_the_clock_of_a_node_that_is_ahead() -> None:
     """Expired there, and only there."""
     found = rows(changed(healthy(), "n2", ahead=366 * DAY))
     assert "expired by the clock of n2" in said(found["n2", "server", "wire:2379"])
-    assert found["n2", "server", "wire:2379"].faults[0].do == "set the clock of n2"
+    assert found["n2", "server", "wire:2379"].faults[0].do == "correct the clock of n2"
     assert not found["n2", "server", "laptop"].faults
 
 
@@ -118,7 +118,7 @@ def test_what_begins_in_the_future() -> None:
     sight = placed(healthy(), Kind.SERVER, issued(Kind.SERVER, at=BORN + 2 * DAY))
     row = rows(sight)["n1", "server", "disk"]
     assert str(row.verdict) == "not yet valid"
-    assert "clocks are right" in row.faults[0].do
+    assert "check the clocks" in row.faults[0].do
 
 
 # -- what it says ----------------------------------------------------------------------------
@@ -128,7 +128,9 @@ def test_names_that_the_inventory_asks_for() -> None:
     """What lacks one is named with it; names beyond that are no harm."""
     sight = placed(healthy(), Kind.PEER, issued(Kind.PEER, dns=("n1", "more"), addresses=()))
     row = rows(sight)["n1", "peer", "wire:2380"]
-    assert "wrong names: it lacks 10.0.0.1 → `deploy` puts the laptop's there" in said(row)
+    assert "wrong names: it lacks 10.0.0.1 → `deploy` installs the files from the certificate store" in said(
+        row
+    )
     assert [str(fault.verdict) for fault in row.faults] == ["wrong names", "differs from laptop"]
     assert "more" not in said(row)
     node = replace(CLUSTER.nodes[0], names=("new.example",))
@@ -142,7 +144,9 @@ def test_names_that_the_inventory_asks_for() -> None:
 def test_usages() -> None:
     """A peer certificate for servers only: the cluster would never form."""
     sight = placed(healthy(), Kind.PEER, issued(Kind.PEER, usages=("server",)))
-    assert "wrong usages: it is not for use as client" in said(rows(sight)["n1", "peer", "disk"])
+    assert "wrong usages: it cannot be used as a client certificate" in said(
+        rows(sight)["n1", "peer", "disk"]
+    )
 
 
 def test_an_issuer_whom_nobody_trusts() -> None:
@@ -150,7 +154,7 @@ def test_an_issuer_whom_nobody_trusts() -> None:
     sight = placed(healthy(), Kind.SERVER, issued(Kind.SERVER, ca=STRANGER))
     row = rows(sight)["n1", "server", "wire:2379"]
     assert row.verdict is Verdict.WRONG_ISSUER
-    assert f"{STRANGER.common_name} is not in the laptop's bundle nor in ca.crt of n1" in said(row)
+    assert f"{STRANGER.common_name} is not in the certificate store or in ca.crt of n1" in said(row)
 
 
 def test_a_ca_that_signs_no_longer() -> None:
@@ -160,7 +164,7 @@ def test_a_ca_that_signs_no_longer() -> None:
     both = held.ca_bundle + STRANGER.certificate
     sight = healthy(replace(held, authorities=new, ca_bundle=both))
     found = rows(sight)
-    assert f"signed it, {STRANGER.common_name} signs now → `rotate-certs`" in said(
+    assert f", but the current CA is {STRANGER.common_name} → `rotate-certs`" in said(
         found["n1", "server", "disk"]
     )
     assert not found["n1", "peer", "disk"].faults
@@ -204,7 +208,7 @@ def test_a_member_that_is_down() -> None:
     closed = Wire(Served(error="Connection refused"), Served(error="Connection refused"))
     found = rows(changed(healthy(), "n1", running=False, wire=closed))
     assert said(found["n1", "peer", "wire:2380"]) == (
-        "not seen: etcd does not run → `logs --node n1`, then `start`"
+        "not seen: etcd is not running → `logs --node n1`, then `start`"
     )
     assert not found["n1", "peer", "disk"].faults
 
@@ -227,7 +231,7 @@ def test_a_certificate_that_is_refused(error: str, closed: bool) -> None:
     refusing = replace(wire.client, accepted=False, error=error, closed=closed)
     sight = changed(healthy(), "n1", wire=replace(wire, client=refusing))
     assert bad(sight) == {("n1", "client", "laptop"): "refused"}
-    assert f"n1 refuses it on 2379: {error}" in said(rows(sight)["n1", "client", "laptop"])
+    assert f"n1 refuses it on port 2379: {error}" in said(rows(sight)["n1", "client", "laptop"])
 
 
 def test_no_certificates_on_the_laptop() -> None:

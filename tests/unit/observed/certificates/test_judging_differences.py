@@ -33,7 +33,8 @@ def test_a_node_with_something_newer() -> None:
     sight = placed(healthy(now=BORN + 60 * DAY), Kind.SERVER, issued(Kind.SERVER, at=BORN + 30 * DAY))
     row = rows(sight)["n1", "server", "disk"]
     assert said(row).startswith(
-        "differs from laptop: not the laptop's, which ends on 2031-05-17 → somebody else"
+        "differs from laptop: the certificate store has a different one, "
+        "which expires on 2031-05-17 → another copy"
     )
     assert not rows(sight)["n1", "server", "laptop"].faults
 
@@ -43,7 +44,10 @@ def test_nothing_older_is_to_be_put_beside_something_newer() -> None:
     sight = placed(healthy(now=BORN + 60 * DAY), Kind.SERVER, issued(Kind.SERVER, at=BORN + 30 * DAY))
     found = judge(with_files(sight, "n2", {"peer.crt": None}))
     told = {fault.do for row in found for fault in row.faults if fault.verdict is not Verdict.NOT_SEEN}
-    assert told == {"somebody else changed it: get their certs/demo; else `deploy` puts the laptop's there"}
+    assert told == {
+        "another copy of certs/demo may be newer: get that copy; if there is none, "
+        "`deploy` installs the files from the certificate store"
+    }
 
 
 def test_a_process_that_serves_another_file() -> None:
@@ -70,10 +74,12 @@ def test_a_swapped_key() -> None:
     )
     assert bad(sight) == {("n1", "server", "disk"): "wrong key", ("n1", "server", "wire:2379"): "not seen"}
     assert (
-        said(rows(sight)["n1", "server", "wire:2379"]) == "not seen: alert → `deploy` puts the laptop's there"
+        said(rows(sight)["n1", "server", "wire:2379"])
+        == "not seen: alert → `deploy` installs the files from the certificate store"
     )
     assert said(rows(sight)["n1", "server", "disk"]) == (
-        "wrong key: server.key is not the key of this certificate → `deploy` puts the laptop's there"
+        "wrong key: server.key is not the key of this certificate → `deploy` installs the files from the "
+        "certificate store"
     )
 
 
@@ -103,7 +109,10 @@ def test_a_lost_file(name: str, where: tuple[str, str, str]) -> None:
     """Only it is missing; the process serves on."""
     sight = with_files(healthy(), "n1", {name: None})
     assert bad(sight) == {where: "missing"}
-    assert said(rows(sight)[where]) == f"missing: {name} is not there → `deploy` puts the laptop's there"
+    assert (
+        said(rows(sight)[where])
+        == f"missing: {name} does not exist → `deploy` installs the files from the certificate store"
+    )
 
 
 @pytest.mark.parametrize(
@@ -126,7 +135,7 @@ def test_bundles_that_differ() -> None:
     assert {(r.node, r.role, str(r.verdict)) for r in less} == {
         (n, "client CA", "missing") for n in ("n1", "n2", "n3")
     }
-    assert "lacks this CA, which the laptop trusts" in said(less[0])
+    assert "lacks this CA, which is in the certificate store" in said(less[0])
 
 
 def test_a_leaf_in_place_of_a_ca() -> None:

@@ -74,7 +74,7 @@ def test_a_node_without_certificates(tmp_path: Path) -> None:
 
 def test_an_answer_that_was_cut_off() -> None:
     """Never taken for a node without certificates."""
-    with pytest.raises(Failed, match="cut off after 7 bytes"):
+    with pytest.raises(Failed, match="the output stopped after 7 bytes"):
         seen(Canned("n1", {"read certificates": said("\n@@fact")}), Path("/etc/etcd"))
 
 

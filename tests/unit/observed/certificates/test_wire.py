@@ -234,7 +234,7 @@ def test_a_port_that_speaks_no_tls(answer: bytes) -> None:
 def test_an_answer_that_is_not_http() -> None:
     """The certificate was seen, and no more."""
     served, text = dialled(server(), b"220 mail ready\r\n")
-    assert (served.error, text) == ("it answers, but not in HTTP", "")
+    assert (served.error, text) == ("it responds, but not with HTTP", "")
     assert served.certificate
 
 
@@ -245,7 +245,7 @@ def test_a_port_that_never_answers(secure: bool, monkeypatch: pytest.MonkeyPatch
     def certificate(seconds: float) -> bool:
         monkeypatch.setattr(wire, "DIAL_SECONDS", seconds)
         served, _ = dialled(server() if secure else None, None)
-        assert (served.accepted, served.error) == (False, f"no answer in {seconds:g} s")
+        assert (served.accepted, served.error) == (False, f"no response in {seconds:g} s")
         return bool(served.certificate)
 
     assert certificate(0.2) is secure or certificate(5.0) is secure, (

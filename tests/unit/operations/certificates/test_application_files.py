@@ -74,11 +74,14 @@ def test_a_new_key_has_the_readers_of_the_one_before(
 
 def test_who_has_to_read_a_key_is_told_the_first_time(spec: ClusterSpec, tmp_path: Path) -> None:
     """And where to copy it; not of the operator's own, nor of one that root reads."""
-    for asked, user in ((IssueOptions(kind="patroni"), "postgres"), (IssueOptions("billing"), "it runs as")):
+    for asked, user in (
+        (IssueOptions(kind="patroni"), "the user postgres"),
+        (IssueOptions("billing"), "the application's user"),
+    ):
         out = tmp_path / (asked.name or asked.kind)
         (note,) = issue(spec, replace(asked, out=str(out)), NOW).notes
-        assert note.startswith(f"{out / out.name}.key can be read by you alone")
-        assert f"copy the files to each host where it runs, into a folder of the user {user}," in note
+        assert note.startswith(f"only you can read {out / out.name}.key")
+        assert f"On each host where it runs, copy the files to a folder owned by {user}," in note
     assert export(spec, IssueOptions(out=str(tmp_path / "own")), NOW).notes == ()
     assert issue(spec, IssueOptions(kind="apiserver", out=str(tmp_path / "api")), NOW).notes == ()
 
@@ -90,7 +93,7 @@ def test_a_folder_in_which_one_may_not_look(spec: ClusterSpec, tmp_path: Path) -
     found = Bundle(tmp_path / "theirs" / "out", {"ca.crt": frozenset()}, frozenset())
     os.setresuid(POSTGRES, POSTGRES, 0)
     try:
-        with pytest.raises(UsageError, match="cannot be written to"):
+        with pytest.raises(UsageError, match="is not writable"):
             found.refuse_others()
     finally:
         os.setresuid(0, 0, 0)
@@ -104,7 +107,7 @@ def test_another_users_files_are_left_to_root(
     issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW)
     before = {path: path.read_bytes() for path in out.iterdir()}
     monkeypatch.setattr(os, "geteuid", lambda: POSTGRES)
-    with pytest.raises(Refused, match="another user's") as caught:
+    with pytest.raises(Refused, match="belongs to another user") as caught:
         issue(spec, IssueOptions(kind="patroni", out=str(out)), NOW)
     assert "`sudo cp" in caught.value.hint
     assert {path: path.read_bytes() for path in out.iterdir()} == before
@@ -120,13 +123,13 @@ def test_root_follows_nothing_that_others_have_laid(spec: ClusterSpec, tmp_path:
     (tmp_path / "mine").symlink_to(elsewhere)
     os.chown(theirs, POSTGRES, POSTGRES)
     for folder in (theirs / "out", theirs / "out" / "below"):
-        with pytest.raises(UsageError, match="a link that root does not follow"):
+        with pytest.raises(UsageError, match="a link that is unsafe for root to follow"):
             issue(spec, IssueOptions("app", out=str(folder)), NOW)
     assert not list(elsewhere.iterdir())
     issue(spec, IssueOptions("app", out=str(tmp_path / "mine")), NOW)
     assert len(list(elsewhere.iterdir())) == 3
     os.mkfifo(theirs / "app.key")
-    with pytest.raises(Refused, match="another file is there"):
+    with pytest.raises(Refused, match="already exists and was not issued here"):
         issue(spec, IssueOptions("app", out=str(theirs)), NOW)
 
 
@@ -138,4 +141,4 @@ def test_that_some_read_cas_only_at_their_start_is_told(spec: ClusterSpec, tmp_p
     store = Store.beside(spec)
     store.save(rotation.trust_both(store.prepare(spec, NOW), spec, NOW))
     (note,) = (note for note in export(spec, IssueOptions(out=out), NOW).notes if "ca.crt" in note)
-    assert "restart what reads it only at its start, as kube-apiserver does" in note
+    assert "restart programs that read this file only at startup (such as kube-apiserver)" in note

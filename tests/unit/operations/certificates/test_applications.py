@@ -102,11 +102,11 @@ def test_the_plan_says_that_it_waits(found: Found, tmp_path: Path) -> None:
     town = found()
     issuing(town, tmp_path / "sql", kind="patroni")
     todo = town.replace_ca(dry_run=True)
-    assert todo.title.endswith("up to state 1 of 3, trust both")
-    assert {stage.title.partition(":")[0] for stage in todo.stages} == {"State 1 of 3, trust both"}
+    assert todo.title.endswith("up to state 1 of 3, trust both CAs")
+    assert {stage.title.partition(":")[0] for stage in todo.stages} == {"State 1 of 3, trust both CAs"}
     assert todo.notes[-1] == WAITS
     assert any(
-        "to be issued anew before that, once members have certificates of the new CA: patroni (serial" in note
+        "after state 2 and before the last state, issue new certificates for: patroni (serial" in note
         for note in todo.notes
     )
 
@@ -121,7 +121,7 @@ def test_the_clusters_name_goes_on_without_them(found: Found, tmp_path: Path, be
     with pytest.raises(UsageError, match="--confirm prod is not the cluster's name"):
         town.replace_ca(confirm="prod")
     todo = town.replace_ca(confirm="demo")
-    assert len([note for note in todo.notes if note.startswith("left behind: patroni (with")]) == 2
+    assert len([note for note in todo.notes if note.startswith("will be locked out: patroni (")]) == 2
     assert WAITS not in todo.notes
     assert state(town) is None
 
@@ -184,7 +184,7 @@ def test_two_folders_that_were_given_away(
             os.chown(path, 54321, 54321)
     with pytest.raises(Refused) as caught:
         town.replace_ca()
-    assert f"{folders[0]}, {folders[1]} is not yours to write to" in caught.value.hint
+    assert f"You cannot write to {folders[0]}, {folders[1]}:" in caught.value.hint
 
 
 def test_a_register_that_does_not_say_where_files_are(found: Found, tmp_path: Path) -> None:

@@ -85,7 +85,7 @@ def test_there_and_back(cluster: ClusterSpec, store: Store, identity: Path) -> N
     store.save(store.prepare(cluster, NOW, Due(force=True)))
     changed = tree(store.root)
     done = restore(cluster, store, out, keys(identity), NOW)
-    assert "what was there is in demo.moved-aside.20300517T120000" in done
+    assert "the previous folder was moved to demo.moved-aside.20300517T120000" in done
     assert tree(store.root) == before
     assert tree(store.root.with_name("demo.moved-aside.20300517T120000")) == changed
     store.root.rename(store.root.with_name("gone"))
@@ -94,7 +94,7 @@ def test_there_and_back(cluster: ClusterSpec, store: Store, identity: Path) -> N
     modes = {path.stat().st_mode & 0o777 for path in store.root.rglob("*") if not path.is_symlink()}
     assert modes == {0o600, 0o700}
     assert store.prepare(cluster, NOW).issued == ()
-    with pytest.raises(UsageError, match="is there already"):
+    with pytest.raises(UsageError, match="already exists"):
         saved(cluster, store, identity)
 
 
@@ -150,14 +150,14 @@ def test_whatever_is_wrong_changes_nothing(
     for path, by, said in (
         (tmp_path / "cut.age", identity, "is wrong, or the file is damaged"),
         (tmp_path / "changed.age", identity, "is wrong, or the file is damaged"),
-        (tmp_path / "plain.age", identity, "is no age file"),
-        (tmp_path / "text.age", identity, "holds no backup"),
+        (tmp_path / "plain.age", identity, "is not an age-encrypted file"),
+        (tmp_path / "text.age", identity, "is not a backup"),
         (tmp_path / "none.age", identity, "cannot be read: No such file"),
         (out, other, r"other\.txt is wrong"),
-        (outside, identity, "is no file of a store"),
-        (linked, identity, "neither a file nor the link"),
-        (damaged, identity, r"holds a damaged store: \S+/ca/0001/ca\.crt is missing"),
-        (empty, identity, "holds no certificates"),
+        (outside, identity, "does not belong in a certificate store"),
+        (linked, identity, "is not a regular file or the link"),
+        (damaged, identity, r"contains a damaged certificate store: \S+/ca/0001/ca\.crt is missing"),
+        (empty, identity, "contains no certificates"),
     ):
         for place in (store, replace(store, root=tmp_path / "certs" / "nothing-yet")):
             with pytest.raises(UsageError, match=said):
@@ -171,7 +171,7 @@ def test_another_clusters_backup_is_refused(cluster: ClusterSpec, store: Store, 
     """By its name, and by the nodes it is of."""
     out = saved(cluster, store, identity)
     renamed = replace(cluster, name="other")
-    with pytest.raises(UsageError, match="is a backup of 'demo', and the inventory is that of 'other'"):
+    with pytest.raises(UsageError, match="is a backup of 'demo', but the inventory is for 'other'"):
         restore(renamed, Store.beside(renamed), out, keys(identity), NOW)
     store.root.rename(store.root.with_name("gone"))
     moved = replace(cluster, nodes=(NodeSpec("n1", "n1", address="10.9.0.1"),))
@@ -209,7 +209,7 @@ def test_a_file_of_something_else_is_no_age_file(cluster: ClusterSpec, store: St
     """Said before anything that would open it is asked for."""
     (tmp_path / "notes.txt").write_text("hello")
     keys = Keyring(CaKeySpec("passphrase"), lambda _: pytest.fail("it asked"))
-    with pytest.raises(UsageError, match=r"notes\.txt is no age file"):
+    with pytest.raises(UsageError, match=r"notes\.txt is not an age-encrypted file"):
         restore(cluster, store, tmp_path / "notes.txt", keys, NOW)
 
 
@@ -218,7 +218,7 @@ def test_a_backup_that_cannot_be_written_leaves_nothing(
 ) -> None:
     """A folder that is not there is bad input; a disk that is full leaves no part of it."""
     to, phrase = [str(pyrage.x25519.Identity.from_str(identity.read_text()).to_public())], Passphrase("ask")
-    with pytest.raises(UsageError, match="none is no folder; nothing was written"):
+    with pytest.raises(UsageError, match="none is not a folder; nothing was written"):
         backup(cluster, store, tmp_path / "none" / "x.age", to, phrase)
 
     def full(change: str) -> None:
@@ -257,5 +257,5 @@ def test_a_file_without_an_end(cluster: ClusterSpec, store: Store, identity: Pat
     """It is no backup of certificates, and is not read to find that out."""
     with (tmp_path / "endless.age").open("wb") as file:
         file.truncate(1 << 40)
-    with pytest.raises(UsageError, match=r"at most 256 MiB are read.*nothing was changed"):
+    with pytest.raises(UsageError, match=r"the limit is 256 MiB.*nothing was changed"):
         restore(cluster, store, tmp_path / "endless.age", keys(identity), NOW)

@@ -36,9 +36,9 @@ def test_a_new_ca_everywhere_and_all_restart_together(found: Found, task: str, p
     todo = getattr(town, task)(confirm="demo")
     assert kinds(todo)[-3:] == [RestartEtcd.__name__] * 3
     assert todo.stages[-1].hosts == ("n1", "n2", "n3")
-    assert any("(new, at once: its predecessor has expired)" in note for note in todo.notes)
+    assert any("(new, used immediately because the old CA has expired)" in note for note in todo.notes)
     assert (
-        "all members restart together: what still goes over old connections stops for some seconds"
+        "all members restart together: clients that are still connected lose service for some seconds"
         in todo.notes
     )
     assert town.starts() == {name: count + 1 for name, count in before.items()}
@@ -90,7 +90,7 @@ def test_killed_at_every_step_it_is_finished(found: Found) -> None:
         else:
             with pytest.raises(Refused) as caught:
                 town.rotate(confirm="demo")
-            assert caught.value.hint.startswith("`rotate-certs --ca` finishes it")
+            assert caught.value.hint.startswith("run `rotate-certs --ca` to finish")
             assert town.replace_ca()
         assert town.held.authorities == made, cut
         town.assert_whole()
@@ -102,7 +102,7 @@ def test_the_unreachable_is_left_out_and_follows(found: Found) -> None:
     town.lose("n3")
     todo = town.rotate(confirm="demo")
     assert (todo.left_out, todo.incomplete) == (("n3",), True)
-    assert "n3 is left out: no route to host; run it again when it is back" in todo.notes
+    assert "n3 is left out: no route to host; run the task again when it is back" in todo.notes
     assert set(hosts(todo)) == {"n1", "n2"}
     town.lost.clear()
     town.replace_ca()

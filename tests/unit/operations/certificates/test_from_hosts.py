@@ -99,7 +99,9 @@ def test_applications_that_nobody_knows_of_any_more(found: Found, tmp_path: Path
         (State.NEW_LEAVES, "rotate-certs --ca --confirm demo"),
     ):
         for _ in range(2):
-            with pytest.raises(Refused, match="cuts off every application with") as caught:
+            with pytest.raises(
+                Refused, match=r"would lock out every application (that does not trust|with a certificate)"
+            ) as caught:
                 town.replace_ca()
             assert f"`{confirmed}`" in caught.value.hint
             assert state(town) is reached
@@ -109,7 +111,10 @@ def test_applications_that_nobody_knows_of_any_more(found: Found, tmp_path: Path
             assert str(bundle) in caught.value.hint
             (out / "ca.crt").write_bytes(bundle.read_bytes())
             todo = town.replace_ca(pause="before-drop", confirm="demo")
-            assert any(note.startswith("left behind: every application without") for note in todo.notes)
+            assert any(
+                note.startswith("will be locked out: every application that does not trust")
+                for note in todo.notes
+            )
         else:
             shutil.rmtree(out)
             issue(town.cluster, IssueOptions(kind="patroni", out=str(out)), now)
@@ -185,7 +190,7 @@ def test_a_host_without_certificates(found: Found, fault: str) -> None:
     lost(town, *got)
     (note,) = [each for each in from_hosts._notes(town.cluster, town.held, got, without) if "n2" in each]
     assert note.startswith("n2 was left out: ")
-    with pytest.raises(Refused, match="certificates of n2 are not here") as caught:
+    with pytest.raises(Refused, match="certificates of n2 are not on this computer") as caught:
         town.replace_ca()
     assert "`remove-node --name n2`" in caught.value.hint
     session.fleet.hosts = {"n2": Telling("n2", files["n2"])}
@@ -201,7 +206,7 @@ def test_names_that_the_lost_key_would_have_to_sign(found: Found) -> None:
     town.cluster = replace(before, pki=replace(before.pki, names=("db.example.org",)))
     with pytest.raises(Refused, match=r"ca.key is missing") as caught:
         town.replace_ca()
-    assert "names that were added there come after it" in caught.value.hint
+    assert "if you added names, remove them and add them again afterwards" in caught.value.hint
     town.cluster = before
     town.replace_ca(confirm="demo")
     town.cluster = replace(before, pki=replace(before.pki, names=("db.example.org",)))

@@ -109,7 +109,7 @@ def test_kinds_say_how_they_are_used(
         assert job["static_configs"] == [{"targets": ["10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"]}]
     else:
         assert {"username", "password"} < set(found["etcd3"])
-        assert "Needed once `auth enable` was given" in snippet
+        assert "Needed after `auth enable`" in snippet
         assert (found["etcd3"]["hosts"][0], found["etcd3"]["protocol"]) == ("10.0.0.1:2379", "https")
         assert found["etcd3"]["key"] == str(folder / "patroni.key")
     assert snippet in applications.issued(spec, handed)
@@ -154,7 +154,7 @@ def test_one_from_before_is_told_to_be_issued_anew(spec: ClusterSpec, tmp_path: 
 
     def told() -> bool:
         notes = export(spec, IssueOptions(out=str(tmp_path / "out"), name="patroni"), NOW).notes
-        line = f"`certs.issue --name patroni --kind patroni --out {tmp_path / 'out'}` makes one without"
+        line = f"`certs.issue --name patroni --kind patroni --out {tmp_path / 'out'}` issues one without a common name"
         return any(line in note for note in notes)
 
     assert told()
@@ -167,13 +167,13 @@ def test_that_its_ca_is_on_its_way_out_is_told(spec: ClusterSpec) -> None:
     store = Store.beside(spec)
 
     def told() -> list[str]:
-        return [note.rpartition("; ")[2] for note in issue(spec, IssueOptions("app"), NOW).notes]
+        return [note.rpartition(", so ")[2] for note in issue(spec, IssueOptions("app"), NOW).notes]
 
     held = store.prepare(spec, NOW)
     store.save(rotation.trust_both(held, spec, NOW, {"peer"}))
     assert told() == []
     store.save(rotation.trust_both(replace(held, seen=store.prepare(spec, NOW).seen), spec, NOW))
-    assert told() == ["issue it anew after the second one"]
+    assert told() == ["issue it again after state 2"]
     store.save(rotation.advanced(store.prepare(spec, NOW)))
     assert told() == []
 
@@ -184,7 +184,7 @@ def test_root_is_told_and_a_long_life_is_cut(spec: ClusterSpec) -> None:
     held = Store.beside(spec).load()
     assert held is not None
     assert handed.certificate.leaf.not_after == held.authorities.client.not_after
-    assert [note.split()[0] for note in handed.notes] == ["etcd", "cut"]
+    assert [note.split()[0] for note in handed.notes] == ["after", "valid"]
 
 
 @pytest.mark.parametrize(
@@ -193,16 +193,16 @@ def test_root_is_told_and_a_long_life_is_cut(spec: ClusterSpec) -> None:
         (IssueOptions(), "--name is missing"),
         (IssueOptions("../x"), "--name ../x"),
         (IssueOptions("ca"), "--name ca"),
-        (IssueOptions("n1"), "--name n1: that is the node n1"),
-        (IssueOptions("etcd-server-n2"), "--name etcd-server-n2: that is the node n2"),
-        (IssueOptions("etcdctl-n3"), "--name etcdctl-n3: that is the node n3"),
+        (IssueOptions("n1"), "--name n1: this name is used by the node n1"),
+        (IssueOptions("etcd-server-n2"), "--name etcd-server-n2: this name is used by the node n2"),
+        (IssueOptions("etcdctl-n3"), "--name etcdctl-n3: this name is used by the node n3"),
         (IssueOptions("x" * 65), "--name xxx"),
         (IssueOptions("app", kind="redis"), "--kind redis: expected apiserver, "),
         (IssueOptions("app", kind="kube-apiserver"), "--kind kube-apiserver: did you mean `apiserver`?"),
         (IssueOptions("app", usage="peer"), "--usage peer"),
         (IssueOptions("app", usage=""), "--usage "),
         (IssueOptions("app", usage="server"), "needs --names"),
-        (IssueOptions("app", names="a b,ok"), "--names a b: neither"),
+        (IssueOptions("app", names="a b,ok"), "--names a b: not a host name"),
         (IssueOptions("app", names="::"), "--names ::"),
         (IssueOptions(kind="prometheus", names="a"), "https metrics port"),
         (IssueOptions("../x", usage="peer", names=","), r"--name .*--usage .*--names"),
@@ -222,9 +222,9 @@ def test_a_bad_request_or_folder_changes_nothing(spec: ClusterSpec, tmp_path: Pa
     before = contents(tmp_path)
     with pytest.raises(UsageError, match="--csr"):
         issue(spec, IssueOptions("app", csr=str(tmp_path / "none")), NOW)
-    with pytest.raises(UsageError, match="is no request"):
+    with pytest.raises(UsageError, match="is not a certificate signing request"):
         issue(spec, IssueOptions("app", csr=str(tmp_path / "file")), NOW)
-    with pytest.raises(UsageError, match="is no folder"):
+    with pytest.raises(UsageError, match="is not a folder"):
         issue(spec, IssueOptions("app", out=str(tmp_path / "file" / "out")), NOW)
     assert contents(tmp_path) == before
 
@@ -242,11 +242,11 @@ def test_the_line_that_makes_another_repeats_what_was_asked_for(spec: ClusterSpe
 def test_without_a_ca_nothing_is_made(tmp_path: Path) -> None:
     """A CA that nobody trusts would be worse than none."""
     spec = replace(cluster(), source=tmp_path / "inventory.yaml")
-    with pytest.raises(Refused, match="there are no certificates of demo here") as caught:
+    with pytest.raises(Refused, match="the certificates of demo are not in certs/demo") as caught:
         issue(spec, IssueOptions("app"), NOW)
     first = caught.value.hint.split("`")[1]
     assert first == "certs.restore --from-hosts"
-    assert "for a new cluster `certs.init`" in caught.value.hint
+    assert "For a new cluster, `certs.init`" in caught.value.hint
     assert contents(tmp_path) == {}
 
 
@@ -299,7 +299,7 @@ def test_a_damaged_register_is_named(spec: ClusterSpec) -> None:
     issue(spec, IssueOptions("other"), NOW)
     one, other = root(spec) / "issued" / "0001", root(spec) / "issued" / "0002"
     (one / "app.key").chmod(0o640)
-    with pytest.raises(UsageError, match=r"app\.key is open to other users"):
+    with pytest.raises(UsageError, match=r"app\.key is accessible to other users"):
         issued(root(spec))
     (one / "app.key").write_bytes((other / "other.key").read_bytes())
     (one / "app.key").chmod(0o600)
@@ -388,7 +388,7 @@ def test_export_gives_nothing_that_members_refuse(spec: ClusterSpec, tmp_path: P
     assert export(spec, IssueOptions(out=str(tmp_path / "out")), NOW).certificate.number == "0003"
     later = NOW + timedelta(days=400)
     assert export(spec, IssueOptions(out=str(tmp_path / "out")), later).certificate.number == "0004"
-    with pytest.raises(UsageError, match="there are: app, operator"):
+    with pytest.raises(UsageError, match="known names: app, operator"):
         export(spec, IssueOptions(out=str(tmp_path / "out"), name="nobody"), NOW)
     with pytest.raises(UsageError, match="--out is missing"):
         export(spec, IssueOptions(out=""), NOW)
@@ -397,6 +397,6 @@ def test_export_gives_nothing_that_members_refuse(spec: ClusterSpec, tmp_path: P
 def test_a_request_far_too_large_is_not_read(spec: ClusterSpec, tmp_path: Path) -> None:
     """It is another file; nothing is issued."""
     (tmp_path / "big.csr").write_bytes(b"0" * 70_000)
-    with pytest.raises(UsageError, match="at most 64 KiB are read"):
+    with pytest.raises(UsageError, match="the limit is 64 KiB"):
         issue(spec, IssueOptions("app", csr=str(tmp_path / "big.csr")), NOW)
     assert not issued(root(spec))

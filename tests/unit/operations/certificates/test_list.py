@@ -66,7 +66,9 @@ def test_nothing_anywhere(folder: Path) -> None:
     report = certs(opened(folder))
     assert not report.deployed
     assert {row.verdict for row in report.rows} == {Verdict.MISSING, Verdict.NOT_SEEN}
-    assert report.notes == ("there is no certs/demo beside the inventory, so nothing is compared with it",)
+    assert report.notes == (
+        "there is no certs/demo next to the inventory, so the nodes are not compared with it",
+    )
 
 
 def test_hosts_out_of_reach(folder: Path) -> None:
@@ -88,7 +90,7 @@ def test_a_damaged_store_hides_nothing_of_the_nodes(folder: Path) -> None:
     (folder / "certs/demo/generations/0001/generation.json").write_text("{")
     report = certs(opened(folder))
     assert "generation.json is damaged" in report.damaged
-    assert "cannot be read, so nothing is compared" in report.notes[0]
+    assert "cannot be read, so the nodes are not compared" in report.notes[0]
     assert "laptop" not in {row.place for row in report.rows}
     assert report.deployed
 
@@ -99,8 +101,8 @@ def test_a_key_that_should_be_sealed(folder: Path) -> None:
     here = opened(folder)
     wanted = replace(here.cluster.pki, ca_key=CaKeySpec("passphrase"))
     (note,) = certs(replace(here, cluster=replace(here.cluster, pki=wanted))).notes
-    assert "lies in the clear" in note
-    assert "`certs.init` seals it so" in note
+    assert "is stored unencrypted" in note
+    assert "run `certs.init` to encrypt it that way" in note
 
 
 def test_a_ca_that_is_being_replaced(folder: Path) -> None:
@@ -110,13 +112,13 @@ def test_a_ca_that_is_being_replaced(folder: Path) -> None:
     store.save(trust_both(store.prepare(CLUSTER, now), CLUSTER, now))
     report = certs(opened(folder))
     assert report.notes == (
-        "a CA is being replaced (state 1 of 3, trust both): `rotate-certs --ca` goes on with it",
+        "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue",
     )
     assert [row.signs for row in report.rows if row.authority and row.place == "laptop"] == [True, False] * 2
     held = store.load()
     assert held
     store.save(advanced(held))
-    assert "(state 2 of 3, leaves from the new)" in certs(opened(folder)).notes[0]
+    assert "(state 2 of 3, use new certificates)" in certs(opened(folder)).notes[0]
 
 
 def test_a_mistake_of_ours_is_not_hidden(folder: Path) -> None:
@@ -166,7 +168,7 @@ def test_what_applications_use_is_in_the_list(folder: Path) -> None:
     ca, text = held.authorities.client.common_name, CertificatesView(report).text(lambda text, style: text)
     app, *gone = [line for line in text.splitlines() if " application " in line]
     assert app.split()[3:5] == [f"{made['app'][1].not_after:%Y-%m-%d}", str(listed[0].days)]
-    assert app.endswith(f"ok, by {ca}")
+    assert app.endswith(f"ok, issued by {ca}")
     assert all(line.endswith(f"revoked: issued by {ca}") for line in gone)
     assert not [row for row in listed[1:] if row.failing(timedelta(days=10000))]
     assert listed[0].failing(timedelta(days=10000))
@@ -177,4 +179,4 @@ def test_what_applications_use_is_in_the_list(folder: Path) -> None:
     damaged = certs(found)
     assert len(damaged.rows) == len(report.rows) - len(listed)
     assert "0001/issued.json is damaged" in damaged.damaged
-    assert any("the register cannot be read" in note for note in damaged.notes)
+    assert any("the register of applications cannot be read" in note for note in damaged.notes)

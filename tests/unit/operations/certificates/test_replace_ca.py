@@ -68,9 +68,9 @@ def test_the_plan_is_what_is_done(found: Found) -> None:
     assert (town.held.seen, town.world.done) == (before, [])
     titles = {stage.title.partition(":")[0] for stage in todo.stages}
     assert titles == {
-        "State 1 of 3, trust both",
-        "State 2 of 3, leaves from the new",
-        "State 3 of 3, trust the new only",
+        "State 1 of 3, trust both CAs",
+        "State 2 of 3, use new certificates",
+        "State 3 of 3, trust only the new CA",
     }
     done = town.replace_ca()
     assert [stage.title for stage in done.stages] == [stage.title for stage in todo.stages]
@@ -89,8 +89,8 @@ def test_clients_are_warned_with_the_day(found: Found) -> None:
     town = found()
     day = f"{town.held.authorities.client.not_after:%Y-%m-%d}"
     notes = "\n".join(town.replace_ca(dry_run=True).notes)
-    assert "clients have to trust the new CA beside 'demo etcd CA " in notes
-    assert f"after {day} in any case" in notes
+    assert "clients must trust both the new CA and 'demo etcd CA " in notes
+    assert f"in any case after {day}" in notes
     assert "(signs from now on)" in notes
     assert "(no longer trusted)" in notes
 
@@ -100,10 +100,7 @@ def test_applications_with_certificates_of_the_old_ca_are_named(found: Found) ->
     town = found()
     issue(town.cluster, IssueOptions("billing", "", "client", "", 30), datetime.now(UTC))
     notes = "\n".join(town.replace_ca(dry_run=True).notes)
-    assert (
-        "to be issued anew before that, once members have certificates of the new CA: billing (serial "
-        in notes
-    )
+    assert "after state 2 and before the last state, issue new certificates for: billing (serial " in notes
     assert "billing" not in "\n".join(town.replace_ca(dry_run=True, which=frozenset(("peer",))).notes)
 
 
@@ -143,9 +140,9 @@ def test_leaves_alone_are_not_renewed_while_members_lag_behind(found: Found) -> 
         town.replace_ca()
     town.world.budget = None
     held = town.held.seen
-    with pytest.raises(Refused, match=r"n[23]: not restarted yet with the CAs of this store") as caught:
+    with pytest.raises(Refused, match=r"n[23]: not yet restarted with the current CAs") as caught:
         town.rotate(FORCED)
-    assert caught.value.hint.startswith("`rotate-certs --ca` finishes it")
+    assert caught.value.hint.startswith("run `rotate-certs --ca` to finish")
     assert town.held.seen == held
     town.replace_ca()
     town.assert_unharmed()
@@ -166,7 +163,7 @@ def test_status_tells_of_a_replacement_that_waits(found: Found, monkeypatch: pyt
     town.deploy()
     assert not town.deploy()
     assert status(looking).advice[-1] == (
-        "a CA is being replaced (state 1 of 3, trust both): `rotate-certs --ca` goes on with it"
+        "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue"
     )
 
 
@@ -185,7 +182,7 @@ def test_a_missing_release_is_the_business_of_deploy(found: Found) -> None:
     town = found()
     town.world.machines["n2"].releases.clear()
     before = town.held.seen
-    with pytest.raises(Refused, match="as the inventory says") as caught:
+    with pytest.raises(Refused, match="must match the inventory") as caught:
         town.replace_ca()
     assert set(caught.value.hosts) == {"n2"}
     assert town.held.seen == before
@@ -251,14 +248,14 @@ def test_a_store_that_no_member_trusts_any_more_restarts_nobody(found: Found) ->
     town.store.save(replace(older, seen=town.held.seen, issued=("restored",)))
     before, starts = town.held.seen, town.starts()
     with pytest.raises(
-        Refused, match="n1, n2, n3: they run with other CAs than those of certs/demo"
+        Refused, match="n1, n2, n3: running with other CAs than those in certs/demo"
     ) as caught:
         town.rotate(FORCED)
-    assert "is certs/demo an older copy? Then put the newer one here" in (caught.value.hint or "")
-    with pytest.raises(Refused, match="new certificates would not fit") as caught:
+    assert "if certs/demo is an old copy, replace it with the newer one" in (caught.value.hint or "")
+    with pytest.raises(Refused, match="new certificates would not work") as caught:
         town.replace_ca()
-    assert "n2 refuses its new peer certificate" in caught.value.hosts["n1"]
-    assert "older copy" in (caught.value.hint or "")
+    assert "n2 rejects the new peer certificate" in caught.value.hosts["n1"]
+    assert "old copy" in (caught.value.hint or "")
     assert (town.held.seen, town.starts()) == (before, starts)
 
 
@@ -269,15 +266,15 @@ def test_signing_elsewhere_is_told_before_anything_is_begun(found: Found, tmp_pa
     away = ExternalSpec(ca.certificate, None, tmp_path / "requests", (), ())
     town.cluster = replace(town.cluster, pki=replace(town.cluster.pki, external=away))
     todo = town.replace_ca(dry_run=True)
-    told = [note for note in todo.notes if "to be signed elsewhere, their" in note]
+    told = [note for note in todo.notes if "to be signed externally, from requests" in note]
     assert len(told) == 1
     assert all(
         f"{node}-{kind}" in told[0] for node in ("n1", "n2", "n3") for kind in ("server", "peer", "client")
     )
-    assert "it stops there with exit 4 until they are signed; then run it again" in todo.notes
+    assert "the task then stops with exit code 4; when they are signed, run the task again" in todo.notes
     assert not [note for note in todo.notes if "stand-in" in note]
     with pytest.raises(
-        Refused, match=r"9 of 9 certificates are to be signed elsewhere: .*; what needs them is not begun"
+        Refused, match=r"9 of 9 certificates must be signed by the external CA before the task can continue"
     ):
         town.replace_ca()
     assert state(town) is State.TRUST_BOTH
@@ -296,7 +293,7 @@ def test_nobody_is_cut_off_by_a_new_ca(found: Found, monkeypatch: pytest.MonkeyP
 
     def cut_off(session: object, generation: object, now: object, nodes: object, *, leaves: bool) -> None:
         assert (set(nodes), leaves) == ({"n1", "n2", "n3"}, False)  # type: ignore[call-overload]
-        raise Refused("a restart would cut them off")
+        raise Refused("could not reconnect to each other after a restart")
 
     monkeypatch.setattr(operation, "refuse_unreachable_peers", cut_off)
     town = found()

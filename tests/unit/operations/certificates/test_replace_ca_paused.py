@@ -44,7 +44,7 @@ def test_a_pause_that_is_past_is_wrong_usage(found: Found) -> None:
     town.replace_ca(pause="before-drop")
     held = town.held.seen
     with pytest.raises(
-        UsageError, match="the replacement is past that, at state 2 of 3, leaves from the new"
+        UsageError, match="the replacement is already past that point, in state 2 of 3, use new certificates"
     ):
         town.replace_ca(pause="before-leaves")
     assert town.held.seen == held
@@ -86,7 +86,7 @@ def test_leaves_are_renewed_during_a_pause(found: Found) -> None:
     assert not set(town.shows().values()) & set(before.values())
     edited = "heartbeat-interval: 200, election-timeout: 2000"
     town.cluster = spec(town.cluster.source.parent, settings=edited)
-    with pytest.raises(Refused, match="settings that were edited since") as caught:
+    with pytest.raises(Refused, match="with edited settings") as caught:
         town.rotate(FORCED)
     assert "`deploy` first" in caught.value.hint
     town.deploy()
@@ -106,11 +106,11 @@ def test_leaves_that_a_running_member_would_not_take_are_not_installed(found: Fo
     town.replace_ca(pause="before-leaves")
     town.world.machines["n3"].trusts = old
     before, done = town.held.seen, len(town.world.done)
-    with pytest.raises(Refused, match="new certificates would not fit; nothing was installed") as caught:
+    with pytest.raises(Refused, match="new certificates would not work; nothing was installed") as caught:
         town.replace_ca()
-    assert "n3 refuses its new peer certificate: tls alert" in caught.value.hosts["n1"]
-    assert "n3 refuses its new peer certificate: tls alert" in caught.value.hosts["n2"]
-    assert "its own client port refuses its new client certificate" in caught.value.hosts["n3"]
+    assert "n3 rejects the new peer certificate: tls alert" in caught.value.hosts["n1"]
+    assert "n3 rejects the new peer certificate: tls alert" in caught.value.hosts["n2"]
+    assert "its own client port rejects the new client certificate" in caught.value.hosts["n3"]
     assert (town.held.seen, len(town.world.done)) == (before, done)
     town.world.stop("n3")
     town.world.start("n3")

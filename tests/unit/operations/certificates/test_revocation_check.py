@@ -51,10 +51,22 @@ def prove(want: DesiredState, wanted: RevokeOptions) -> None:
 @pytest.mark.parametrize(
     ("key", "answer", "said"),
     [
-        (("n2", True, "h2"), Acceptance(True, "answered"), r"port 2379 \(gRPC\) accepts it"),
-        (("n2", True, "http/1.1"), Acceptance(True, "answered"), r"port 2379 \(HTTP\) accepts it"),
-        (("n2", True, "h2"), Acceptance(None, "it did not answer in time"), "cannot be told to refuse it"),
-        (("n2", False, "h2"), Acceptance(False, "closed"), "does not accept a good certificate: closed"),
+        (
+            ("n2", True, "h2"),
+            Acceptance(True, "answered"),
+            r"port 2379 \(gRPC\) accepts the revoked certificate",
+        ),
+        (
+            ("n2", True, "http/1.1"),
+            Acceptance(True, "answered"),
+            r"port 2379 \(HTTP\) accepts the revoked certificate",
+        ),
+        (
+            ("n2", True, "h2"),
+            Acceptance(None, "it did not respond in time"),
+            "may still accept the revoked certificate",
+        ),
+        (("n2", False, "h2"), Acceptance(False, "closed"), "does not accept a valid certificate: closed"),
     ],
 )
 def test_one_member_that_errs_fails_it_all(
@@ -76,7 +88,7 @@ def test_the_certificate_itself_is_shown_where_its_key_is_here(
     """To every member, in both protocols; who is busy is asked again."""
     want = wish(tmp_path)
     one = app(want)
-    busy = (Acceptance(None, "it did not answer in time"), Acceptance(False, "closed"))
+    busy = (Acceptance(None, "it did not respond in time"), Acceptance(False, "closed"))
     shown = proving(want, monkeypatch, {("n1", True, "h2"): busy})
     prove(want, RevokeOptions("app"))
     assert shown == [one.credential] * 7
@@ -102,5 +114,5 @@ def test_without_any_key_it_is_not_said_to_be_proven(tmp_path: Path, monkeypatch
     """The list is there, and that is said; success is not."""
     want, _ = elsewhere(wish(tmp_path))
     proving(want, monkeypatch, {})
-    with pytest.raises(Failed, match="is not proven"):
+    with pytest.raises(Failed, match="is not verified that members refuse"):
         prove(want, RevokeOptions(serial="abc"))

@@ -172,7 +172,7 @@ def test_without_a_quorum_or_a_cluster_nothing_is_done(tmp_path: Path) -> None:
     world = deployed(want)
     app(want)
     later, plan = revoking(want, RevokeOptions("app"))
-    with pytest.raises(Refused, match="does not run yet"):
+    with pytest.raises(Refused, match="is not running yet"):
         plan(later, bare(want).observe())
     world.stop_all()
     with pytest.raises(Refused, match="lost its quorum"):
@@ -186,9 +186,9 @@ def test_what_else_is_to_do_goes_along_and_is_said(tmp_path: Path) -> None:
     one = app(want)
     changed = replace(want, cluster=wish(tmp_path, extra="settings: {heartbeat-interval: 150}").cluster)
     later, plan = revoking(changed, RevokeOptions("app"))
-    assert any("goes along" in note for note in plan(later, world.observe()).notes)
+    assert any("also includes the changes of `deploy`" in note for note in plan(later, world.observe()).notes)
     unknown = planner(held(want), targets(want, RevokeOptions(serial="abc")))
-    with pytest.raises(Refused, match="may still use a certificate"):
+    with pytest.raises(Refused, match="may still use the certificate"):
         unknown(later, world.observe())
     assert one.leaf.serial in held(want).revocations.serials
 
@@ -231,13 +231,13 @@ def test_one_ca_for_all_means_one_list_for_all(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("wanted", "said"),
     [
-        (RevokeOptions(), "one of --name and --serial"),
-        (RevokeOptions("app", "77"), "one of --name and --serial"),
-        (RevokeOptions("nobody"), "there are: app"),
+        (RevokeOptions(), "either --name or --serial"),
+        (RevokeOptions("app", "77"), "either --name or --serial"),
+        (RevokeOptions("nobody"), "known names: app"),
         (RevokeOptions(serial="xyz"), "--serial xyz"),
         (RevokeOptions(serial="-1"), "--serial -1"),
         (RevokeOptions(serial="0"), "--serial 0"),
-        (RevokeOptions(serial="f" * 41), "is no serial"),
+        (RevokeOptions(serial="f" * 41), "is not a certificate serial number"),
     ],
 )
 def test_bad_input_is_told(tmp_path: Path, wanted: RevokeOptions, said: str) -> None:
@@ -269,7 +269,7 @@ def test_by_name_all_that_has_not_ended_is_revoked(tmp_path: Path) -> None:
     short = issue(want.cluster, IssueOptions("app", days=1), NOW).certificate.leaf.serial
     later = NOW + timedelta(days=2)
     for wanted in (RevokeOptions("app"), RevokeOptions(serial=short)):
-        with pytest.raises(UsageError, match="every member refuses it already"):
+        with pytest.raises(UsageError, match="every member already refuses it"):
             targets(want, wanted, later)
     serials = {app(want).leaf.serial, app(want).leaf.serial}
     assert {target.revoked.serial for target in targets(want, RevokeOptions("app"), later)} == serials
@@ -303,7 +303,7 @@ def test_without_the_key_the_owners_list_is_taken(tmp_path: Path) -> None:
     serial = app(want).leaf.serial
     want, ca = elsewhere(want)
     chosen = targets(want, RevokeOptions("app"))
-    with pytest.raises(Refused, match="no list can be signed") as caught:
+    with pytest.raises(Refused, match="no revocation list can be signed") as caught:
         listed(want.generation, chosen, RevokeOptions("app"), NOW)
     assert "--crl FILE" in caught.value.hint
     path = tmp_path / "owner.crl"
@@ -314,16 +314,16 @@ def test_without_the_key_the_owners_list_is_taken(tmp_path: Path) -> None:
 
     path.write_bytes(owners(ca, serial))
     kept = replace(want.generation, revocations=lists)
-    with pytest.raises(UsageError, match="77 is revoked, and not in it"):
+    with pytest.raises(UsageError, match="77 was revoked earlier, but is not in the list"):
         listed(kept, chosen, RevokeOptions("app", crl=str(path)), NOW)
     path.write_bytes(owners(ca, "77"))
-    with pytest.raises(UsageError, match="is not in it"):
+    with pytest.raises(UsageError, match="is not in the list"):
         listed(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
     path.write_bytes(owners(ca, serial, want.generation.leaf("n1", Kind.SERVER).serial))
     with pytest.raises(Refused, match="server of n1"):
         listed(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
     path.write_bytes(owners(held(want).authorities.peer, serial))
-    with pytest.raises(UsageError, match="accepted on the client port all the same"):
+    with pytest.raises(UsageError, match="would still be accepted on the client port"):
         listed(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
     with pytest.raises(UsageError, match="--crl"):
         listed(want.generation, chosen, RevokeOptions("app", crl=str(tmp_path / "none")), NOW)

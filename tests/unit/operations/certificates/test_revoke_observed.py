@@ -41,14 +41,14 @@ def test_a_serial_nobody_knows_is_revoked_where_nothing_else_is_to_do(tmp_path: 
     assert set(todo.hosts) == {"n1", "n2", "n3"}
     assert todo.notes[0] == UNKNOWN
     assert todo.notes[-2:] == (RESTARTS, OPEN)
-    assert not [note for note in todo.notes if "goes along" in note]
+    assert not [note for note in todo.notes if "also includes the changes of `deploy`" in note]
 
 
 def test_nodes_that_differ_come_first(tmp_path: Path) -> None:
     """They may use what is to be revoked."""
     found = town(tmp_path)
     scribble(found.world, "n2", "ca.crt", sha256="0" * 64)
-    with pytest.raises(Refused, match="may still use a certificate"):
+    with pytest.raises(Refused, match="may still use the certificate"):
         planned(found)
 
 
@@ -96,7 +96,7 @@ def test_nobody_goes_back_to_an_older_list(tmp_path: Path, task: Callable[[Town]
     found.world.done.clear()
     with pytest.raises(Refused, match="would be accepted again") as caught:
         task(found)
-    assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "ca.crl refuses def")
+    assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "ca.crl revokes def")
     assert "copy ca.crl from a node (/etc/etcd/pki/current)" in caught.value.hint
     assert "certs.revoke --serial def --crl ca.crl`" in caught.value.hint
     assert found.world.done == []
@@ -197,12 +197,12 @@ def test_a_store_without_two_lists_takes_in_both(tmp_path: Path, monkeypatch: py
     kept.rename(found.store.root)
     with pytest.raises(Refused) as caught:
         deployed(found)
-    assert "`certs.revoke --serial 77 --crl ca.crl,peer-ca.crl` takes in" in caught.value.hint
+    assert "`certs.revoke --serial 77 --crl ca.crl,peer-ca.crl` to import" in caught.value.hint
     ports = refusing(monkeypatch, found)
     one = RevokeOptions(serial="abc", crl=str(lists["ca.crl"]))
     with pytest.raises(Refused, match="older than a revocation") as caught:
         revoke(found.session(), consent(found.shown), one)
-    assert "`certs.revoke --serial 77 --crl ca.crl,peer-ca.crl` takes in" in caught.value.hint
+    assert "`certs.revoke --serial 77 --crl ca.crl,peer-ca.crl` to import" in caught.value.hint
     both = RevokeOptions(serial="77", crl=",".join(map(str, lists.values())))
     assert not revoke(found.session(), consent(found.shown), both)
     assert {(entry.serial, entry.ports) for entry in found.held.revocations.entries} == {

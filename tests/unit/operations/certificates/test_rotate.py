@@ -29,7 +29,7 @@ def test_every_leaf_is_renewed_and_nobody_restarts(found: Found) -> None:
     assert [stage.hosts for stage in todo.stages] == [("n1",), ("n3",), ("n2",)]
     assert all(isinstance(step, WriteFiles) for stage in todo.stages for step in stage.steps)
     assert len(todo.notes) == 9
-    assert todo.notes[0] == "server certificate for n1 (asked for)"
+    assert todo.notes[0] == "server certificate for n1 (requested)"
     assert town.starts() == before
     assert all(town.shows()[name] != shown[name] for name in shown)
     assert not town.rotate()
@@ -83,7 +83,7 @@ def test_an_unknown_node_is_wrong_usage(found: Found) -> None:
     before = town.held.seen
     with pytest.raises(UsageError, match="--node n7, n9") as caught:
         town.rotate(Due(None, only=("n9", "n1", "n7"), force=True))
-    assert caught.value.hint == "one of: n1, n2, n3; for several, --node NAME once for each"
+    assert caught.value.hint == "choose from: n1, n2, n3; repeat --node NAME for several nodes"
     assert town.held.seen == before
 
 
@@ -109,7 +109,7 @@ def test_killed_after_any_step_the_next_run_finishes(found: Found, size: int) ->
         todo = town.rotate()
         assert len(hosts(todo)) == size - cut
         assert any(
-            "has other certificates than this store: an earlier run was cut off" in x for x in todo.notes
+            "differ from the certificate store: an earlier run was interrupted" in x for x in todo.notes
         )
         assert town.held.leaves == issued
         assert town.starts() == before
@@ -139,7 +139,7 @@ def test_names_that_changed_in_the_inventory_reissue_the_leaves_concerned(found:
     ("change", "said"),
     [
         ({"sha256": "0" * 64}, "n2: server.crt is not the one that was issued"),
-        ({"mode": 0o666}, "n2: server.crt has the rights 0666 root:root"),
+        ({"mode": 0o666}, "n2: server.crt has the wrong mode or owner (0666 root:root)"),
         (None, "n2: server.crt is missing"),
     ],
 )
@@ -174,7 +174,7 @@ def test_a_host_with_other_certificates_gets_ours(found: Found) -> None:
     machine.paths["/etc/etcd/pki/current"] = replace(link, target="old")
     todo = town.rotate()
     assert hosts(todo) == ["n2"]
-    assert todo.notes[0].startswith("n2 has other certificates than this store")
+    assert todo.notes[0].startswith("the certificates on n2 differ from the certificate store")
     town.assert_whole()
 
 
@@ -185,8 +185,8 @@ def test_a_member_that_was_stopped_is_not_started(found: Found) -> None:
     town.world.forget()
     todo = town.rotate(FORCED)
     assert [stage.hosts for stage in todo.stages] == [("n3",), ("n2",), ("n1",)]
-    assert "n3 does not serve: it gets its certificates at once, before the others" in todo.notes
-    assert "n3 was stopped: it gets its certificates and is not started" in todo.notes
+    assert "n3 is unhealthy and gets its certificates first, before the other members" in todo.notes
+    assert "n3 was stopped: it gets its certificates, but is not started" in todo.notes
     assert not town.world.machines["n3"].running
     assert not town.rotate()
     town.world.start("n3")
@@ -227,7 +227,9 @@ def test_hosts_that_are_no_members_get_nothing(found: Found) -> None:
     before = town.held.seen
     with pytest.raises(Refused, match="not every host is a member of demo; nothing was changed") as caught:
         town.rotate(FORCED)
-    assert caught.value.hosts == {"n2": "no etcd of ours is installed there: `deploy` first"}
+    assert caught.value.hosts == {
+        "n2": "etcdctl-remote has not installed etcd on this host: run `deploy` first"
+    }
     assert town.held.seen == before
 
 
@@ -235,7 +237,7 @@ def test_no_certificates_here(found: Found) -> None:
     """Another laptop: which folder is missing is said, and none is made."""
     town = found()
     town.cluster = replace(town.cluster, source=town.cluster.source.parent / "elsewhere" / "inventory.yaml")
-    with pytest.raises(Refused, match="there are no certificates of demo here"):
+    with pytest.raises(Refused, match="the certificates of demo are not in certs/demo"):
         town.rotate(FORCED)
     assert not town.store.root.exists()
 
@@ -268,7 +270,7 @@ def test_members_that_trust_other_cas_than_the_store_are_left_alone(found: Found
     town = found()
     both = rotation.trust_both(town.held, town.cluster, ago(0))
     town.store.save(renewed(rotation.advanced(both), town.cluster, ago(0)))
-    with pytest.raises(Refused, match="n1, n2, n3: not restarted yet with the CAs of this store"):
+    with pytest.raises(Refused, match="n1, n2, n3: not yet restarted with the current CAs"):
         town.rotate()
     assert town.world.done == []
 
@@ -278,7 +280,9 @@ def test_nobody_is_touched_while_another_is_sick(found: Found) -> None:
     other, town = found(), found()
     town.world.machines["n3"].trusts = other.world.machines["n3"].trusts
     shown = town.shows()
-    with pytest.raises(Refused, match="n3 runs and does not serve, and its certificates are right") as caught:
+    with pytest.raises(
+        Refused, match="n3: running but unhealthy, although the certificates are correct"
+    ) as caught:
         town.rotate(Due(None, only=("n1",), force=True))
     assert list(caught.value.hosts) == ["n3"]
     assert town.shows() == shown
@@ -288,11 +292,11 @@ def test_a_ca_in_its_last_third_is_named(found: Found) -> None:
     """And a replacement that waits to be finished."""
     town = found(born=ago(300), pki="leaf_days: 400, ca_days: 400")
     todo = town.rotate(FORCED)
-    assert sum("`rotate-certs --ca` replaces it" in note for note in todo.notes) == 2
+    assert sum("replace it with `rotate-certs --ca`" in note for note in todo.notes) == 2
     town.replace_ca(pause="before-drop")
     todo = town.rotate(FORCED)
     assert (
-        "a CA is being replaced (state 2 of 3, leaves from the new): `rotate-certs --ca` finishes it"
+        "a CA is being replaced (state 2 of 3, use new certificates): run `rotate-certs --ca` to finish"
         in todo.notes
     )
     town.assert_whole()
@@ -309,6 +313,6 @@ def test_what_was_not_carried_out_is_an_error(found: Found) -> None:
             scribble(town.world, "n2", "server.crt", mode=0o666)
 
     town.world.apply = spoiled  # type: ignore[method-assign]
-    with pytest.raises(Failed, match="not everything is as wanted") as caught:
+    with pytest.raises(Failed, match="the final check found differences") as caught:
         town.rotate(FORCED)
     assert set(caught.value.hosts) == {"n2"}

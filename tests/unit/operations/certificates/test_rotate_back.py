@@ -36,7 +36,7 @@ def test_back_takes_the_leaves_before(found: Found) -> None:
 def test_there_may_be_nothing_to_go_back_to(found: Found) -> None:
     """A first generation has none before it."""
     town = found()
-    with pytest.raises(Refused, match="holds nothing before the current state"):
+    with pytest.raises(Refused, match="has no earlier certificates"):
         town.rotate(back=True)
 
 
@@ -46,10 +46,10 @@ def test_back_to_leaves_that_have_expired_is_refused(found: Found) -> None:
     town.world.clock = ago(0)
     town.rotate()
     before = town.held.seen
-    with pytest.raises(Refused, match="new certificates would not fit; nothing was installed") as caught:
+    with pytest.raises(Refused, match="new certificates would not work; nothing was installed") as caught:
         town.rotate(back=True)
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
-    assert "server: it ends at" in caught.value.hosts["n1"]
+    assert "server: not valid after" in caught.value.hosts["n1"]
     assert town.held.seen == before
     town.assert_whole()
 
@@ -93,7 +93,8 @@ def test_killed_in_a_rescue_the_next_run_finishes(found: Found) -> None:
         if cut == 5:  # two of three are a quorum: a third is the business of `start`
             assert not todo
             assert todo.notes == (
-                "n3 fell and is not started: its certificates are right; see `logs --node n3`, then `start`",
+                "n3 has crashed, and this task does not start it because its certificates are correct; "
+                "check `logs --node n3`, then run `start`",
             )
             town.world.start("n3")
         town.assert_whole()
@@ -109,9 +110,9 @@ def test_a_store_older_than_a_revocation_cuts_nobody_off(found: Found) -> None:
     town.deploy()
     town.store.save(replace(older, seen=town.held.seen, issued=("restored",)))
     before, shown = town.held.seen, town.shows()
-    with pytest.raises(Refused, match="they would refuse everybody") as caught:
+    with pytest.raises(Refused, match="they would reject every connection") as caught:
         town.rotate(FORCED)
     assert caught.value.hosts == dict.fromkeys(("n1", "n2", "n3"), "runs with ca.crl")
-    with pytest.raises(Refused, match="they would refuse everybody"):
+    with pytest.raises(Refused, match="they would reject every connection"):
         town.replace_ca()
     assert (town.held.seen, town.shows()) == (before, shown)

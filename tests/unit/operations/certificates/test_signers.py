@@ -152,7 +152,10 @@ def test_a_wrong_passphrase_changes_nothing(sealed: ClusterSpec, tmp_path: Path)
     """Told as what it is; so is that there is nobody to ask."""
     issue(sealed, IssueOptions("app"), datetime.now(UTC), keys=asking(sealed)[0])
     before = contents(tmp_path)
-    for keys, said in ((asking(sealed, "wrong")[0], "the passphrase is wrong"), (None, "nobody to ask")):
+    for keys, said in (
+        (asking(sealed, "wrong")[0], "the passphrase is wrong"),
+        (None, "no terminal to ask for it"),
+    ):
         with pytest.raises(UsageError, match=said):
             issue(sealed, IssueOptions("other", out=str(tmp_path / "out")), datetime.now(UTC), keys=keys)
         with pytest.raises(UsageError, match=said):
@@ -164,7 +167,7 @@ def test_files_in_the_way_cost_no_passphrase(sealed: ClusterSpec, tmp_path: Path
     """What can be seen without a signature is."""
     (tmp_path / "app.key").write_text("mine")
     keys, person = asking(sealed)
-    with pytest.raises(Refused, match=r"app\.key: another file is there"):
+    with pytest.raises(Refused, match=r"app\.key: already exists and was not issued here"):
         issue(sealed, IssueOptions("app", out=str(tmp_path)), datetime.now(UTC), keys=keys)
     assert person.asked == []
 
@@ -253,11 +256,11 @@ def test_a_command_that_fails_leaves_nothing(plain: ClusterSpec, ca: openssl.Mad
     before = contents(root(spec))
     log = (tmp_path / "log").read_text()
     (tmp_path / "app.key").write_text("mine")
-    with pytest.raises(Refused, match="another file is there"):
+    with pytest.raises(Refused, match="already exists and was not issued here"):
         issuing(spec, out=str(tmp_path))
     assert (tmp_path / "log").read_text() == log
     ca.key.unlink()
-    with pytest.raises(Failed, match="not signed as asked") as caught:
+    with pytest.raises(Failed, match="not signed as requested") as caught:
         issuing(spec, out=str(tmp_path / "out"))
     assert list(caught.value.by_host) == ["app-application"]
     assert contents(root(spec)) == before
@@ -270,9 +273,9 @@ def test_through_a_folder(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) 
     folder = tmp_path / "requests"
     serials = []
     for _ in range(2):
-        with pytest.raises(Refused, match="to be signed elsewhere") as caught:
+        with pytest.raises(Refused, match="must be signed by the external CA") as caught:
             issuing(spec, out=str(tmp_path / "out"))
-        assert "beside it as app-application.crt; then run the task again" in caught.value.hint
+        assert "in the same folder as app-application.crt, then run the task again" in caught.value.hint
         assert list(caught.value.by_host) == ["app-application.csr"]
         assert b"PRIVATE" not in b"".join(contents(folder).values())
         assert (root(spec) / "pending/app-application.key").stat().st_mode & 0o777 == 0o600
@@ -298,7 +301,7 @@ def test_an_answer_is_taken_once(
     with monkeypatch.context() as patch:
         patch.setattr(Store, "tidy", lambda *_: None)
         issuing(spec)
-    with pytest.raises(Refused, match="to be signed elsewhere"):
+    with pytest.raises(Refused, match="must be signed by the external CA"):
         issuing(spec)
     assert len(issued(root(spec))) == 1
 
@@ -316,7 +319,7 @@ def test_what_a_ca_elsewhere_is_not_asked_for(plain: ClusterSpec, ca: openssl.Ma
         issuing(spec, "theirs", csr=csr)
     assert "CN theirs and the usages clientAuth" in caught.value.hint
     (tmp_path / "theirs.csr").unlink()
-    with pytest.raises(Refused, match=r"no list can be signed") as caught:
+    with pytest.raises(Refused, match=r"no revocation list can be signed") as caught:
         revoking(spec, None)
     assert "--crl FILE" in caught.value.hint
     assert contents(tmp_path) == before
@@ -335,7 +338,9 @@ pki: {{peer_ca: same, external: {{trust: {ca.certificate.with_name("root.crt")},
 """
     plain.source.write_text(text)
     issuing(stored(elsewhere(plain, ca, command=[script])))
-    with pytest.raises(Refused, match=r"`pki.external`\): no list can be signed; nothing was changed"):
+    with pytest.raises(
+        Refused, match=r"`pki.external`\), so no revocation list can be signed; nothing was changed"
+    ):
         refuse_bad_input(plain.source, RevokeOptions("app"))
 
 

@@ -19,7 +19,7 @@ from tests.unit.operations.certificates.test_revoke_observed import refusing, un
 from tests.unit.operations.certificates.test_store import consent
 from tests.unit.operations.rotating import FORCED, Town, shown_in, spec, town
 
-SAID = "the key of the CA is sealed: it is opened to sign when this is carried out"
+SAID = "the CA key is encrypted: it will be decrypted for signing when the plan runs"
 
 
 class Asked:
@@ -109,5 +109,5 @@ def test_a_key_that_should_be_sealed_is_named_in_every_plan(
         found.replace_ca(dry_run=True),
     ]
     assert [bool(todo) for todo in plans] == [False, False, True, True]
-    said = "the key of ca/0001/ca.crt lies in the clear, though the inventory says `pki.ca_key.protect: passphrase`"
+    said = "the key of ca/0001/ca.crt is stored unencrypted, but the inventory says `pki.ca_key.protect: passphrase`"
     assert all([note.startswith(said) for note in todo.notes].count(True) == 1 for todo in plans)

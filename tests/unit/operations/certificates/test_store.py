@@ -98,7 +98,7 @@ def test_destroy_of_what_is_gone_already_forgets_it(spec: ClusterSpec) -> None:
     assert held(spec).token == before
     shown.clear()
     assert not destroyed(blank, consent(shown))
-    assert "certs/demo forgets it" in shown[0].notes[0]
+    assert "its record is removed from certs/demo" in shown[0].notes[0]
     assert held(spec).token != before
     shown.clear()
     after = held(spec).token
