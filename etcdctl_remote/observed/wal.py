@@ -1,11 +1,11 @@
-"""How far a member's log goes, read from its last file, whether etcd runs or not. Pure, but for the shell that sends it.
+"""Find where a member's log ends, from its last file, whether etcd runs or not. Pure.
 
-etcd's `--force-new-cluster` drops what the log has beyond the commit index that it knows from the disk, and a follower
-writes that down late: so a write that was acknowledged, and is in its log, would be lost. `Tail.committing` are the
-records that say that all of the log is committed, which is what raft does where that member is elected. Of a learner it
-ends with "removed all voters": so they give it its vote as well, which of others changes nothing.
-Format: server/storage/wal/{encoder,decoder}.go, the same in 3.4 to 3.7: frames of a length, a record of type, running
-CRC-32C and data, and what fills them up to eight bytes.
+etcd's `--force-new-cluster` drops all entries beyond the commit index on disk, and a follower writes that index late.
+So an acknowledged write could be lost although it is in the log. `Tail.committing` are records that commit the whole
+log, as raft would if that member were elected. They also make the member a voter: a learner would exit with
+"removed all voters", and for a voter this changes nothing.
+Format: server/storage/wal/{encoder,decoder}.go, the same in 3.4 to 3.7. Each frame has a length, a record (type, running
+CRC-32C, data), and padding to eight bytes.
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ from functools import cache
 METADATA, ENTRY, STATE, CRC, SNAPSHOT = 1, 2, 3, 4, 5
 _FRAME, _SECTOR = 8, 512
 LONGEST = 1 << 28
-"""Bytes of a file that are read: etcd begins another after 64 MiB, and what goes on beyond has no end."""
+"""The most bytes to read of one file. etcd starts a new one after 64 MiB, so a much longer file is not valid."""
 
 
 NAMED = re.compile(r"[0-9a-f-]{1,40}\.wal")
-"""What etcd calls a file of its log."""
+"""The name of a log file."""
 
 
 @dataclass(frozen=True)
 class State:
-    """What raft writes down beside the entries."""
+    """The state that raft stores next to the entries."""
 
     term: int = 0
     vote: int = 0
@@ -40,28 +40,28 @@ class Tail:
     """Where a log ends."""
 
     term: int
-    """Of the last entry, or of the snapshot that another member sent instead of it; 0 where the file has neither."""
+    """The term of the last entry, or of a snapshot received in its place; 0 if the file has neither."""
     index: int
     state: State
     end: int
     """Bytes of the file up to the end of the last whole record."""
     crc: int
-    """That the next record goes on with."""
+    """The running checksum, from which the next record continues."""
     member: int
     """Its id."""
     entries: bool = True
-    """Whether the file has any: else the log has just gone on to it, and the one before tells how far it goes."""
+    """Whether the file has entries. If not, it was just started, and the previous file shows where the log ends."""
     cluster: int = 0
-    """The id of the cluster whose log it is: terms and entries of another's say nothing beside it."""
+    """The id of the log's cluster. Terms and indexes of different clusters cannot be compared."""
 
     def after(self, before: Tail) -> Tail:
-        """Say where the log ends, of whose files this is the last."""
+        """Return where the log ends, given the tail of the previous file."""
         index, term = max((self.index, self.term), (before.index, before.term))
         return replace(self, index=index, term=term)
 
     @property
     def committing(self) -> bytes:
-        """The records to be written at `end`: this member has a vote, and all entries are committed; then the log ends."""
+        """The records to write at `end`. They make this member a voter, commit all entries, and end the log."""
         term, index = max(self.term, self.state.term), self.index + 1
         context = b'{"id":%d,"isPromote":true}' % self.member
         promoted = _message({1: 1, 2: term, 3: index, 4: _message({3: self.member, 4: context})})
@@ -72,22 +72,22 @@ class Tail:
 
 @dataclass
 class Reading:
-    """Takes a log's file piece by piece; only the last records are looked into, and those with a hole in them."""
+    """Reads a log file piece by piece. Only the last records, and those with a hole, are decoded."""
 
     ended: bool = False
-    """Whether nothing more of it matters."""
+    """Whether the rest of the file can be ignored."""
     _held: bytearray = field(default_factory=bytearray)
     _last: bytes = b""
-    """The last record: nobody knows yet whether all of it came to the disk."""
+    """The last record, which may not have reached the disk completely."""
     _before: bytes = b""
     _begins: int = 0
     """Where the last record begins, with its frame."""
     _ends: int = 0
     _of: dict[int, bytes] = field(default_factory=dict)
-    """The last record of each type, but for the very last."""
+    """The last record of each type, not counting `_last`."""
 
     def take(self, data: bytes) -> None:
-        """Take in the next piece."""
+        """Read the next piece."""
         self._held += data
         at = 0
         while at + _FRAME <= len(self._held):
@@ -112,7 +112,7 @@ class Reading:
 
     @property
     def tail(self) -> Tail:
-        """Say where the log ends; what was written in part is not counted, nor what comes after it, as etcd does not."""
+        """Return where the log ends. Like etcd, ignore a partly written record and everything after it."""
         last, end, of = self._last, self._ends, dict(self._of)
         if last and _follows(last, self._before):
             of[last[1]] = last
@@ -127,7 +127,7 @@ class Reading:
 
 
 def read_ids(head: bytes) -> tuple[int, int] | None:
-    """Read the ids of cluster and member that stand at the beginning of each file of a log."""
+    """Read the cluster id and member id at the start of a log file."""
     at = 0
     while at + _FRAME <= len(head):
         (length,) = struct.unpack_from("<q", head, at)
@@ -141,14 +141,14 @@ def read_ids(head: bytes) -> tuple[int, int] | None:
 
 
 def _holed(record: bytes, at: int) -> bool:
-    """Whether a sector of a record is empty: the power may have gone before the disk had it."""
+    """Whether a sector of a record is all zeros, as after a power failure during the write."""
     return any(
         not any(record[begin : begin + _SECTOR]) for begin in range(-at % _SECTOR, len(record), _SECTOR)
     )
 
 
 def _follows(record: bytes, before: bytes) -> bool:
-    """Whether a record is whole: its sum goes on with that of the one before it."""
+    """Whether a record is complete: its checksum continues that of the previous one."""
     return record[1] == CRC or crc32c(_data(record), _sum(before)) == _sum(record)
 
 
@@ -194,7 +194,7 @@ def _varint(message: bytes, at: int) -> tuple[int, int]:
 
 
 def _record(kind: int, data: bytes, before: int) -> tuple[bytes, int]:
-    """Write a record that follows the one with the sum `before`; and its own sum."""
+    """Encode the record that follows the checksum `before`; return it with its own checksum."""
     sum_ = crc32c(data, before)
     record = _message({1: kind, 2: sum_, 3: data})
     padding = -len(record) % 8
@@ -222,7 +222,7 @@ def _number(value: int) -> bytes:
 
 
 def crc32c(data: bytes, before: int = 0) -> int:
-    """Go on with a CRC-32 of Castagnoli's polynomial, as Go's `crc32.Update` does."""
+    """Continue a CRC-32 with Castagnoli's polynomial, as Go's `crc32.Update` does."""
     table, sum_ = _table(), before ^ 0xFFFFFFFF
     for byte in data:
         sum_ = table[(sum_ ^ byte) & 0xFF] ^ sum_ >> 8
