@@ -64,7 +64,7 @@ def from_list(leaver: Leaver, now: ClusterState, gate: Permit) -> Iterator[Stage
     if member is None:
         return
     if node in now.hosts and not member.learner:
-        yield from led_by_another(node, now, "goes")
+        yield from led_by_another(node, now, "is removed")
     voter, etcdctl = membership.voter_to_ask(now, but=[node])
     yield Stage(
         f"Remove {target.name} from the member list",
