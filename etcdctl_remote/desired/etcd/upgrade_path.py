@@ -55,7 +55,7 @@ def upward(running: Mapping[str, Version], target: Version, *, back: bool = Fals
     _refuse_unknown_lines(running)
     if target < high and (target.line != high.line or not back):
         raise Refused(
-            f"{_members_on(running, high)}, so going to {target} is a downgrade; nothing was changed",
+            f"{_members_on(running, high)}, and {target} is older; nothing was changed",
             f"run `downgrade --to {target.line if target.line != high.line else target}`",
         )
     if back and target > high:
