@@ -61,7 +61,9 @@ def test_by_hand(lab_factory: drive.Factory, programs: Callable[[str], Path]) ->
     running = drive.pids(lab)
     for task in ("deploy", "plan"):
         done = drive.fails(lab, 4, "nothing was changed", task=task)
-        drive.tells(done, "n1:", f"runs etcd {NEWER}", "wants 3.6.14", f"put {NEWER} into the inventory")
+        drive.tells(
+            done, "n1:", f"runs etcd {NEWER}", "asks for 3.6.14", f"set version {NEWER} in the inventory"
+        )
     assert (is_link(node), drive.pids(lab)) == (False, running)
     drive.edit(lab, version=f'"{NEWER}"')
     drive.deploy(lab)
@@ -87,7 +89,9 @@ def test_by_hand(lab_factory: drive.Factory, programs: Callable[[str], Path]) ->
     drive.edit(lab, paths="{config: /etc/etcd2, bin: /opt/bin}")
     done = drive.run(lab, "destroy", "--confirm", lab.name)
     assert done.code == 4, done
-    drive.tells(done, "n1:", "paths.config is /etc/etcd there", "paths.bin is /usr/local/bin there")
+    drive.tells(
+        done, "n1:", "paths.config is /etc/etcd on the host", "paths.bin is /usr/local/bin on the host"
+    )
     assert drive.get(node, "kept") == "yes"
 
 
@@ -98,8 +102,8 @@ def _programs_and_keys_gone(lab: Lab) -> None:
     for aside in (f"/opt/etcd/v{NEWER}", "/etc/etcd/pki"):
         execute(node, 'mv "$1" "$1.aside"', aside)
         (advice,) = [line for line in drive.document(lab, "status")["advice"] if line.startswith("n1 ")]
-        assert "do not restart it" in advice
-        assert "`deploy` puts back" in advice
+        assert "Do not restart it" in advice
+        assert "run `deploy` to put back" in advice
         drive.deploy(lab)
         assert drive.pids(lab) == running
         drive.must(lab, "health")

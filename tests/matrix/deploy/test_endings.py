@@ -163,7 +163,7 @@ def test_a_yes_to_an_outdated_plan_is_refused(lab3: Lab) -> None:
 
     with drive.untouched(lab3, "/var/lib/etcd"):
         done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", edited)])
-        assert (done.code, "was changed while this run waited" in done.out) == (4, True), done
+        assert (done.code, "was edited while this run waited" in done.out) == (4, True), done
     before = drive.pids(lab3)
     done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", stopped)], program=program)
     assert (done.code, "minutes old" in done.out) == (4, True), done

@@ -40,12 +40,14 @@ def test_what_is_somebody_elses_is_refused_and_left_alone(lab3: Lab, release: Re
     with drive.untouched(lab3, but=f"n3:{DATA}/"):
         done = drive.fails(lab3, 4, "nothing was changed")
     drive.tells(done, "n2:", DATA, "not etcd's")
-    drive.tells(done, "n3:", f"etcd {NEWEST} of another installation runs here, with data", "/srv/etcd/etcd")
+    drive.tells(
+        done, "n3:", f"etcd {NEWEST} from another installation is running here and has data", "/srv/etcd/etcd"
+    )
     assert "kept" in execute(theirs, "/srv/etcd/etcdctl get theirs")
     execute(theirs, "systemctl disable --now etcd 2>/dev/null")
     with drive.untouched(lab3):
         done = drive.fails(lab3, 4, "nothing was changed")
-    drive.tells(done, "n3:", DATA, "of another installation is here, with data, and does not run")
+    drive.tells(done, "n3:", DATA, "from another installation is stopped here and has data")
     assert list(drive.lines_with(drive.run(lab3, "check").out, " owner ", " fail ", "n3", DATA)), (
         "check tells the same"
     )
@@ -81,7 +83,7 @@ def test_a_bad_archive_changes_nothing(lab3: Lab, release: Release, tmp_path: Pa
         drive.fails(lab3, 1, f"expected {'0' * 64}", str(sums), f"seen     {right}")
         ours.write_bytes(theirs[: len(theirs) // 2])
         sums.write_text(f"{right}  {good.name}\n")
-        drive.fails(lab3, 1, f"expected {right}", f"({len(theirs) // 2} bytes)", "cut short")
+        drive.fails(lab3, 1, f"expected {right}", f"({len(theirs) // 2} bytes)", "damaged or incomplete")
     assert not (lab3.state / "certs").exists()
 
 
@@ -127,7 +129,7 @@ def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
         with drive.untouched(lab3):
             done = drive.fails(lab3, 4, "nothing was changed")
     drive.tells(done, "port 2380", f"pid {pid}", "systemd-socket")
-    drive.tells(done, "unit", "MemoryMax=lots", "Invalid memory limit", "Foo=1", "→ mend it under `service`")
+    drive.tells(done, "unit", "MemoryMax=lots", "Invalid memory limit", "Foo=1", "→ fix it under `service`")
     assert drive.leftovers(lab3) == []
     assert "n2:" in done.err
     assert not (lab3.state / "certs").exists()
@@ -150,9 +152,9 @@ def test_a_start_that_systemd_cuts_short_is_explained(lab_factory: LabFactory) -
     lab = lab_factory(1)
     drive.edit(lab, service="{TimeoutStartSec: 30ms}")
     done = drive.fails(lab, 1, "Start all members together")
-    drive.tells(done, "n1:", "systemd ended etcd before it was ready")
+    drive.tells(done, "n1:", "systemd stopped etcd before it was ready")
     drive.tells(done, "start operation timed out")
-    drive.tells(done, "take TimeoutStartSec out of `service`")
+    drive.tells(done, "remove TimeoutStartSec from `service`")
     drive.edit(lab, service="{}")
     _deploy_in_the_end(lab)
 
@@ -189,7 +191,7 @@ def test_a_full_disk_is_refused_before_the_first_change(small: Lab) -> None:
     with drive.untouched(small):
         done = drive.fails(small, 4, "nothing was changed")
     opt, data = "only 40 MiB free on /opt", "only 40 MiB free on /mnt/disk"
-    drive.tells(done, "n2:", opt, "256 MiB are needed to install a release")
+    drive.tells(done, "n2:", opt, "256 MiB are needed to install etcd")
     drive.tells(done, "n3:", data, "256 MiB are needed")
     assert not (small.state / "certs").exists()
 
@@ -204,7 +206,7 @@ def test_a_disk_that_fills_up_half_way(small: Lab) -> None:
     assert [path for path in drive.leftovers(small) if path.startswith("n2:")] == []
     once = "test -e /run/etcd-filled || { touch /run/etcd-filled; fallocate -l 318M /mnt/disk/lab-ballast; }"
     drop_in(third, f"[Service]\nExecStartPre=-+/bin/sh -c '{once}'\n")
-    done = drive.fails(small, 1, "n3: the disk /mnt/disk on n3 is full", "free space there, then `start`")
+    done = drive.fails(small, 1, "n3: the disk /mnt/disk on n3 is full", "Free some space, then run `start`")
     execute(third, "rm /etc/systemd/system/etcd.service.d/odd.conf")
     faults.free(third, "/mnt/disk")
     _deploy_in_the_end(small)
@@ -240,13 +242,13 @@ def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
     drop_in(user, "[Service]\nUser=nobody\n")
     drop_in(pair, f"[Service]\nBindReadOnlyPaths={drive.PKI}/etcdctl.key:{drive.PKI}/peer.key\n")
     done = drive.fails(lab3, 4, "Install on all hosts failed on 2 hosts")  # tried before any start
-    drive.tells(done, "n2:", "/var/lib/etcd is not for nobody to write to", "nothing was started")
+    drive.tells(done, "n2:", "the user nobody cannot write to /var/lib/etcd", "nothing was started")
     drive.tells(done, "n3:", "private key does not match public key", "nothing was started")
     each([user, pair], lambda node: execute(node, "rm /etc/systemd/system/etcd.service.d/odd.conf"))
     done = drive.fails(lab3, 1, "Start all members together")
-    drive.tells(done, "n1:", "does not know the flag --no-such-flag")
+    drive.tells(done, "n1:", "does not support the flag --no-such-flag")
     drive.tells(done, "flag provided but not defined: -no-such-flag")
-    drive.tells(done, "→", "take `no-such-flag` out")
+    drive.tells(done, "→", "remove `no-such-flag` from")
     each(lab3.nodes, lambda node: execute(node, "rm -f /etc/systemd/system/etcd.service.d/odd.conf"))
     _deploy_in_the_end(lab3)
     assert drive.leftovers(lab3) == []

@@ -60,8 +60,11 @@ def test_a_link_that_leads_behind_a_wall_is_refused_with_the_reason(lab3: labs.L
     found = {finding.node: finding for finding in bad(lab3)}
     assert found.keys() == {"n1", "n3"}
     assert {(one.check, one.result) for one in found.values()} == {("sandbox", Result.FAIL)}
-    assert "/var/lib/etcd leads to /home/kv, and the unit hides /home/ (ProtectHome)" in found["n1"].message
-    assert "change InaccessiblePaths in the drop-in of etcd.service.d" in found["n3"].message
+    assert (
+        "/var/lib/etcd resolves to /home/kv, and the systemd unit hides /home/ from etcd (ProtectHome)"
+        in found["n1"].message
+    )
+    assert "change InaccessiblePaths in the drop-in in etcd.service.d" in found["n3"].message
 
 
 @pytest.fixture
@@ -88,7 +91,7 @@ def test_a_hosts_own_name_at_127_0_1_1_is_named_with_its_line(lab3: labs.Lab, na
     for node, one in zip(lab3.nodes, found, strict=True):
         assert f": `127.0.1.1 {node.name}.etcd.test`)" in one.message
         line = one.message.partition("(line ")[2].split()[0]
-        assert one.message.endswith(f"put {node.address} in its place")
+        assert one.message.endswith(f"change the address to {node.address}")
         mend = 'sed "$1s/^[^ ]*/$2/" /etc/hosts >/run/hosts; cat /run/hosts >/etc/hosts'
         execute(node, mend, line, node.address)
     assert bad(lab3, named) == []

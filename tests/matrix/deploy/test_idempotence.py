@@ -94,7 +94,7 @@ def without_data(listing: dict[str, str]) -> dict[str, str]:
 def test_deploying_twice_is_deploying_once(lab3: Lab) -> None:
     """Same files, same processes, same certificates; only the journal knows of the second run."""
     first = drive.deploy(lab3)
-    assert "every member serves" in first.out
+    assert "every member is healthy. Next" in first.out
     nodes, here = without_data(drive.all_files(lab3)), drive.folder(lab3.state)
     running, serials = drive.pids(lab3), drive.certificates(lab3)
     again = drive.must(lab3, "deploy", "-y", "-o", "json")

@@ -59,7 +59,7 @@ def test_data_is_found_where_it_was_put(lab3: Lab) -> None:
 
     for sent, nodes in (("/srv/etcd", [third]), ("/srv/etcd", lab3.nodes), (f"{DATA}/default", [third])):
         each(nodes, lambda node, sent=sent: execute(node, SEND, sent))
-        assert f"etcd.service sends it to {sent}, and its data is in {DATA}" in advice(lab3)
+        assert f"etcd.service points etcd to {sent}, but its data is in {DATA}" in advice(lab3)
         assert obey(lab3) == ["deploy"]
     execute(third, DROPIN)
     assert obey(lab3) == [f"sudo mv {UNIT}.d/mine.conf {UNIT}.d/mine.conf.off", "deploy"]
@@ -77,7 +77,7 @@ def test_members_sent_to_an_empty_directory_start_no_empty_cluster(lab3: Lab) ->
     each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
     each(lab3.nodes, lambda node: execute(node, SEND, f"{DATA}/default"))
     assert drive.run(lab3, "health").code != 0
-    assert f"etcd.service sends it to {DATA}/default, and its data is in {DATA}" in advice(lab3)
+    assert f"etcd.service points etcd to {DATA}/default, but its data is in {DATA}" in advice(lab3)
     assert obey(lab3) == ["deploy"]
     all_kept(lab3)
 
@@ -103,7 +103,7 @@ def test_nor_does_one_join_from_where_a_drop_in_sent_it(lab3: Lab) -> None:
     move = f"mv {UNIT}.d/mine.conf {UNIT}.d/mine.conf.off"
     assert advice(lab3).count(f"`sudo {move}`") == len(lab3.nodes)
     each(lab3.nodes, lambda node: execute(node, move))
-    drive.tells(drive.deploy(lab3), "Stop the members that retry with a wrong unit")
+    drive.tells(drive.deploy(lab3), "Stop the members that keep restarting with a wrong unit")
     assert ids(lab3) == before
     all_kept(lab3)
 
@@ -129,7 +129,7 @@ def test_a_member_without_its_notes(lab3: Lab) -> None:
     before = ids(lab)
     execute(third, "rm -r /etc/etcd")
     done = drive.run(lab, "check")
-    assert "its files on n3 are gone" in done.out
+    assert "its certificate files on n3 are missing" in done.out
     assert "nother machine" not in done.out
     for nodes in ([], lab.nodes):  # then all of them
         each(nodes, lambda node: execute(node, "rm -r /etc/etcd"))

@@ -41,7 +41,7 @@ def test_membership_and_version_are_other_tasks(lab3: Lab, release: Callable[[st
         cache = {"XDG_CACHE_HOME": str(lab3.state / "cache")}
         done = drive.run(lab3, "deploy", "-y", env=cache)
         assert done.code == 0, done
-        drive.tells(done, f"fetching {mirror.url}/v3.6.14/{archive.name}")
+        drive.tells(done, f"downloading {mirror.url}/v3.6.14/{archive.name}")
         assert "nothing to do" in drive.run(lab3, "deploy", "-y", env=cache).out
         assert mirror.asked == [archive.name]
     finally:
@@ -49,13 +49,13 @@ def test_membership_and_version_are_other_tasks(lab3: Lab, release: Callable[[st
         server.server_close()
     with drive.untouched(lab3, DATA):
         only(lab3, "n1", "n2", "n3")
-        refused(lab3, "n3:", "is no member of the cluster", "add-node")
+        refused(lab3, "n3:", "is not in the member list", "add-node")
         only(lab3, "n1")
-        refused(lab3, "n2:", "is in no inventory", "remove-node")
+        refused(lab3, "n2:", "is not in the inventory", "remove-node")
         only(lab3, "n2", "n1")
         assert "nothing to do" in drive.run(lab3, "plan").out, "their order is no change"
         drive.edit(lab3, nodes=f"\n  m1: {lab3.node('n1').address}\n  n2: {lab3.node('n2').address}")
-        refused(lab3, "m1:", "is the member n1, not m1", "Put the old name back")
+        refused(lab3, "m1:", "is member n1, not m1", "put the old name back")
         only(lab3, "n1", "n2")
         drive.edit(lab3, version='"3.6.13"', release="{}")
-        refused(lab3, "n1:", "runs etcd 3.6.14, the inventory wants 3.6.13", "`downgrade --to 3.6.13`")
+        refused(lab3, "n1:", "runs etcd 3.6.14, but the inventory asks for 3.6.13", "`downgrade --to 3.6.13`")

@@ -84,7 +84,7 @@ def test_the_disk_probe_leaves_nothing(lab3: labs.Lab) -> None:
 
 @pytest.mark.parametrize(
     ("rule", "says"),
-    [("DROP", "no answer in 2 s"), ("REJECT --reject-with icmp-host-prohibited", "no route to host")],
+    [("DROP", "no response in 2 s"), ("REJECT --reject-with icmp-host-prohibited", "no route to host")],
 )
 def test_a_firewall_is_found_and_the_port_named(lab3: labs.Lab, rule: str, says: str) -> None:
     """One rule on n2: one finding, on n2, with the sources it turns away and the way to let them in."""
@@ -149,7 +149,7 @@ def test_a_foreign_listener_is_named(lab3: labs.Lab) -> None:
     finally:
         execute(lab3.nodes[1], "systemctl stop squatter")
     assert found["ports"].result is Result.FAIL
-    assert "port 2379 (client) is taken by systemd-socket" in found["ports"].message
+    assert "port 2379 (client) is in use by systemd-socket" in found["ports"].message
     assert found["network"].result is Result.WARN
 
 
@@ -181,7 +181,7 @@ def no_forwarding(lab3: labs.Lab) -> labs.Lab:
 
 
 def test_forbidden_forwarding_is_a_warning_and_tcp_is_still_tried(no_forwarding: labs.Lab) -> None:
-    """TLS cannot be probed without it; reach and source address can, by the node's own bash."""
+    """TLS cannot be tested without it; reach and source address can, by the node's own bash."""
     found = bad(no_forwarding)
     assert {(finding.check, finding.result) for finding in found} == {("network", Result.WARN)}
     assert all("sshd forbids forwarding" in finding.message for finding in found)
@@ -198,9 +198,9 @@ def test_every_failure_is_listed_at_once_and_nothing_is_changed(lab3: labs.Lab) 
     execute(lab3.nodes[2], "mkdir -p -m 700 /etc/etcd; touch /etc/etcd/theirs.pem")
     with connected(lab3) as (cluster, generation, fleet), pytest.raises(Refused) as caught:
         checks.refuse_failing(cluster, generation, fleet)
-    assert "/var/lib/etcd holds files that are not etcd's" in caught.value.hosts["n1"]
+    assert "/var/lib/etcd contains files that are not etcd's" in caught.value.hosts["n1"]
     assert "port 2380" in caught.value.hosts["n2"]
-    assert "/etc/etcd is somebody else's, too: it holds theirs.pem" in caught.value.hosts["n3"]
+    assert "/etc/etcd also holds other files (theirs.pem)" in caught.value.hosts["n3"]
 
 
 def test_a_deploy_behind_a_firewall_is_refused_untouched(lab3: labs.Lab) -> None:
@@ -215,13 +215,13 @@ def test_a_deploy_behind_a_firewall_is_refused_untouched(lab3: labs.Lab) -> None
 
 @pytest.mark.stocked
 def test_a_running_cluster_passes_its_own_check(lab3: labs.Lab) -> None:
-    """Ports held by our etcd are probed as they are; one that waits for its quorum only warns."""
+    """Ports in use by this member are probed as they are; one that waits for its quorum only warns."""
     kept.serve(lab3)
     done = run(lab3, "check", "--output", "json")
     assert done.code == 0
     rows = json.loads(done.out)["result"]
     assert [row for row in rows if row["result"] == "fail"] == []
-    assert {row["message"] for row in rows if row["check"] == "ports"} == {"2379, 2380 held by our etcd"}
+    assert {row["message"] for row in rows if row["check"] == "ports"} == {"2379, 2380 in use by this member"}
     assert {row["result"] for row in rows if row["check"] == "network"} == {"pass"}
     for node in lab3.nodes[:2]:
         execute(node, "systemctl stop etcd")
@@ -233,8 +233,8 @@ BROKEN = {
     "flag": (
         "d=/etc/systemd/system/etcd.service.d; mkdir -p $d; "
         "printf '[Service]\\nExecStart=\\nExecStart=/usr/local/bin/etcd --no-such=1\\n' >$d/z.conf",
-        "does not know the flag --no-such",
-        "take `no-such` out of `settings`",
+        "does not support the flag --no-such",
+        "remove `no-such` from `settings`",
     ),
     "port": (
         "printf '[Socket]\\nListenStream=2380\\n[Install]\\n' >/etc/systemd/system/etcd-squat.socket; "

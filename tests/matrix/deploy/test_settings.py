@@ -81,4 +81,4 @@ def beside_members(lab: Lab) -> None:
     drive.settle_nothing(lab)
     with drive.untouched(lab, "/var/lib/etcd"):
         drive.edit(lab, settings="{tls-min-version: TLS1.3}")
-        drive.fails(lab, 4, "not come to terms with the members that run", "protocol version", "deploy twice")
+        drive.fails(lab, 4, "could not talk to the running members", "protocol version", "deploy twice")

@@ -28,13 +28,13 @@ def test_a_destroy_is_undone_without_one_member(lab3: Lab) -> None:
     (store / "current").unlink()
     (store / "current").symlink_to(f"generations/{before}")
     each(lab3.nodes[:2], lambda node: execute(node, UNDO))
-    drive.fails(lab3, 4, "has lost its quorum", "take n3 out of the inventory for one deploy")
+    drive.fails(lab3, 4, "has lost its quorum", "remove n3 from the inventory for one deploy")
 
     whole = lab3.inventory.read_text(encoding="utf-8")
     fewer = [line for line in whole.splitlines(keepends=True) if not line.startswith("  n3:")]
     lab3.inventory.write_text("".join(fewer), encoding="utf-8")
-    drive.fails(lab3, 4, "the deploy did what it had planned", "is in no inventory")
+    drive.fails(lab3, 4, "the deploy finished its plan", "is not in the inventory")
     lab3.inventory.write_text(whole, encoding="utf-8")
     assert drive.get(lab3.nodes[1], "kept") == "yes"
     assert drive.document(lab3, "status")["tolerates"] == 0
-    drive.fails(lab3, 4, "n3: was member", "must be replaced, never started")
+    drive.fails(lab3, 4, "n3: was member", "Never start it without its data. Replace it")

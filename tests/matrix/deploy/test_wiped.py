@@ -45,9 +45,9 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
     drive.put(first, "precious", "kept")
     execute(second, f"rm {DATA}/member/wal/*.wal")
     with drive.untouched(lab3, f"n[123]:{DATA}/"):
-        done = drive.fails(lab3, 4, "stopped, n2 would not start again; nothing was changed", task="stop")
-        drive.tells(done, "n2: runs, but", DATA)
-        drive.tells(drive.fails(lab3, 4), "n2: runs, but", "do not restart it", "replace it now")
+        done = drive.fails(lab3, 4, "n2 would not start again after a stop; nothing was changed", task="stop")
+        drive.tells(done, "n2: is running, but", DATA)
+        drive.tells(drive.fails(lab3, 4), "n2: is running, but", "Do not restart it", "replace it now")
     _wipe(second)
     _refused_by_hand(second)
     execute(second, "rm /etc/etcd/identity")
@@ -67,7 +67,7 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
     with drive.untouched(lab3, f"n1:{DATA}/"):
         done = drive.fails(lab3, 4, "nothing was changed")
         drive.tells(done, "n3:", "was member", DATA, "`recover --confirm")
-        done = drive.fails(lab3, 4, "only 1 of 3 members", "that is no quorum", task="start")
+        done = drive.fails(lab3, 4, "only 1 of 3 members", "which is not a quorum", task="start")
         for name in ("n2", "n3"):
             drive.tells(done, f"{name}:", f"{DATA} is empty", "replaced, never started")
     for node in (second, third):
@@ -126,17 +126,17 @@ def test_a_cluster_that_served_is_never_begun_anew_unasked(lab3: Lab) -> None:
     faults.reset(lab3)
     advice = drive.document(lab3, "status")["advice"]
     assert len(advice) == 1, advice
-    assert f"cluster {first}, seen serving on" in advice[0]
-    assert "All hosts are blank" in advice[0]
+    assert f"cluster {first}, seen running on" in advice[0]
+    assert "All hosts lost their data" in advice[0]
     for task in ("deploy", "plan"):
         laptop = drive.folder(lab3.state / "certs")
         with drive.untouched(lab3):
-            done = drive.fails(lab3, 4, f"cluster {first}, seen serving on", "nothing was changed", task=task)
+            done = drive.fails(lab3, 4, f"cluster {first}, seen running on", "nothing was changed", task=task)
         for word in ("n1:", "n2:", "n3:"):
-            drive.tells(done, word, f"{DATA} is absent")
+            drive.tells(done, word, f"{DATA} does not exist")
         drive.tells(done, "mount", "restore", f"destroy --confirm {lab3.name}")
         assert drive.folder(lab3.state / "certs") == laptop
-    assert f"forgets it (cluster {first}" in drive.must(lab3, "destroy", "--confirm", lab3.name).err
+    assert f"its record (cluster {first}" in drive.must(lab3, "destroy", "--confirm", lab3.name).err
     drive.deploy(lab3)
     assert drive.document(lab3, "status")["cluster_id"] != first
 

@@ -56,13 +56,13 @@ def test_from_3_4_to_3_7_and_back_to_3_5(
 
 def back(lab: Lab, folder: Path, record_property: Tell) -> None:
     """One line at a time, and never two, nor to 3.4; killed in between, the same command goes on."""
-    refused(lab, 4, "one line at a time", "downgrade", "--to", "3.5")
+    refused(lab, 4, "one minor version at a time", "downgrade", "--to", "3.5")
     refused(lab, 4, "3.6.14 is older", "downgrade", "--to", "3.6.14")
     with clients.writing(lab, folder, retry=True, pause=PACE) as found:
         killed(lab, "restart etcd", "downgrade", "--to", "3.6")
         assert sorted(proof.running(lab).values()) == ["3.6.14", "3.7.1", "3.7.1"]
         drive.must(lab, "downgrade", "--to", "3.6", "-y")
-        killed(lab, "tell the cluster that it goes back to 3.5", "downgrade", "--to", "3.5")
+        killed(lab, "enable the downgrade to 3.5", "downgrade", "--to", "3.5")
         drive.must(lab, "downgrade", "--to", "3.5", "-y")
     proof.nothing_lost(lab, found)
     proof.same_everywhere(lab)
@@ -70,7 +70,7 @@ def back(lab: Lab, folder: Path, record_property: Tell) -> None:
     record_property(TOLD, f"downgrade: {clients.told(found)}")
     text = lab.inventory.read_text(encoding="utf-8")
     assert f"settings: {SETTINGS}" in text
-    refused(lab, 4, "from 3.5 to 3.4 is not supported here", "downgrade", "--to", "3.4")
+    refused(lab, 4, "from 3.5 to 3.4 is not supported", "downgrade", "--to", "3.4")
     drive.settle_nothing(lab)
 
 
@@ -113,7 +113,7 @@ def test_a_release_that_fails_is_taken_back(
     words = ("upgrade", "--to", "3.6.14")
     with clients.writing(lab, folder, retry=True, pause=PACE) as found:
         paused = drive.must(lab, *words, "--pause", "-y")
-        assert "(paused: the same command goes on)" in paused.out, paused
+        assert "(paused: run the same command to continue)" in paused.out, paused
         assert sorted(proof.running(lab).values()) == ["3.5.16", "3.5.16", "3.5.33"]
         killed(lab, "restart etcd", *words)
         assert sorted(proof.running(lab).values()) == ["3.5.16", "3.5.33", "3.5.33"]
@@ -123,7 +123,9 @@ def test_a_release_that_fails_is_taken_back(
         execute(lab.nodes[1], f"{MENDED}; {BROKEN}")
         done = drive.run(lab, *words, "-y")
         assert done.code == 1, done
-        assert "n2 did not come back with etcd 3.6.14, was put back on 3.5.33, and serves" in done.err, done
+        assert (
+            "n2 was rolled back to 3.5.33 and is healthy. It did not come back with etcd 3.6.14" in done.err
+        ), done
         assert proof.running(lab)["n2"] == "3.5.33"
         assert 'version: "3.5.33"' in lab.inventory.read_text(encoding="utf-8")
         execute(lab.nodes[1], MENDED)
@@ -159,10 +161,12 @@ def test_a_member_that_a_killed_run_left_down(
         node = left_down(lab, "3.5.33", *down)
         done = drive.run(lab, "replace-node", "--name", node.name, "-y")
         assert done.code == 4, done
-        assert "a downgrade to 3.5 is under way, and etcd 3.6.14 cannot join" in done.err, done
+        assert "etcd 3.6.14 cannot join while a downgrade to 3.5 is in progress" in done.err, done
         done = drive.run(lab, *down, "-y")
         assert done.code == 1, done
-        assert "did not come back with etcd 3.5.33, was put back on 3.6.14, and serves" in done.err, done
+        assert (
+            "was rolled back to 3.6.14 and is healthy. It did not come back with etcd 3.5.33" in done.err
+        ), done
         execute(node, MENDED.replace("3.6.14", "3.5.33"))
         drive.must(lab, *down, "-y")
         assert set(proof.running(lab).values()) == {"3.5.33"}

@@ -48,7 +48,7 @@ def test_without_the_network_a_running_member_is_only_looked_at() -> None:
     """One question; nothing is dialled, nothing listens: the members prove their network themselves."""
     host = Printing(member())
     found = refuse_failing(host)
-    assert host.asked == ["look at the host"]
+    assert host.asked == ["inspect the host"]
     assert "network" not in {finding.check for finding in found}
 
 
@@ -75,7 +75,7 @@ def test_how_far_it_has_come_is_shown() -> None:
     hosts["n3"] = None
     scope = checks.Scope(network=False, units=("n1", "n2", "n3"), part=part)
     checks.run(cluster(3), certificates(), Fleet(hosts), scope)
-    assert told == {"look at the hosts": [3, 1, 1, 1], "have their systemd read the unit": [2, 1, 1]}
+    assert told == {"inspect the hosts": [3, 1, 1, 1], "verify the systemd unit": [2, 1, 1]}
 
 
 def test_all_hosts_are_asked_at_once() -> None:

@@ -52,7 +52,7 @@ def test_a_deployed_host_passes_everything() -> None:
     facts = replace(deployed(), clock=NOW.timestamp(), asked_at=NOW.timestamp())
     found = [finding for several in findings(facts).values() for finding in several]
     assert [finding for finding in found if finding.result is not Result.PASS] == []
-    assert only(facts, "ports").message == "2379, 2380 held by our etcd"
+    assert only(facts, "ports").message == "2379, 2380 in use by this member"
 
 
 def test_a_package_beneath_is_told_unless_its_own_etcd_runs() -> None:
@@ -77,7 +77,7 @@ def test_a_sudo_that_records() -> None:
 def test_a_port_that_our_etcd_does_not_hold_is_free() -> None:
     """The inventory gives a running member another port: it has not got it yet."""
     wish = replace(cluster(), ports=PortsSpec(peer=2390))
-    assert only(deployed(), "ports", wish).message == "2379 held by our etcd; 2390 free"
+    assert only(deployed(), "ports", wish).message == "2379 in use by this member; 2390 free"
 
 
 def test_a_member_whose_certificates_are_not_here() -> None:
@@ -87,7 +87,7 @@ def test_a_member_whose_certificates_are_not_here() -> None:
     found = host_checks.judge(cluster(), made, hosts)
     (lost,) = (finding for finding in found if finding.check == "certificates")
     assert (lost.node, lost.result) == ("n1", Result.FAIL)
-    assert "no certs/pre beside the inventory" in lost.message
+    assert "no certs/pre next to the inventory" in lost.message
 
 
 def place(path: str, **changes: object) -> Mapping[str, FileSystem]:
@@ -111,9 +111,14 @@ CASES: list[tuple[str, Change, Result, str]] = [
         "sandbox",
         lambda f: replace(f, links={DATA: "/home/kv"}),
         Result.FAIL,
-        f"{DATA} leads to /home/kv, and the unit",
+        f"{DATA} resolves to /home/kv, and the systemd unit",
     ),
-    ("sandbox", lambda f: replace(f, dropins=(("ReadOnlyPaths", DATA),)), Result.FAIL, "in the drop-in of"),
+    (
+        "sandbox",
+        lambda f: replace(f, dropins=(("ReadOnlyPaths", DATA),)),
+        Result.FAIL,
+        "in the drop-in in etcd.service.d",
+    ),
     (
         "sandbox",
         lambda f: replace(f, links={DATA: "/home/kv"}, dropins=(("ProtectHome", "no"),)),
@@ -131,19 +136,19 @@ CASES: list[tuple[str, Change, Result, str]] = [
         "ports",
         lambda f: replace(f, listening=(FOREIGN,), owners={7: Process(42, "nginx")}),
         Result.FAIL,
-        "port 2379 (client) is taken by nginx (pid 42) on all addresses: stop it",
+        "port 2379 (client) is in use by nginx (pid 42) on all addresses: stop that process",
     ),
     (
         "ports",
         lambda f: replace(f, listening=(ON_ONE,), owners={7: Process(42, "nginx")}),
         Result.FAIL,
-        "port 2379 (client) is taken by nginx (pid 42) on 10.0.0.9: stop it",
+        "port 2379 (client) is in use by nginx (pid 42) on 10.0.0.9: stop that process",
     ),
     (
         "ports",
         lambda f: replace(f, listening=(FOREIGN,), owners={7: Process(42, "systemd-socket-")}),
         Result.FAIL,
-        "another check or deploy listens so for some seconds: try again",
+        "another check or deploy holds the port for a few seconds, so try again",
     ),
     (
         "service",
@@ -161,31 +166,31 @@ CASES: list[tuple[str, Change, Result, str]] = [
         "service",
         lambda f: replace(f, foreign=("/etc/systemd/system/etcd.service",)),
         Result.FAIL,
-        "would be overwritten",
+        "would overwrite it",
     ),
     (
         "config",
         lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0755 root:root", ("ssl",)),)),
         Result.PASS,
-        "/etc/etcd is somebody else's, too: it holds ssl, and stays 0755 root:root",
+        "/etc/etcd also holds other files (ssl), so it stays 0755 root:root",
     ),
     (
         "config",
         lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0700 root:root", ("ssl",)),)),
         Result.FAIL,
-        "stays 0700 root:root; but our files in it have to be root's, and etcd has to get at them",
+        "stays 0700 root:root. This cluster's files there must be controlled by root and readable by etcd",
     ),
     (
         "config",
         lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0755 etcd:etcd", ("ssl",)),)),
         Result.FAIL,
-        "our files in it have to be root's",
+        "files there must be controlled by root",
     ),
     (
         "config",
         lambda f: replace(f, occupied=(Occupied("/etc/etcd", "0777 root:root", tuple("abcd")),)),
         Result.FAIL,
-        "it holds a, b, c and more",
+        "other files (a, b, c and more)",
     ),
     (
         "config",
@@ -197,18 +202,23 @@ CASES: list[tuple[str, Change, Result, str]] = [
         "programs",
         lambda f: replace(f, foreign=("/usr/local/bin/etcd", "/usr/local/bin/etcdctl")),
         Result.FAIL,
-        "/usr/local/bin/etcd, /usr/local/bin/etcdctl would become",
+        "would replace /usr/local/bin/etcd, /usr/local/bin/etcdctl with",
     ),
     (
         "programs",
         lambda f: replace(f, foreign=("/usr/local/bin/etcd",), marker="pre"),
         Result.WARN,
-        "deploy makes it one",
+        "deploy will replace",
     ),
     ("data", lambda f: replace(f, data=Data.OTHER), Result.FAIL, "not etcd's"),
-    ("data", lambda f: replace(f, data=Data.MEMBER), Result.FAIL, "not ours"),
+    ("data", lambda f: replace(f, data=Data.MEMBER), Result.FAIL, "did not install"),
     ("data", lambda f: replace(f, data=Data.MEMBER, marker="prod"), Result.FAIL, "of the cluster prod"),
-    ("data", lambda f: replace(f, data=Data.MEMBER, token="0123456789abcdef" * 2), Result.PASS, "member’s"),
+    (
+        "data",
+        lambda f: replace(f, data=Data.MEMBER, token="0123456789abcdef" * 2),
+        Result.PASS,
+        "holds the data of this member",
+    ),
     ("data", lambda f: replace(f, data=Data.EMPTY, marker="pre"), Result.FAIL, "mount its disk"),
     ("data", lambda f: replace(f, data=Data.EMPTY), Result.PASS, "is empty"),
     (
@@ -254,7 +264,7 @@ CASES: list[tuple[str, Change, Result, str]] = [
         Result.FAIL,
         "64 MiB",
     ),
-    ("memory", lambda f: replace(f, memory={}), Result.WARN, "cannot be told"),
+    ("memory", lambda f: replace(f, memory={}), Result.WARN, "cannot be determined"),
     ("limits", lambda f: replace(f, files=1024), Result.WARN, "1024"),
     ("limits", lambda f: replace(f, files=128), Result.FAIL, "128"),
     ("limits", lambda f: replace(f, files=1 << 20), Result.PASS, "65536"),
@@ -297,11 +307,16 @@ def test_a_member_that_is_down_is_started_as_start_does(check: str, change: Chan
             Data.MEMBER,
             False,
             Result.WARN,
-            "sends etcd to /srv/etcd, and its data is in /var/lib/etcd: `deploy`",
+            "points etcd to /srv/etcd, but its data is in /var/lib/etcd: `deploy`",
         ),
-        (Data.MEMBER, True, Result.WARN, "has etcd's data in /srv/etcd, and there is some in"),
-        (Data.EMPTY, True, Result.FAIL, "the inventory in /var/lib/etcd: put back `paths.data`"),
-        (Data.EMPTY, False, Result.FAIL, "a member lived here: mount its disk, or `replace-node --name n1`"),
+        (Data.MEMBER, True, Result.WARN, "the data in /srv/etcd, but /var/lib/etcd holds data too"),
+        (Data.EMPTY, True, Result.FAIL, "the inventory says /var/lib/etcd: change `paths.data` back"),
+        (
+            Data.EMPTY,
+            False,
+            Result.FAIL,
+            "this host had a member: mount its disk, or run `replace-node --name n1`",
+        ),
     ],
 )
 def test_a_unit_with_another_data_directory(data: Data, holds: bool, result: Result, says: str) -> None:
@@ -366,7 +381,10 @@ def test_a_laptop_that_is_off_is_not_the_nodes_fault() -> None:
 def test_a_laptop_that_is_wrong_is_named() -> None:
     """It has dated the certificates, and all nodes deny them: no clock of theirs is to be set."""
     ago = (NOW - timedelta(hours=2)).timestamp()
-    for odd, said in ((ago, "set that clock (`sudo timedatectl"), (NOW.timestamp(), "set it by NTP")):
+    for odd, said in (
+        (ago, "fix this computer's clock (`sudo timedatectl"),
+        (NOW.timestamp(), "synchronize the host's clock with NTP"),
+    ):
         hosts = {name: replace(fresh(name), clock=odd) for name in ("n2", "n3")}
         hosts["n1"] = replace(fresh("n1"), clock=ago)
         (found,) = findings_of(hosts, "n1", "clock")

@@ -26,7 +26,7 @@ def seen(text: str) -> Facts | None:
         said = _failure("n1", error)
         assert (said.check, said.result) == ("facts", Result.FAIL)
         assert hostile.one_line(said.message)
-        assert said.message.startswith("what it says of itself cannot be read")
+        assert said.message.startswith("cannot parse the host's response")
         return None
 
 

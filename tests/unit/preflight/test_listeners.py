@@ -62,7 +62,7 @@ def test_ports_are_left_to_an_etcd_that_may_start(unit: dict[str, str]) -> None:
     open, why = opened(host, replace(fresh(), unit={**fresh().unit, **unit}))
     assert open == {}
     assert set(why) == {"client", "peer"}
-    assert "etcd is installed there" in why["peer"]
+    assert "etcd is installed and not listening" in why["peer"]
     assert host.asked == []
 
 
@@ -79,7 +79,7 @@ def test_another_port_of_a_running_etcd_is_not_said_to_wait_for_it() -> None:
     ports = {"client": 2379, "peer": 2390}
     listeners = open_listeners(host, "10.226.82.11", ports, deployed(), Contexts({}, {}))
     assert listeners.open == {"client": "etcd"}
-    assert listeners.why["peer"].startswith("etcd runs there and does not listen on it")
+    assert listeners.why["peer"].startswith("etcd is running but not listening on it")
 
 
 def test_a_member_that_goes_to_another_address_leaves_that_free() -> None:
@@ -91,4 +91,4 @@ def test_a_member_that_goes_to_another_address_leaves_that_free() -> None:
     )
     assert opened(host, moving)[0] == dict.fromkeys(PORTS, "former")
     told = open_listeners(host, "10.226.82.99", PORTS, deployed(), Contexts({}, {})).why
-    assert "`readdress` takes it to where the inventory has it" in told["peer"]
+    assert "`readdress` moves it to the address in the inventory" in told["peer"]

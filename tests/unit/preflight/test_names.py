@@ -36,31 +36,34 @@ def odd(*args: object, **more: object) -> list[Finding]:
 def test_names_that_mean_the_same_everywhere_pass() -> None:
     """Each host says what it takes them for."""
     assert [(one.node, one.result) for one in judged({})] == [(n, Result.PASS) for n in ("n1", "n2", "n3")]
-    assert "n2.example is 10.226.82.12" in judged({})[0].message
+    assert "n2.example resolves to 10.226.82.12" in judged({})[0].message
 
 
 def test_addresses_need_no_names() -> None:
     """Only a host name in `advertise` is ever looked up."""
     (one,) = names(cluster(), {"n1": fresh()})
-    assert one.message == "not needed: all URLs are addresses"
+    assert one.message == "not needed: all URLs use IP addresses"
 
 
 def test_a_name_that_cannot_be_resolved_fails() -> None:
     """Members would look for that one in vain."""
     (one,) = odd({"n3": {"n1.example": ()}})
     assert (one.node, one.result) == ("n3", Result.FAIL)
-    assert one.message.startswith("n1.example cannot be resolved here")
+    assert one.message.startswith("this host cannot resolve n1.example:")
 
 
 def test_a_hosts_own_name_at_127_0_1_1_is_a_warning_with_its_line() -> None:
     """Debian's installer writes it: the cluster serves, and whoever dials the member by name on its own host fails."""
     (one,) = odd({"n1": {"n1.example": ("127.0.1.1",)}}, lines=(LINE,))
     assert (one.node, one.result) == ("n1", Result.WARN)
-    assert "n1.example is 127.0.1.1 here (line 2 of /etc/hosts: `127.0.1.1 N1.example n1`)" in one.message
-    assert one.message.endswith("put 10.226.82.11 in its place")
+    assert (
+        "n1.example resolves to 127.0.1.1 on this host (line 2 of /etc/hosts: `127.0.1.1 N1.example n1`)"
+        in one.message
+    )
+    assert one.message.endswith("change the address to 10.226.82.11")
     template = "/etc/cloud/templates/hosts.debian.tmpl"
     (one,) = odd({"n1": {"n1.example": ("127.0.1.1",)}}, lines=(LINE, (0, template)))
-    assert f"also in {template}, from which cloud-init writes it at each boot" in one.message
+    assert f"also in {template}, from which cloud-init rewrites /etc/hosts at each boot" in one.message
 
 
 def test_beside_a_real_address_it_does_no_harm() -> None:
@@ -72,14 +75,16 @@ def test_another_hosts_name_that_leads_home_fails() -> None:
     """As in an image that was cloned: n2 would dial itself for n1."""
     (one,) = odd({"n2": {"n1.example": ("127.0.1.1",)}}, lines=(LINE,))
     assert (one.node, one.result) == ("n2", Result.FAIL)
-    assert "this host itself: n1 is not found; put 10.226.82.11 in its place" in one.message
+    assert (
+        "a loopback address, so this host cannot reach n1; change the address to 10.226.82.11" in one.message
+    )
 
 
 def test_a_name_that_one_host_takes_for_another_address_is_shown() -> None:
     """The network probe judges it: it dials the name."""
     found = judged({"n3": {"n1.example": ("10.0.0.9",)}})[-1]
     assert (found.node, found.result) == ("n3", Result.PASS)
-    assert "n1.example is 10.0.0.9" in found.message
+    assert "n1.example resolves to 10.0.0.9" in found.message
 
 
 def test_behind_nat_a_host_may_know_its_own_address_and_others_the_outer_one() -> None:

@@ -130,7 +130,7 @@ def test_all_well_is_one_line_for_each_node() -> None:
 
 def test_a_blocked_port_is_named_once_with_all_it_is_blocked_for() -> None:
     """Two nodes that run into one rule are one finding, on the host whose rule it is."""
-    lost = [Trial(way(one, "n2", "peer"), "lost", "no answer in 2 s") for one in ("n1", "n3")]
+    lost = [Trial(way(one, "n2", "peer"), "lost", "no response in 2 s") for one in ("n1", "n3")]
     (bad,) = [f for f in findings(lost) if f.result is Result.FAIL]
     assert bad.node == "n2"
     assert "port 2380 of n2 (10.226.82.12)" in bad.message
@@ -192,9 +192,9 @@ def test_what_cannot_be_probed_says_so_and_forbids_nothing() -> None:
         Trial(way("n3", "n2", "peer"), "unknown", "sshd forbids forwarding"),
         Trial(way("n2", "n3", "client"), "waiting", "no answer"),
     ]
-    found = findings(trials, unprobed={("n3", "peer"): "the port is taken"})
+    found = findings(trials, unprobed={("n3", "peer"): "the port is in use"})
     assert {f.result for f in found} == {Result.WARN}
-    assert any("port 2380 cannot be probed: the port is taken" in f.message for f in found)
+    assert any("port 2380 cannot be tested: the port is in use" in f.message for f in found)
     gone = reach(cluster(), certificates(), {"n1": fresh()}, Probe())
     assert [(f.node, f.result) for f in gone] == [("n2", Result.WARN), ("n3", Result.WARN)]
 
@@ -249,11 +249,11 @@ def test_a_host_that_fails_to_listen_has_a_finding() -> None:
     assert set(seen.unprobed) == {(name, kind) for name in facts for kind in ("client", "peer")}
     found = reach(wish, certificates(), facts, seen)
     assert {(f.node, f.result) for f in found} == {("n1", Result.WARN), ("n2", Result.WARN)}
-    assert "cannot be probed: OSError: [Errno 98] Address already in use" in found[0].message
+    assert "cannot be tested: OSError: [Errno 98] Address already in use" in found[0].message
 
 
 def test_a_table_that_cannot_be_read_is_said() -> None:
     """The source addresses of that node were not looked at."""
     untold = [f for f in findings([], untold={"n2": "the table is gone"}) if f.result is Result.WARN]
     assert [f.node for f in untold] == ["n2"]
-    assert "cannot be probed: the table is gone" in untold[0].message
+    assert "cannot be checked: the table is gone" in untold[0].message

@@ -54,7 +54,7 @@ def test_one_that_was_removed_and_not_purged(tmp_path: Path) -> None:
     """The purge is still to come: `apt autoremove --purge` may do it any day."""
     (found,) = read_packages(cluster(), said(tmp_path, server_postrm=POSTRM))
     assert not found.restarts
-    assert str(found).endswith("its purge deletes the user etcd and /var/lib/etcd")
+    assert str(found).endswith("purging it deletes the user etcd and /var/lib/etcd")
 
 
 def test_hosts_without_one(tmp_path: Path) -> None:

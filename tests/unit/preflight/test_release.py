@@ -37,10 +37,10 @@ def test_every_architecture_that_lacks_it_is_looked_for(tmp_path: Path) -> None:
     here.write_bytes(b"archive")
     (tmp_path / "SHA256SUMS").write_text(f"{hashlib.sha256(b'archive').hexdigest()}  {here.name}\n")
     (one,) = found(tmp_path, lacking())
-    assert (one.result, one.message) == (Result.PASS, f"{here} is there, with the right sum")
+    assert (one.result, one.message) == (Result.PASS, f"{here} exists and has the right checksum")
     (one,) = found(tmp_path, lacking(), lacking("aarch64"))
     assert one.result is Result.FAIL
-    assert f"{here} is there" in one.message
+    assert f"{here} exists" in one.message
     assert f"{tmp_path}/etcd-arm64.tar.gz: there is no such archive (etcd 3.6.14, arm64) → put" in one.message
 
 

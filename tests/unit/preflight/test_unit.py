@@ -88,7 +88,9 @@ def test_what_an_old_systemd_does_not_know_of_our_unit_is_a_note() -> None:
     old = replace(fresh(), systemd=239)
     (found,) = linted(Linting(told="without ProtectClock=true\nwithout ProtectHostname=true\n"), old)
     assert found.result is Result.PASS
-    assert found.message == "systemd 239 does not know ProtectClock, ProtectHostname: etcd runs without them"
+    assert (
+        found.message == "systemd 239 does not support ProtectClock, ProtectHostname: etcd runs without them"
+    )
 
 
 def test_what_systemd_complains_of_fails_with_the_way_out() -> None:
@@ -96,12 +98,12 @@ def test_what_systemd_complains_of_fails_with_the_way_out() -> None:
     (found,) = linted(Linting("systemd would ignore Foo=1: Unknown key", units.MISFIT))
     assert found.result is Result.FAIL
     assert found.message == (
-        "systemd would ignore Foo=1: Unknown key → mend it under `service` in the inventory "
-        "(or in the drop-in, where systemd names one)"
+        "systemd would ignore Foo=1: Unknown key → fix it under `service` in the inventory "
+        "(or in the drop-in file, if systemd names one)"
     )
     (found,) = linted(Linting("mktemp: Read-only file system", 1))
     assert found.result is Result.WARN
-    assert "cannot be linted" in found.message
+    assert "cannot be verified" in found.message
     assert "Read-only" in found.message
 
 

@@ -54,31 +54,37 @@ def test_only_the_nodes_that_log_there_get_the_directory() -> None:
 @pytest.mark.parametrize(
     ("extra", "said"),
     [
-        ("settings: {log-outputs: /var/log/etcd.log}", "5:12: `log-outputs`: /var/log belongs to the system"),
+        ("settings: {log-outputs: /var/log/etcd.log}", "5:12: `log-outputs`: /var/log is a system directory"),
         (
             "settings: {log-outputs: [stderr, etcd.log]}",
-            "'etcd.log' is no stream and no file; expected one such as",
+            "'etcd.log' is not a log stream or a file; expected a path such as",
         ),
-        ("settings: {log-outputs: /var/log/etcd/}", "'/var/log/etcd/' is no stream and no file"),
-        ("settings: {log-outputs: 'stderr, /var/log/etcd/x'}", "' /var/log/etcd/x' is not usable as a path"),
-        ("settings: {log-outputs: /run/etcd/etcd.log}", "does not outlive a reboot"),
-        ("settings: {log-outputs: /home/ann/log/x}", "the unit hides /home/ (ProtectHome)"),
+        ("settings: {log-outputs: /var/log/etcd/}", "'/var/log/etcd/' is not a log stream or a file"),
+        ("settings: {log-outputs: 'stderr, /var/log/etcd/x'}", "' /var/log/etcd/x' is not a valid path"),
+        ("settings: {log-outputs: /run/etcd/etcd.log}", "does not survive a reboot"),
+        ("settings: {log-outputs: /home/ann/log/x}", "the systemd unit hides /home/ from etcd (ProtectHome)"),
         (
             "settings: {log-outputs: /var/lib/etcd/etcd.log}",
             "/var/lib/etcd and /var/lib/etcd (`paths.data`) overlap",
         ),
         ("settings: {log-outputs: /etc/etcd/log/x}", "/etc/etcd/log and /etc/etcd (`paths.config`) overlap"),
         ("paths: {data: /data/kv/db}\nsettings: {log-outputs: /data/kv/x}", "(`paths.data`) overlap"),
-        ("settings: {log-outputs: [default, stderr]}", "etcd takes `default` only alone"),
-        ("settings: {log-outputs: [stderr, systemd/journal]}", "etcd takes `systemd/journal` only alone"),
-        ("settings: {enable-log-rotation: true}", "5:12: etcd rotates one file, `log-outputs` names none"),
+        ("settings: {log-outputs: [default, stderr]}", "`default` cannot be combined with other targets"),
+        (
+            "settings: {log-outputs: [stderr, systemd/journal]}",
+            "`systemd/journal` cannot be combined with other targets",
+        ),
+        (
+            "settings: {enable-log-rotation: true}",
+            "5:12: log rotation needs exactly one file in `log-outputs`; found none",
+        ),
         (
             f"settings: {{enable-log-rotation: true, log-outputs: [{FILE}, /var/log/kv/x]}}",
-            "`log-outputs` names 2",
+            "`log-outputs`; found 2",
         ),
         (
             f"settings: {{enable-log-rotation: true, log-outputs: {FILE}, log-rotation-config-json: 'maxsize: 1'}}",
-            "`log-rotation-config-json` is no JSON object",
+            "`log-rotation-config-json` is not a JSON object",
         ),
     ],
 )

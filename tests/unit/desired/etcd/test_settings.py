@@ -18,10 +18,10 @@ def errors(wish: dict[str, object], version: str) -> list[str]:
 @pytest.mark.parametrize(
     ("wish", "version", "said"),
     [
-        ({"enable-v2": True}, "3.6.14", "`enable-v2` was removed in etcd 3.6; expected it to be left out"),
-        ({"debug": True}, "3.5.33", "`debug` was removed in etcd 3.5; write `log-level`"),
+        ({"enable-v2": True}, "3.6.14", "`enable-v2` was removed in etcd 3.6; remove it"),
+        ({"debug": True}, "3.5.33", "`debug` was removed in etcd 3.5; use `log-level` instead"),
         ({"experimental-corrupt-check-time": 5}, "3.7.1", "`experimental-corrupt-check-time` is '5'"),
-        ({"log-package-levels": "a=b"}, "3.5.33", "was removed in etcd 3.5; write `log-level`"),
+        ({"log-package-levels": "a=b"}, "3.5.33", "was removed in etcd 3.5; use `log-level` instead"),
         ({"feature-gates": {"SetMemberLocalAddr": True}}, "3.5.33", "3.5 has no feature gate `SetMember"),
         ({"feature-gates": {"CompactHashCheck": True}}, "3.5.4", "3.5 has no feature gate `CompactHash"),
         ({"feature-gates": {"LeaseCheckpoint": 1}}, "3.5.33", "is '1'; expected true or false"),
@@ -30,11 +30,11 @@ def errors(wish: dict[str, object], version: str) -> list[str]:
             "3.7.1",
             "`experimental-memory-mlock` and `memory-mlock` are the same setting",
         ),
-        ({"max-learners": 2}, "3.5.33", "`max-learners` appears in etcd 3.6, 3.5.33 does not have it"),
+        ({"max-learners": 2}, "3.5.33", "`max-learners` was added in etcd 3.6, and 3.5.33 does not have it"),
         ({"tls-min-version": "TLS1.2"}, "3.5.7", "`tls-min-version` needs etcd 3.5.8 or newer, not 3.5.7"),
         ({"tls-min-version": "TLS1.1"}, "3.6.14", "is 'TLS1.1'; expected TLS1.2 or TLS1.3"),
         ({"max_txn_ops": 3}, "3.6.14", "unknown etcd setting `max_txn_ops`; did you mean `max-txn-ops`?"),
-        ({"frobnicate-the-quux": 3}, "3.6.14", "expected a flag of etcd --help"),
+        ({"frobnicate-the-quux": 3}, "3.6.14", "expected a flag from etcd --help"),
         ({"feature-gates": {"Nope": True}}, "3.6.14", "etcd 3.6 has no feature gate `Nope`; expected one of"),
         ({"feature-gates": "InitialCorruptChek=true"}, "3.6.14", "did you mean `InitialCorruptCheck`?"),
         ({"feature-gates": "CompactHashCheck=maybe"}, "3.6.14", "is 'maybe'; expected true or false"),
@@ -44,16 +44,16 @@ def errors(wish: dict[str, object], version: str) -> list[str]:
             "has no feature gate `FastLeaseKeepAlive`",
         ),
         ({"heartbeat-interval": "fast"}, "3.6.14", "`heartbeat-interval` is 'fast'; expected a whole number"),
-        ({"heartbeat-interval": "100ms"}, "3.6.14", "0 or more; it counts milliseconds: 1000 for 1 s"),
+        ({"heartbeat-interval": "100ms"}, "3.6.14", "0 or more (in milliseconds: 1000 is 1 s)"),
         (
             {"quota-backend-bytes": "8GB"},
             "3.6.14",
-            "expected a whole number; it counts bytes: 8589934592 for",
+            "expected a whole number (in bytes: 8589934592 is 8 GiB)",
         ),
         ({"pre-vote": "yes"}, "3.6.14", "`pre-vote` is 'yes'; expected true or false"),
-        ({"auto-compaction-retention": "5:30"}, "3.6.14", "is '5:30'; expected hours"),
-        ({"auto-compaction-retention": -1}, "3.6.14", "is '-1'; expected hours"),
-        ({"auto-compaction-retention": "-5m"}, "3.6.14", "is '-5m'; expected hours"),
+        ({"auto-compaction-retention": "5:30"}, "3.6.14", "is '5:30'; expected a whole number of hours"),
+        ({"auto-compaction-retention": -1}, "3.6.14", "is '-1'; expected a whole number of hours"),
+        ({"auto-compaction-retention": "-5m"}, "3.6.14", "is '-5m'; expected a whole number of hours"),
         ({"corrupt-check-time": 5}, "3.6.14", "`corrupt-check-time` is '5'; expected a duration"),
         ({"log-level": "loud"}, "3.6.14", "`log-level` is 'loud'; expected debug or info"),
         ({"auth-token": "a\nb"}, "3.6.14", "expected one line of text"),
@@ -102,8 +102,9 @@ def test_what_this_release_accepts(wish: dict[str, object], version: str) -> Non
 def test_the_flags_we_own_name_the_key_to_use(flag: str) -> None:
     """Each is a real flag, is refused in every release, and says what to write instead."""
     assert flag in settings.flags()
+    assert OWNED[flag].startswith(("use ", "remove it", "list the members", "write the member"))
     for version in LINES:
-        assert any(f"`{flag}` is set by this tool; expected" in text for text in errors({flag: "x"}, version))
+        assert f"`{flag}` is managed by etcdctl-remote; {OWNED[flag]}" in errors({flag: "x"}, version)
 
 
 @pytest.mark.parametrize("version", LINES)

@@ -89,9 +89,9 @@ def test_all_mistakes_of_all_stops_at_once(tmp_path: Path) -> None:
     path.write_text(INVENTORY, encoding="utf-8")
     reader.load(path)
     assert reader.mistakes_at(path, NEWEST[1:]) == [
-        f"{path}:5:3: etcd 3.6.14: `enable-v2` was removed in etcd 3.6; expected it to be left out",
+        f"{path}:5:3: etcd 3.6.14: `enable-v2` was removed in etcd 3.6; remove it",
         f"{path}:6:3: etcd 3.5.33: capnslog was removed in 3.5; expected zap",
-        f"{path}:10:38: etcd 3.5.33: `debug` was removed in etcd 3.5; write `log-level`",
+        f"{path}:10:38: etcd 3.5.33: `debug` was removed in etcd 3.5; use `log-level` instead",
     ]
 
 

@@ -79,9 +79,9 @@ def test_why_a_way_stops_over() -> None:
     way = upgrade_path.stop_overs(running, upgrade_path.upward(running, Version(3, 7, 1)))
     assert [str(stop) for stop in way] == ["3.5.33", "3.6.14"]
     assert way[Version(3, 5, 33)].startswith(
-        "every member has to run 3.5.32 or newer before the next line: 3.6 takes"
+        "every member must run 3.5.32 or newer before the next minor version: older patches"
     )
-    assert way[Version(3, 6, 14)] == "etcd goes one minor line at a time"
+    assert way[Version(3, 6, 14)] == "etcd upgrades one minor version at a time"
 
 
 def test_the_issue() -> None:
@@ -122,9 +122,9 @@ def test_a_downgrade_goes_to_a_line(text: str) -> None:
         ("3.7.1 3.6.14", "3.6", True),
         ("3.6.14 3.6.14", "3.6", False),
         ("3.6.14 3.5.33", "3.5", True),
-        ("3.7.1 3.7.1", "3.5", "one line at a time"),
-        ("3.5.33 3.5.33", "3.4", "from 3.5 to 3.4 is not supported here"),
-        ("3.5.33 3.5.33", "3.6", "is `upgrade`"),
+        ("3.7.1 3.7.1", "3.5", "one minor version at a time"),
+        ("3.5.33 3.5.33", "3.4", "from 3.5 to 3.4 is not supported"),
+        ("3.5.33 3.5.33", "3.6", "is an upgrade"),
     ],
 )
 def test_downward(running: str, line: str, said: bool | str) -> None:

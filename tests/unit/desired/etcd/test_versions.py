@@ -26,9 +26,9 @@ def test_known_lines_are_accepted_newer_patches_too(text: str) -> None:
     [
         ("3.8.0", r"etcd 3\.8 is not known; expected one of 3\.4"),
         ("2.3.8", r"etcd 2\.3 is not known"),
-        ("3.6", r'is a line, not a release; expected for example "3\.6'),
-        ("latest", r"is not a release number; expected X\.Y\.Z"),
-        ("3.6.14-rc.1", "is not a release number"),
+        ("3.6", r'has no patch number; expected a full version such as "3\.6'),
+        ("latest", r"is not a version number; expected X\.Y\.Z"),
+        ("3.6.14-rc.1", "is not a version number"),
     ],
 )
 def test_anything_else_is_refused(text: str, said: str) -> None:

@@ -44,14 +44,17 @@ def test_our_own_defaults_hide_what_they_are_said_to() -> None:
     [
         (
             "paths: {data: /var/tmp/etcd}",
-            ":5:15: the unit hides /var/tmp/ (PrivateTmp); expected another directory",
+            ":5:15: the systemd unit hides /var/tmp/ from etcd (PrivateTmp); choose another directory",
         ),
-        ("paths: {wal: /var/tmp/etcd}", "the unit hides /var/tmp/ (PrivateTmp)"),
+        ("paths: {wal: /var/tmp/etcd}", "the systemd unit hides /var/tmp/ from etcd (PrivateTmp)"),
         (
             "service: {ReadOnlyPaths: /var/lib/etcd}",
-            ":5:10: /var/lib/etcd: the unit may only read /var/lib/etcd/",
+            ":5:10: /var/lib/etcd: the systemd unit makes /var/lib/etcd/ read-only",
         ),
-        ("service: {InaccessiblePaths: [/etc]}", "/etc/etcd: the unit hides /etc/ (InaccessiblePaths)"),
+        (
+            "service: {InaccessiblePaths: [/etc]}",
+            "/etc/etcd: the systemd unit hides /etc/ from etcd (InaccessiblePaths)",
+        ),
     ],
 )
 def test_an_inventory_that_hides_etcds_own_directories(extra: str, said: str) -> None:
@@ -62,8 +65,14 @@ def test_an_inventory_that_hides_etcds_own_directories(extra: str, said: str) ->
 @pytest.mark.parametrize(
     ("extra", "said"),
     [
-        ("settings: {log-outputs: /var/tmp/log/x}", "the unit hides /var/tmp/ (PrivateTmp)"),
-        ("paths: {data: /home/kv}\nservice: {ProtectHome: true}", "the unit hides /home/ (ProtectHome)"),
+        (
+            "settings: {log-outputs: /var/tmp/log/x}",
+            "the systemd unit hides /var/tmp/ from etcd (PrivateTmp)",
+        ),
+        (
+            "paths: {data: /home/kv}\nservice: {ProtectHome: true}",
+            "the systemd unit hides /home/ from etcd (ProtectHome)",
+        ),
     ],
 )
 def test_a_place_with_which_no_cluster_lives(extra: str, said: str) -> None:

@@ -49,7 +49,7 @@ def test_what_is_taken(text: str, span: timedelta) -> None:
 )
 def test_what_is_no_span(text: str) -> None:
     """Bad usage, with the flag, what was given, and the forms that are taken."""
-    with pytest.raises(UsageError, match="is no span of time") as caught:
+    with pytest.raises(UsageError, match="is not a duration") as caught:
         parse_duration(text, "--fail-within")
     assert f"--fail-within {text!r}" in caught.value.message
     for form in ("90m", "12h", "30d", "2w"):

@@ -237,39 +237,44 @@ def test_a_trial_writes_nothing_and_finds_what_stands_in_the_way(file: Callable[
     inode = path.stat().st_ino
     assert editing.drop_node(path, "n2", trial=True)
     assert editing.set_address(path, "n1", "10.0.0.7", trial=True)
-    with pytest.raises(Failed, match="could not be changed"):
+    with pytest.raises(Failed, match="cannot edit this line"):
         editing.drop_node(path, "n1", trial=True)
-    with pytest.raises(Failed, match="could not be changed"):
+    with pytest.raises(Failed, match="cannot edit this line"):
         editing.set_address(path, "n1", "10.0.0.2", trial=True)
     assert path.stat().st_ino == inode
 
 
 UNCLEAR: list[tuple[str, Edit, int, str]] = [
-    ("nodes:\n  n1: 10.0.0.1\n", lambda path: editing.drop_node(path, "n1"), 4, "no inventory"),
+    ("nodes:\n  n1: 10.0.0.1\n", lambda path: editing.drop_node(path, "n1"), 4, "not be a valid inventory"),
     (
         "nodes:\n  n1: {address: 10.0.0.1, ssh: &s {port: 22}}\n  n2: {address: 10.0.0.2, ssh: *s}\n",
         lambda path: editing.drop_node(path, "n1"),
         4,
-        "no inventory",
+        "not be a valid inventory",
     ),
     (
         "nodes:\n  n1: 10.0.0.1\n  n2: {interface: wg0, host: x}\n",
         lambda path: editing.set_address(path, "n2", "10.0.0.2"),
         5,
-        "alter more",
+        "not make exactly the intended change",
     ),
-    ("nodes:\n  n1: 10.0.0.1\n", lambda path: editing.set_address(path, "n3", "10.0.0.3"), 3, "alter more"),
+    (
+        "nodes:\n  n1: 10.0.0.1\n",
+        lambda path: editing.set_address(path, "n3", "10.0.0.3"),
+        3,
+        "not make exactly the intended change",
+    ),
     (
         "nodes:\n  n1:\n    address: 10.0.0.1\n    names:\n      - a  # why\n      - b\n",
         lambda path: editing.set_address(path, "n1", "10.0.0.7", ["10.0.0.1"]),
         4,
-        "alter more",
+        "not make exactly the intended change",
     ),
     (
         "nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n",
         lambda path: editing.set_address(path, "n1", "10.0.0.2"),
         4,
-        "no inventory",
+        "not be a valid inventory",
     ),
 ]
 
@@ -283,9 +288,9 @@ def test_what_cannot_be_changed_stays(
     text = path.read_text()
     with pytest.raises(Failed) as caught:
         edit(path)
-    assert caught.value.message.startswith(f"{path}:{line}: could not be changed")
+    assert caught.value.message.startswith(f"{path}:{line}: cannot edit this line")
     assert why in caught.value.message
-    assert f"by hand, line {line} (`" in caught.value.hint
+    assert f"edit line {line} (`" in caught.value.hint
     assert path.read_text() == text
     assert [one.name for one in path.parent.iterdir()] == ["inventory.yaml"]
 
@@ -305,7 +310,7 @@ def test_a_version_that_cannot_be_changed_safely_is_left(file: Callable[[str], P
     path = file("nodes:\n  n1: 10.0.0.1\n")
     text = path.read_text().replace("3.6.14", ">-\n  3.6.14")
     path.write_text(text)
-    with pytest.raises(Failed, match=rf"{path}:2: could not be changed"):
+    with pytest.raises(Failed, match=rf"{path}:2: cannot edit this line"):
         editing.set_version(path, Version(3, 7, 1), trial=trial)
     assert path.read_text() == text
 
@@ -353,7 +358,7 @@ def test_a_trial_fails_in_a_folder_that_cannot_be_written_to(
     """The new text is written beside the file, and then renamed."""
     path = file("nodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n")
     monkeypatch.setattr(os, "access", lambda path, mode: False)  # root may write everywhere
-    with pytest.raises(Failed, match="cannot be written to"):
+    with pytest.raises(Failed, match="is not writable"):
         editing.drop_node(path, "n1", trial=True)
 
 
@@ -369,7 +374,7 @@ def test_somebody_else_writes_it(file: Callable[[str], Path], monkeypatch: pytes
         return found
 
     monkeypatch.setattr(reader, "parse", saved_meanwhile)
-    with pytest.raises(Failed, match="somebody else"):
+    with pytest.raises(Failed, match="another process is changing the file"):
         editing.drop_node(path, "n1")
     assert path.read_text().startswith("# mine")
 

@@ -39,21 +39,21 @@ def test_a_backup_named_by_mistake(backup: Path, reader: str) -> None:
     """It is said how big it is, which no inventory, list or key would be; nobody waits for it to be read."""
     with pytest.raises((UsageError, LoginFailed)) as caught:
         READERS[reader](backup)
-    assert "it has 1 GiB, and at most" in str(caught.value)
+    assert "too large (1 GiB, the limit is" in str(caught.value)
 
 
 def test_a_ca_named_by_mistake(backup: Path) -> None:
     """Together with what else is wrong."""
     found = importing.Candidate()
     importing._certificates(backup, found)
-    assert "it has 1 GiB" in found.wrong[0]
+    assert "too large (1 GiB" in found.wrong[0]
 
 
 def test_what_has_no_end(tmp_path: Path) -> None:
     """A device, or a pipe: its size says nothing."""
     endless = Path("/dev/zero")
-    with pytest.raises(Problem, match="at most 1 MiB are read"):
+    with pytest.raises(Problem, match="the limit is 1 MiB"):
         inventory.load(endless)
     inventory_choice._refuse_example(endless)
-    with pytest.raises(OSError, match="at most 3 B are read"):
+    with pytest.raises(OSError, match="the limit is 3 B"):
         whole(endless, 3)

@@ -94,13 +94,14 @@ def test_init_lists_every_mistake() -> None:
     assert caught.value.message.splitlines() == [
         "--version: etcd 3.9 is not known; expected one of 3.4.45, 3.5.33, 3.6.14, 3.7.1",
         "--node n1: expected NAME=ADDRESS",
-        "--node n2=host: 'host' is not an IP address; expected IPv4 or IPv6; a name goes under `host` or `advertise`",
-        "--cluster: 'de mo' is not a name; expected 1 to 63 letters, digits, `.`, `_` or `-`",
+        "--node n2=host: 'host' is not an IP address; expected IPv4 or IPv6 "
+        "(in the inventory, a host name goes under `host` or `advertise`)",
+        "--cluster: 'de mo' is not a valid name; expected 1 to 63 letters, digits, `.`, `_` or `-`",
         "--node: name n3 is given twice",
         "--node: address 10.0.0.1 is given twice",
     ]
     assert caught.value.hint == init.EXAMPLE
-    with pytest.raises(UsageError, match="no nodes"):
+    with pytest.raises(UsageError, match="--node is missing"):
         init.new_inventory("demo", [])
 
 

@@ -21,14 +21,14 @@ def mistakes(text: str) -> list[str]:
 @pytest.mark.parametrize(
     ("old", "new", "told"),
     [
-        ("n1: ", "n1:\u00a0", "i:4:6: a no-break space"),
-        ("10.0.0.11", "10.0.0.11\u00a0", "i:4:16: a no-break space"),
-        ("10.0.0.11", "10.0.0.11\u200b", "i:4:16: an invisible character"),
-        ('"3.6.14"', "“3.6.14”", "i:2:10: a typographic quotation mark"),
-        ("cluster: prod", "cluster:prod\n\n# the rest:", "i:1:8: no space behind the colon"),
+        ("n1: ", "n1:\u00a0", "i:4:6: found a no-break space"),
+        ("10.0.0.11", "10.0.0.11\u00a0", "i:4:16: found a no-break space"),
+        ("10.0.0.11", "10.0.0.11\u200b", "i:4:16: found an invisible character"),
+        ('"3.6.14"', "“3.6.14”", "i:2:10: found a typographic quotation mark"),
+        ("cluster: prod", "cluster:prod\n\n# the rest:", "i:1:8: no space after the colon"),
         ("prod", "{{ .Values.name }}", "i:1:11: this is a template"),
         ("10.0.0.11", '"{{ ansible_host }}"', "i:4:9: this is a template"),
-        ('"3.6.14"', '"3.6.14', "i:2:10: not YAML: while scanning a quoted scalar"),
+        ('"3.6.14"', '"3.6.14', "i:2:10: invalid YAML: while scanning a quoted scalar"),
     ],
 )
 def test_the_cause_is_named_and_not_what_follows_from_it(old: str, new: str, told: str) -> None:
@@ -60,7 +60,7 @@ def test_what_stands_in_comments_and_elsewhere_is_no_cause() -> None:
         ("  n2", " n2", "in the same column"),
         ("nodes:", "nodes", "`name: value`"),
         ("  n", "\tn", "not tabs"),
-        ("  n3", "---\n  n3", "one inventory in a file"),
+        ("  n3", "---\n  n3", "one inventory per file"),
     ],
 )
 def test_what_yaml_says_comes_with_a_way_out(old: str, new: str, way: str) -> None:

@@ -138,32 +138,32 @@ def test_sections_with_everything_commented_out() -> None:
 @pytest.mark.parametrize(
     ("text", "line"),
     [
-        ("version: 3.10\n", "1:10: '3.10' is not a release number; expected X.Y.Z, for example "),
-        ("version: 3.6\n", "1:10: '3.6' is a line, not a release; expected for example \"3.6.14\""),
+        ("version: 3.10\n", "1:10: '3.10' is not a version number; expected X.Y.Z, for example "),
+        ("version: 3.6\n", "1:10: '3.6' has no patch number; expected a full version such as \"3.6.14\""),
         ("cluster: 36\n", '1:10: `cluster` is 36; expected text: write it in quotes, "36"'),
-        ('version: "3.6"\n', "1:10: '3.6' is a line, not a release; expected for example \"3.6.14\""),
+        ('version: "3.6"\n', "1:10: '3.6' has no patch number; expected a full version such as \"3.6.14\""),
         ('version: "3.8.0"\n', "1:10: etcd 3.8 is not known; expected one of"),
-        ("cluster: de/mo\n", "1:10: 'de/mo' is not a name; expected 1 to 63 letters"),
+        ("cluster: de/mo\n", "1:10: 'de/mo' is not a valid name; expected 1 to 63 letters"),
         ("clutser: demo\n", "1:1: unknown key `clutser`; did you mean `cluster`?"),
-        ("port: 22\n", "1:1: unknown key `port`; expected it under `ssh`"),
+        ("port: 22\n", "1:1: unknown key `port`; move it under `ssh`"),
         (
             "nodes: {n1: {address: 10.0.0.1, user: etcd}}\n",
-            "1:33: unknown key `user`; expected it under `ssh`; at the top level it is the system user",
+            "1:33: unknown key `user`; move it under `ssh` (at the top level, `user` is the system user",
         ),
         (
             "nodes: {n1: {address: 10.0.0.1, version: 3.6.14}}\n",
-            "1:33: unknown key `version`; expected it at the top",
+            "1:33: unknown key `version`; move it to the top",
         ),
         (
             "release: {url: 'https://a.b/etcd/v3.6.14/etcd-v3.6.14-linux-amd64.tar.gz'}\n",
-            "1:16: this is one archive",
+            "1:16: this is the URL of one archive",
         ),
         (
             "ssh: {port: '22'}\n",
             "1:13: `port` is the text '22'; expected a whole number: write it without quotes, 22",
         ),
-        ("ssh_user: ops\n", "1:1: unknown key `ssh_user`; expected `user` under `ssh`"),
-        ("log-level: debug\n", "1:1: unknown key `log-level`; expected it under `settings`"),
+        ("ssh_user: ops\n", "1:1: unknown key `ssh_user`; write it as `user` under `ssh`"),
+        ("log-level: debug\n", "1:1: unknown key `log-level`; move it under `settings`"),
         (
             "nodes: {n1: '10.0.0.1:2379'}\n",
             "1:13: '10.0.0.1:2379' is not an IP address; expected IPv4 or IPv6, without port or prefix",
@@ -179,7 +179,8 @@ def test_sections_with_everything_commented_out() -> None:
         ),
         (
             "nodes: {n1: {address: 10.0.0.1, host: 'a:22'}}\n",
-            "1:39: 'a:22' is not a host; expected an address, a host name or an OpenSSH alias, and a port under `ssh.port`",
+            "1:39: 'a:22' is not a host; expected an address, a host name or an OpenSSH alias "
+            "(a port goes under `ssh.port`)",
         ),
         (
             "nodes: {n1: {address: 10.0.0.1, advertise: 'https://a.b:2379'}}\n",
@@ -193,133 +194,151 @@ def test_sections_with_everything_commented_out() -> None:
         ("nodes:\n", "1:7: `nodes` is empty; expected a map"),
         (
             "nodes: {n1: host1}\n",
-            "1:13: 'host1' is not an IP address; expected IPv4 or IPv6; a name goes under",
+            "1:13: 'host1' is not an IP address; expected IPv4 or IPv6 (in the inventory, a host name goes under",
         ),
-        ("nodes: {n1: 0.0.0.0}\n", "1:13: 0.0.0.0 is not the address of one host"),
+        ("nodes: {n1: 0.0.0.0}\n", "1:13: 0.0.0.0 is not the address of a single host"),
         ("nodes: {n1: 'fe80::1'}\n", "1:13: fe80::1 is link-local"),
         ("nodes: {n1: 10.0.0.256}\n", "1:13: '10.0.0.256' is not an IP address; expected IPv4 or IPv6"),
         ("nodes: {n1: {}}\n", "1:9: node `n1` has no address; expected `address` or `interface`"),
         ("nodes: {n1: }\n", "1:9: node `n1` has no address; expected an IPv4 or IPv6 address"),
         ("nodes: {n1: 7}\n", "1:13: `n1` is 7; expected text"),
-        ("nodes: {'a b': 10.0.0.1}\n", "1:9: 'a b' is not a name"),
-        ("nodes: {1: 10.0.0.1}\n", '1:9: the key 1 is not text in YAML; expected it in quotes: "1"'),
+        ("nodes: {'a b': 10.0.0.1}\n", "1:9: 'a b' is not a valid name"),
+        ("nodes: {1: 10.0.0.1}\n", '1:9: YAML does not read the key 1 as text; put it in quotes: "1"'),
         (
             "nodes: {n1: {interface: wg0}}\n",
-            "1:14: with `interface` there is nothing SSH could dial; expected `host`",
+            "1:14: `interface` gives SSH no address to connect to; add `host`",
         ),
         (
             "nodes: {n1: {interface: wg0, address: 10.0.0.1, host: a}}\n",
-            "1:14: both `address` and `interface`; expected one of them",
+            "1:14: both `address` and `interface` are set; keep only one",
         ),
         (
             "nodes: {a: 10.0.0.1, a: 10.0.0.2}\n",
-            "1:22: `a` is given twice, first in line 1; expected it once",
+            "1:22: `a` is given twice, first on line 1; remove one",
         ),
-        ("nodes: {a: 10.0.0.1, A: 10.0.0.2}\n", "1:22: name A is already node `a`'s; expected its own"),
+        (
+            "nodes: {a: 10.0.0.1, A: 10.0.0.2}\n",
+            "1:22: name A is already used by node `a`; it must be unique",
+        ),
         (
             "nodes: {a: 10.0.0.1, b: 10.0.0.1}\n",
-            "1:25: address 10.0.0.1 is already node `a`'s; expected its own",
+            "1:25: address 10.0.0.1 is already used by node `a`; it must be unique",
         ),
-        ("nodes: {a: 'fd00::1', b: 'fd00:0::1'}\n", "1:26: address fd00::1 is already node `a`'s"),
+        ("nodes: {a: 'fd00::1', b: 'fd00:0::1'}\n", "1:26: address fd00::1 is already used by node `a`"),
         (
             "nodes: {a: {address: 10.0.0.1, host: h}, b: {address: 10.0.0.2, host: h}}\n",
-            "1:71: host h is already node `a`'s; expected its own",
+            "1:71: host h is already used by node `a`; it must be unique",
         ),
         (
             "nodes: {a: 127.0.0.1, b: 10.0.0.2}\n",
-            "1:12: 127.0.0.1 is this host itself, the others cannot dial it",
+            "1:12: 127.0.0.1 is a loopback address, so other members cannot connect to it",
         ),
         ("nodes: {a: {address: 10.0.0.1, names: [x, 5]}}\n", "1:43: item 2 of `names` is 5; expected text"),
         (
             "nodes: {a: {address: 10.0.0.1, host: ops@h}}\n",
-            "1:38: 'ops@h' holds a user; expected the host only",
+            "1:38: 'ops@h' includes a user; write only the host",
         ),
         ("ssh: {port: '22'}\n", "1:13: `port` is the text '22'; expected a whole number"),
         ("ssh: {port: 70000}\n", "1:13: `port` is 70000; expected at most 65535"),
         ("ssh: {host_keys: off}\n", "1:18: `host_keys` is off; expected strict or accept-new"),
         ("ssh: {jump: 'a b'}\n", "1:13: 'a b' is not a jump host; expected [user@]host[:port]"),
-        ("ports: {peer: 2379}\n", "1:15: port 2379 is both `client` and `peer`; expected different ports"),
+        (
+            "ports: {peer: 2379}\n",
+            "1:15: port 2379 is used for both `client` and `peer`; expected different ports",
+        ),
         (
             "paths: {data: /var/lib}\n",
-            "1:15: /var/lib belongs to the system; expected a directory of etcd's own",
+            "1:15: /var/lib is a system directory; expected a subdirectory that only etcd uses",
         ),
         (
             "paths: {config: /etc/ssl}\n",
-            "1:17: /etc/ssl belongs to the system; expected a directory of etcd's",
+            "1:17: /etc/ssl is a system directory; expected a subdirectory that only etcd uses",
         ),
         (
             "paths: {config: /run/etcd}\n",
-            "1:17: /run/etcd does not outlive a reboot; expected a directory on",
+            "1:17: /run/etcd does not survive a reboot; expected a directory on",
         ),
-        ("paths: {data: /dev/shm/etcd}\n", "1:15: /dev/shm/etcd does not outlive a reboot"),
-        ("paths: {wal: /var/run}\n", "1:14: /var/run does not outlive a reboot"),
-        ("paths: {bin: /sys/bin}\n", "1:14: /sys/bin does not outlive a reboot"),
-        ("paths: {bin: /home/ops/bin}\n", "1:14: the unit hides /home/ (ProtectHome); expected another"),
-        ("paths: {config: /root/etcd}\n", "1:17: the unit hides /root/ (ProtectHome); expected another"),
+        ("paths: {data: /dev/shm/etcd}\n", "1:15: /dev/shm/etcd does not survive a reboot"),
+        ("paths: {wal: /var/run}\n", "1:14: /var/run does not survive a reboot"),
+        ("paths: {bin: /sys/bin}\n", "1:14: /sys/bin does not survive a reboot"),
+        (
+            "paths: {bin: /home/ops/bin}\n",
+            "1:14: the systemd unit hides /home/ from etcd (ProtectHome); choose another",
+        ),
+        (
+            "paths: {config: /root/etcd}\n",
+            "1:17: the systemd unit hides /root/ from etcd (ProtectHome); choose another",
+        ),
         (
             "paths: {data: var/lib/etcd}\n",
-            "1:15: 'var/lib/etcd' is not usable as a path; expected an absolute path",
+            "1:15: 'var/lib/etcd' is not a valid path; expected an absolute path",
         ),
         (
             "paths: {wal: /var/lib/etcd/wal}\n",
-            "1:14: /var/lib/etcd/wal is inside `data`; expected a directory of",
+            "1:14: /var/lib/etcd/wal is inside `data`; expected a separate directory",
         ),
         (
             "paths: {data: /home/etcd/x}\n",
-            "1:15: the unit hides /home/ (ProtectHome); expected another directory",
+            "1:15: the systemd unit hides /home/ from etcd (ProtectHome); choose another directory",
         ),
         (
             "settings: {enable-v2: true}\n",
-            "1:12: `enable-v2` was removed in etcd 3.6; expected it to be left out",
+            "1:12: `enable-v2` was removed in etcd 3.6; remove it",
         ),
         (
             "settings: {hartbeat-interval: 1}\n",
             "1:12: unknown etcd setting `hartbeat-interval`; did you mean `heart",
         ),
-        ("settings: {cert-file: a}\n", "1:12: `cert-file` is set by this tool; expected it under `pki`"),
+        ("settings: {cert-file: a}\n", "1:12: `cert-file` is managed by etcdctl-remote; use `pki` instead"),
         (
             "settings: {heartbeat-interval: 500}\n",
-            "1:12: `election-timeout` 1000 is less than 5 heartbeats of 500; expected at least 2500",
+            "1:12: `election-timeout` 1000 is less than 5 heartbeats of 500 ms; expected at least 2500",
         ),
         (
             "settings: {auto-compaction-mode: revision}\n",
-            "1:12: revision goes with a number of revisions; expected one as `auto-compaction-retention`, not 1h",
+            "1:12: mode revision needs a number of revisions in `auto-compaction-retention`, not 1h",
         ),
-        ("service: {ExecStart: x}\n", "1:11: `ExecStart` is set by this tool; expected `paths.bin`"),
-        ("service: {After: x}\n", "1:11: `After` belongs to [Unit], not [Service]; expected it in a drop-in"),
-        ("service: {Environment: ETCD_NAME=x}\n", "1:11: ETCD_… variables clash with flags"),
+        ("service: {ExecStart: x}\n", "1:11: `ExecStart` is managed by etcdctl-remote; use `paths.bin`"),
+        ("service: {After: x}\n", "1:11: `After` belongs in [Unit], not [Service]; put it in a drop-in"),
+        ("service: {Environment: ETCD_NAME=x}\n", "1:11: ETCD_… variables conflict with flags"),
         ("service: {Nice: {a: 1}}\n", "1:11: `Nice` is a map or a nested list"),
-        ("pki: {leaf_days: 9999}\n", "1:18: a certificate outlives its CA; expected at most `ca_days`"),
+        (
+            "pki: {leaf_days: 9999}\n",
+            "1:18: certificates would expire after their CA; expected at most `ca_days`",
+        ),
         ("pki: {key: rsa}\n", "1:12: `key` is the text 'rsa'; expected ecdsa-p256, ecdsa-p384"),
         (
             "release: {url: 'http://mirror/etcd'}\n",
-            "1:16: plain http can be forged; expected https, or the archive's",
+            "1:16: a download over plain http can be forged; use https, or put the archive's",
         ),
-        ("release: {sha256: {a: abc}}\n", "1:23: 'abc' is not a SHA-256 sum; expected 64 hexadecimal digits"),
+        (
+            "release: {sha256: {a: abc}}\n",
+            "1:23: 'abc' is not a SHA-256 checksum; expected 64 hexadecimal digits",
+        ),
         (
             "release: {archive: 'x-{v}'}\n",
-            "1:20: 'x-{v}' cannot be filled in; expected only {version} and {arch}",
+            "1:20: 'x-{v}' is not a valid file pattern; expected only {version} and {arch}",
         ),
         ("user: Etcd\n", "1:7: 'Etcd' is not a system user"),
         (
             "backup: {to: 'ftp://h/x'}\n",
-            "1:14: nobody here handles ftp:// addresses; expected a folder, sftp",
+            "1:14: ftp:// URLs are not supported; expected a folder, sftp",
         ),
-        ("backup: {to: [a, 'ftp://h/x']}\n", "1:18: nobody here handles ftp:// addresses"),
+        ("backup: {to: [a, 'ftp://h/x']}\n", "1:18: ftp:// URLs are not supported"),
         ("backup: {to: []}\n", "1:14: `to` is a list; expected at least one"),
-        ("backup: {to: [a, b, a/]}\n", "1:21: a/ is given twice; expected it once"),
+        ("backup: {to: [a, b, a/]}\n", "1:21: a/ is given twice; remove one"),
         ("backup: {encrypt: [me]}\n", "1:20: 'me' is not a recipient; expected age1… or an SSH public key"),
         (
             "backup: {max_age: 24}\n",
             "1:19: 24 has no unit; expected a whole number and a unit: 90m (minutes)",
         ),
-        ("backup: {max_age: '24'}\n", "1:19: '24' is no span of time; expected a whole number and a unit"),
-        ("backup: {max_age: 0h}\n", "1:19: 0h is no time at all; expected a whole number from 1"),
+        ("backup: {max_age: '24'}\n", "1:19: '24' is not a duration; use a whole number and a unit"),
+        ("backup: {max_age: 0h}\n", "1:19: the duration 0h is zero; expected at least 1 and a unit"),
         ("backup: {keep: {last: -1}}\n", "1:23: `last` is -1; expected at least 0"),
         ("backup: {keep: {dayly: 1}}\n", "1:17: unknown key `dayly`; did you mean `daily`?"),
         (
             "backup: {keep: {last: 0, daily: 0, weekly: 0, monthly: 0}}\n",
-            "1:10: this keeps nothing; expected more than 0 somewhere, say `last: 7`",
+            "1:10: this would keep no backups; set at least one count above 0, such as `last: 7`",
         ),
     ],
 )
@@ -348,9 +367,9 @@ def test_missing_keys_are_named() -> None:
     """An empty map lacks three keys, and says what each is."""
     found = mistakes("{}")
     assert found == [
-        "inv.yaml:1:1: `cluster` is missing; expected the cluster's name: certificates, journal, token",
-        'inv.yaml:1:1: `version` is missing; expected etcd release, in quotes: "3.6.14"',
-        "inv.yaml:1:1: `nodes` is missing; expected members by their etcd name: an address, or a map",
+        "inv.yaml:1:1: `cluster` is missing; expected the cluster's name, used in its certificates, journal and token",
+        'inv.yaml:1:1: `version` is missing; expected the etcd version in quotes, such as "3.6.14"',
+        "inv.yaml:1:1: `nodes` is missing; expected the members by name, each with an address or a map",
     ]
 
 
@@ -360,13 +379,13 @@ def test_missing_keys_are_named() -> None:
         ("", "1:1: not an inventory"),
         ("- a\n", "1:1: not an inventory"),
         ("just text", "1:1: not an inventory"),
-        ("cluster: [a\n", "2:1: not YAML: "),
-        ("cluster: x\n\tversion: y\n", "2:1: not YAML: "),
-        ("a: &a [*a]\n", "1:1: the aliases (`*name`) unfold to far too much"),
+        ("cluster: [a\n", "2:1: invalid YAML: "),
+        ("cluster: x\n\tversion: y\n", "2:1: invalid YAML: "),
+        ("a: &a [*a]\n", "1:1: the aliases (`*name`) expand to too much data"),
         ("[" * 5000, "1:1: nested more than 30 levels deep"),
-        ("a: b\n---\nc: d\n", "2:1: not YAML: "),
-        ("? [a]\n: 1\n", "1:3: a list or map as a key"),
-        ("a: 'x\0'\n", "1:1: not YAML"),
+        ("a: b\n---\nc: d\n", "2:1: invalid YAML: "),
+        ("? [a]\n: 1\n", "1:3: a list or map is used as a key"),
+        ("a: 'x\0'\n", "1:1: invalid YAML"),
     ],
 )
 def test_what_is_not_an_inventory_at_all(text: str, line: str) -> None:
@@ -378,7 +397,7 @@ def test_a_billion_laughs_is_cut_short() -> None:
     """Aliases that unfold to a billion nodes are refused at once."""
     lines = ["a0: &a0 [x, x, x, x, x, x, x, x, x]"]
     lines += [f"a{n}: &a{n} [{', '.join([f'*a{n - 1}'] * 9)}]" for n in range(1, 10)]
-    assert "unfold to far too much" in mistakes("\n".join(lines))[0]
+    assert "expand to too much data" in mistakes("\n".join(lines))[0]
 
 
 def test_aliases_and_merge_keys_work() -> None:
@@ -397,10 +416,10 @@ def test_aliases_and_merge_keys_work() -> None:
 @pytest.mark.parametrize(
     ("text", "warning"),
     [
-        ("nodes: {a: 10.0.0.1, b: 10.0.0.2}\n", "2 members tolerate no more losses than 1"),
-        ("user: root\n", "etcd needs no root"),
+        ("nodes: {a: 10.0.0.1, b: 10.0.0.2}\n", "2 members tolerate no more failures than 1"),
+        ("user: root\n", "etcd does not need root"),
         ("settings: {unsafe-no-fsync: true}\n", "`unsafe-no-fsync: true` loses data"),
-        ('version: "3.6.9"\n', "has known security holes; use 3.6.14 or newer"),
+        ('version: "3.6.9"\n', "has known vulnerabilities; use 3.6.14 or newer"),
         ('version: "3.4.45"\n', "etcd 3.4 gets no more fixes"),
         (
             "nodes: {a: {address: 10.0.0.1, settings: {election-timeout: 5000}}, b: 10.0.0.2, c: 10.0.0.3}\n",
@@ -421,7 +440,7 @@ def test_loading_a_file(tmp_path: Path) -> None:
     good = tmp_path / "inventory.yaml"
     good.write_text(HEAD + NODES, "utf-8")
     assert reader.load(good).name == "demo"
-    with pytest.raises(UsageError, match="there is no such inventory"):
+    with pytest.raises(UsageError, match="inventory file not found"):
         reader.load(tmp_path / "none.yaml")
     with pytest.raises(UsageError, match="cannot be read"):
         reader.load(tmp_path)

@@ -70,7 +70,7 @@ def test_the_log_stays_and_the_plan_says_so(tmp_path: Path) -> None:
     want = wish(tmp_path, settings="log-outputs: /var/log/etcd/etcd.log")
     world = deployed(want)
     todo = planned(want, world)
-    assert todo.notes[1] == "etcd's log stays where it is: /var/log/etcd/etcd.log"
+    assert todo.notes[1] == "etcd's log files are kept: /var/log/etcd/etcd.log"
     run(todo, world)
     assert all("/var/log/etcd" in machine.paths for machine in world.machines.values())
 
@@ -226,7 +226,7 @@ def test_foreign_files_in_the_data_directory_stay(tmp_path: Path, delete_data: b
     steps = [str(step) for stage in todo.stages for step in stage.steps if step.host == "n2"]
     assert steps
     assert not any("/var/lib/etcd" in step for step in steps)
-    assert any(note.startswith("n2: /var/lib/etcd stays") for note in todo.notes)
+    assert any(note.startswith("n2: /var/lib/etcd is kept") for note in todo.notes)
 
 
 def test_a_database_without_a_log_is_ours_only_under_our_unit(tmp_path: Path) -> None:
@@ -276,7 +276,7 @@ def test_what_lies_elsewhere_is_not_left_behind(tmp_path: Path, change: str) -> 
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
     for seen in caught.value.hosts.values():
         assert f"paths.{change} is " in seen
-        assert "put back in the inventory what is there" in seen
+        assert "set the inventory back to match" in seen
     assert planned(want, world)
 
 
@@ -320,5 +320,5 @@ def test_data_that_was_removed_already_is_said_to_be_lost(tmp_path: Path) -> Non
         delete_data=False,
     )
     assert todo.notes[1:] == (
-        "n2 runs, but /var/lib/etcd is empty: its data ends with it, none of it is kept",
+        "n2 is running, but /var/lib/etcd is empty: all its data is lost when it stops",
     )

@@ -20,4 +20,4 @@ def test_blank_hosts_of_a_cluster_with_backups(tmp_path: Path) -> None:
     assert not any("restore" in line for line in status(session(blank, spec=spec)).advice)
     store(Folder(tmp_path / "backups"), manifest())
     first = status(session(blank, spec=spec)).advice[0]
-    assert f"{tmp_path}/backups has backups of demo, the newest of 2026-12-20 10:15 UTC: `restore" in first
+    assert f"{tmp_path}/backups has backups of demo, the newest from 2026-12-20 10:15 UTC: `restore" in first

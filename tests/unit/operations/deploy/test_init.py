@@ -22,7 +22,7 @@ def test_a_file_that_is_there_stays(tmp_path: Path) -> None:
     """It is somebody's inventory."""
     path = write(tmp_path / "inventory.yaml")
     path.write_text("mine")
-    with pytest.raises(UsageError, match="is there already"):
+    with pytest.raises(UsageError, match="already exists"):
         write(path)
     assert path.read_text() == "mine"
 
@@ -46,6 +46,22 @@ def test_what_only_the_reader_refuses_is_not_written_either(tmp_path: Path) -> N
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.parametrize(
+    ("words", "env", "flag"),
+    [
+        ((), {}, ""),
+        (("-i", "my prod.yaml"), {}, " -i 'my prod.yaml'"),
+        ((), {"ETCDCTLREMOTE_INVENTORY": "other.yaml"}, " -i inventory.yaml"),
+    ],
+)
+def test_the_next_commands_use_the_new_inventory(
+    tmp_path: Path, words: tuple[str, ...], env: dict[str, str], flag: str
+) -> None:
+    """Without the flag they would use another inventory, which may be another cluster's."""
+    done = run("init", *WORDS, *words, folder=tmp_path, env=env)
+    assert done.stdout.endswith(f"Next: `check{flag}`, then `deploy{flag}`.\n")
+
+
 def test_a_full_disk_leaves_no_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The next `init` would take it for somebody's inventory."""
 
@@ -64,7 +80,7 @@ def test_a_folder_that_is_missing(tmp_path: Path) -> None:
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.splitlines() == [
         "error: sub dir/b.yaml cannot be written: No such file or directory",
-        "  → choose another --inventory, in a folder that exists and that you may write to",
+        "  → choose another path with --inventory, in a folder that exists and is writable",
     ]
     assert list(tmp_path.iterdir()) == []
 
@@ -74,5 +90,5 @@ def test_a_folder_that_cannot_be_written_to() -> None:
     with pytest.raises(UsageError, match=r"/sys/b\.yaml cannot be written: ") as caught:
         write(Path("/sys/b.yaml"))
     assert (
-        caught.value.hint == "choose another --inventory, in a folder that exists and that you may write to"
+        caught.value.hint == "choose another path with --inventory, in a folder that exists and is writable"
     )

@@ -67,8 +67,8 @@ def changed(now: ClusterState, node: str, **what: Any) -> ClusterState:
 @pytest.mark.parametrize(
     ("what", "said"),
     [
-        ({"data": Data.EMPTY}, "is empty: it would not come back"),
-        ({"missing": ("/usr/local/bin/etcd",)}, "/usr/local/bin/etcd is missing there"),
+        ({"data": Data.EMPTY}, "is empty, so it would not start again"),
+        ({"missing": ("/usr/local/bin/etcd",)}, "would not start again without /usr/local/bin/etcd:"),
     ],
 )
 def test_who_would_not_come_back_is_not_restarted(tmp_path: Path, what: dict[str, Any], said: str) -> None:
@@ -99,7 +99,7 @@ def test_nobody_restarts_where_nobody_could_serve(tmp_path: Path) -> None:
     world = deployed(want)
     world.machines["n2"].running = world.machines["n3"].running = False
     world.settle()
-    with pytest.raises(Refused, match="has no quorum, and n2, n3 must run for one") as caught:
+    with pytest.raises(Refused, match="has no quorum while etcd is stopped on n2, n3") as caught:
         plan(want, world.observe(), ("n1",))
     assert "`start`" in (caught.value.hint or "")
     now = deployed(want).observe()
@@ -116,7 +116,9 @@ def test_the_gate_stops_it_when_another_goes_meanwhile(tmp_path: Path) -> None:
     before = {name: machine.starts for name, machine in world.machines.items()}
     world.machines["n3"].running = False
     world.settle()
-    with pytest.raises(Refused, match=f"only 1 of 3 voters would serve, {quorum(3)} are needed"):
+    with pytest.raises(
+        Refused, match=f"only 1 of 3 voters would be available, but a quorum needs {quorum(3)}"
+    ):
         run(todo, world)
     assert {name: machine.starts for name, machine in world.machines.items()} == before
 

@@ -107,8 +107,8 @@ def test_a_member_whose_data_was_removed_is_not_stopped_for_good(tmp_path: Path,
         now = replace(now, hosts={**now.hosts, "n2": silent})
     with pytest.raises(Refused) as caught:
         plan_stop(want.cluster, now)
-    assert caught.value.message == "stopped, n2 would not start again; nothing was changed"
-    assert caught.value.hosts == {"n2": "runs, but /var/lib/etcd is empty"}
+    assert caught.value.message == "n2 would not start again after a stop; nothing was changed"
+    assert caught.value.hosts == {"n2": "is running, but /var/lib/etcd is empty"}
     for word in ("`backup`", "`replace-node --name n2`", "`sudo systemctl stop etcd`"):
         assert word in caught.value.hint
 
@@ -116,7 +116,9 @@ def test_a_member_whose_data_was_removed_is_not_stopped_for_good(tmp_path: Path,
 def test_nor_is_a_quorum(tmp_path: Path) -> None:
     """With two of three hollow, `start` could not bring the cluster back."""
     want = wish(tmp_path)
-    with pytest.raises(Refused, match="n1, n2 would not start again: only 1 of 3 could, which is no quorum"):
+    with pytest.raises(
+        Refused, match="n1, n2 would not start again after a stop, which leaves 1 of 3 members and no quorum"
+    ):
         plan_stop(want.cluster, hollowed(want, "n1", "n2"))
 
 
@@ -158,10 +160,10 @@ def test_who_is_to_join_is_no_reason_to_leave_the_others_down(
     world.stop_all()
     now = seen(want, world)
     advice = status(want.cluster, now, {}).advice
-    assert advice[0].startswith("no member answers: `start`;")
+    assert advice[0].startswith("no member responds: run `start`.")
     with pytest.raises(Refused) as caught:
         converge.plan(want, now)
-    assert caught.value.hint == "`start`"
+    assert caught.value.hint == "run `start`"
     todo = starting(want, world)
     assert hosts(todo) == [f"n{i}" for i in range(1, members + 1)]
     run(todo, world)
@@ -200,8 +202,8 @@ def test_a_member_without_its_data_is_not_started(tmp_path: Path) -> None:
     todo = starting(want, world)
     assert hosts(todo) == ["n1", "n3"]
     lost = (
-        "n2 is not started: /var/lib/etcd is absent: a member without its data must be replaced, never started "
-        '(docs/operations.md, "A member whose data is gone")',
+        "n2 is not started: /var/lib/etcd does not exist: a member without its data must be replaced, never started "
+        '(docs/troubleshooting.md, "A member lost its data")',
     )
     assert (todo.notes, todo.left_out, todo.incomplete) == (lost, ("n2",), True)
     run(todo, world)
@@ -225,7 +227,7 @@ def test_fresh_hosts_are_refused(tmp_path: Path) -> None:
     want = wish(tmp_path)
     with pytest.raises(Refused) as caught:
         starting(want, bare(want))
-    assert caught.value.hint == "`deploy`"
+    assert caught.value.hint == "run `deploy`"
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
 
 
@@ -238,7 +240,7 @@ def test_another_clusters_members_are_not_touched(tmp_path: Path, planner: objec
     with pytest.raises(Refused) as caught:
         planner(want, world)  # type: ignore[operator]
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
-    assert "not demo's" in caught.value.hosts["n1"]
+    assert "does not belong to demo" in caught.value.hosts["n1"]
 
 
 def test_an_etcd_set_up_by_hand_is_not_touched(tmp_path: Path) -> None:
@@ -254,7 +256,8 @@ def test_an_etcd_set_up_by_hand_is_not_touched(tmp_path: Path) -> None:
     todo = starting(want, world)
     assert hosts(todo) == ["n1", "n3"]
     assert todo.notes == (
-        "n2 is not started: there is data, but no etcd of ours: `deploy` installs it, or names what helps",
+        "n2 is not started: the host has data, but this cluster's etcd is not installed: "
+        "`deploy` installs it, or shows what to do",
     )
 
 
@@ -288,8 +291,8 @@ def test_an_unreachable_host_does_not_prevent_a_start(tmp_path: Path) -> None:
     todo = plan_start(want.cluster, replace(now, hosts=two, unreachable={"n3": "no route to host"}))
     assert [step.host for stage in todo.stages for step in stage.steps] == ["n1", "n2"]
     assert todo.notes == (
-        "n3 is not started: no route to host; whether it runs is not known: "
-        "mend the way there, then `start` again",
+        "n3 is not started: no route to host; it may or may not be running. "
+        "Make the host reachable, then run `start` again",
     )
     assert (todo.left_out, todo.incomplete) == (("n3",), False)
 
@@ -302,7 +305,9 @@ def test_a_running_member_whose_data_was_removed_is_named(tmp_path: Path) -> Non
     todo = plan_start(want.cluster, replace(now, hosts={**now.hosts, "n1": hollow}))
     assert (bool(todo), todo.left_out, todo.incomplete) == (False, (), False)
     (note,) = todo.notes
-    assert note.startswith("n1 runs, but /var/lib/etcd is absent: a member without its data must be replaced")
+    assert note.startswith(
+        "n1 is running, but /var/lib/etcd does not exist: a member without its data must be replaced"
+    )
 
 
 def test_a_running_member_without_its_data_still_votes(tmp_path: Path) -> None:
@@ -323,8 +328,8 @@ def test_a_running_member_without_its_data_still_votes(tmp_path: Path) -> None:
     todo = plan_start(want.cluster, state)
     assert (hosts(todo), todo.left_out, todo.incomplete) == (["n3"], ("n2",), True)
     advice = status(want.cluster, state, {}).advice
-    assert advice[0].startswith("n1 runs, but ")
-    assert advice[-1].endswith("see `logs --node n3`, then `start`")
+    assert advice[0].startswith("n1 is running, but ")
+    assert advice[-1].endswith("See `logs --node n3`, then run `start`")
 
 
 def test_a_member_that_runs_and_does_not_serve_is_no_success(tmp_path: Path) -> None:
@@ -334,7 +339,7 @@ def test_a_member_that_runs_and_does_not_serve_is_no_success(tmp_path: Path) -> 
     hangs = replace(now.hosts["n3"], endpoint=None, members=None, listed_by=None)
     todo = plan_start(want.cluster, replace(now, hosts={**now.hosts, "n3": hangs}))
     assert (bool(todo), todo.left_out, todo.incomplete) == (False, (), True)
-    assert todo.notes[0].startswith("n3 runs and does not serve: etcd gives no answer (active); see `logs")
+    assert todo.notes[0].startswith("n3 is running but unhealthy: etcd does not respond (active). See `logs")
 
 
 @pytest.mark.parametrize("wal", [Data.ABSENT, Data.EMPTY, Data.OTHER])
@@ -354,16 +359,22 @@ def test_a_member_without_its_log_is_not_started(tmp_path: Path, wal: Data) -> N
 
 def test_who_never_had_etcd_or_does_not_tell_is_left_out(tmp_path: Path) -> None:
     """A blank host that the others know is to be replaced; an unknown one is nobody's to guess."""
-    lost = "/var/lib/etcd is absent, and the others list it as a member: `replace-node --name n2`"
+    lost = "/var/lib/etcd does not exist, but it is in the member list: run `replace-node --name n2`"
     want = wish(tmp_path)
     now = seen(want, deployed(want))
     stopped = replace(now.hosts["n2"], unit=UnitState(), endpoint=None, members=None)
     for host, why in (
         (HostState("n2"), lost),
-        (replace(stopped, data=Data.UNKNOWN), "what its data directory holds is unknown: look there"),
+        (
+            replace(stopped, data=Data.UNKNOWN),
+            "the contents of its data directory are unknown: check the directory",
+        ),
         (replace(stopped, data=Data.ABSENT, marker=None), lost),
-        (replace(stopped, missing=("/b/etcd",)), "it would not start: /b/etcd is gone; `deploy` puts back"),
-        (replace(stopped, unit=UnitState(enabled="masked")), "etcd.service is masked there"),
+        (
+            replace(stopped, missing=("/b/etcd",)),
+            "it would not start: /b/etcd is missing; run `deploy` to put back",
+        ),
+        (replace(stopped, unit=UnitState(enabled="masked")), "etcd.service is masked:"),
     ):
         todo = plan_start(want.cluster, replace(now, hosts={**now.hosts, "n2": host}))
         assert (bool(todo), todo.left_out, todo.incomplete) == (False, ("n2",), True)
@@ -381,6 +392,6 @@ def test_too_few_to_elect_are_not_started(tmp_path: Path) -> None:
         plan_start(want.cluster, replace(now, hosts={"n1": now.hosts["n1"]}, unreachable=lost))
     assert caught.value.hosts == {"n2": "no route to host", "n3": "no route to host"}
     assert caught.value.hint == (
-        "make n2 and n3 reachable; lost for good? put a blank machine at its address, or take it out of the inventory, "
-        "then `recover`"
+        "make n2 and n3 reachable. If a host is lost permanently, put a blank host at its address or remove it from "
+        "the inventory, then run `recover`"
     )

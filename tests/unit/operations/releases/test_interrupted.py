@@ -63,7 +63,7 @@ def test_a_member_that_a_killed_run_left_down_is_to_be_replaced(at: Found, node:
     cut_off(town, node, lambda: upgrade(town, NEW))
     there.done.clear()
     for run in (lambda: upgrade(town, NEW), lambda: downgrade(town, "3.5")):
-        with pytest.raises(Refused, match="not every member of demo serves") as error:
+        with pytest.raises(Refused, match="not every member of demo is healthy") as error:
             run()
         assert f"`replace-node --name {node}`" in error.value.hint
     assert there.done == []
@@ -79,7 +79,7 @@ def test_the_last_member_is_put_back_and_not_replaced(at: Found) -> None:
     there = world(town)
     there.broken = {("n1", "3.6.14")}
     cut_off(town, "n1", lambda: upgrade(town, NEW))
-    with pytest.raises(Failed, match=r"n1 did not come back .* was put back on 3\.5\.33, and serves"):
+    with pytest.raises(Failed, match=r"n1 was rolled back to 3\.5\.33 and is healthy\. It did not come back"):
         upgrade(town, NEW)
     downgrade(town, "3.5")
     whole(town, OLD)
@@ -109,7 +109,7 @@ def test_a_release_that_has_cost_the_quorum_is_taken_back(at: Found) -> None:
         there.stop(name)
         there.start(name)
     assert not there.has_quorum()
-    with pytest.raises(Failed, match=r"n2 did not come back .* was put back on 3\.5\.33, and serves"):
+    with pytest.raises(Failed, match=r"n2 was rolled back to 3\.5\.33 and is healthy\. It did not come back"):
         upgrade(town, NEW)
     assert there.has_quorum()
 
@@ -123,7 +123,9 @@ def test_without_a_quorum_to_replace_it_a_later_run_puts_it_back(at: Found, size
     cut_off(town, node, lambda: upgrade(town, NEW))
     assert not there.machines[node].ready
     assert [str(step) for stage in upgrade(town, NEW, dry_run=True).stages for step in stage.steps]
-    with pytest.raises(Failed, match=rf"{node} did not come back .* was put back on 3\.5\.33, and serves"):
+    with pytest.raises(
+        Failed, match=rf"{node} was rolled back to 3\.5\.33 and is healthy\. It did not come back"
+    ):
         upgrade(town, NEW)
     assert all(machine.ready for machine in there.machines.values())
     there.broken = set()
@@ -139,9 +141,9 @@ def test_who_was_only_stopped_is_not_put_back(at: Found, size: int) -> None:
     cut_off(town, "n1", lambda: upgrade(town, NEW))
     for name in there.machines:
         there.stop(name)
-    with pytest.raises(Refused, match="not every member of demo serves") as error:
+    with pytest.raises(Refused, match="not every member of demo is healthy") as error:
         upgrade(town, NEW)
-    assert "`start` starts who is down" in error.value.hint
+    assert "run `start` to start stopped members" in error.value.hint
     assert "v3.6.14/" in (there.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
     for name in there.machines:
         there.start(name)
@@ -155,7 +157,9 @@ def test_who_comes_up_with_neither_release_keeps_the_new_one(at: Found) -> None:
     there = world(town)
     there.broken = {("n1", "3.6.14"), ("n1", "3.5.33")}
     cut_off(town, "n1", lambda: upgrade(town, NEW))
-    with pytest.raises(Failed, match=r"n1 did not come back with etcd 3\.6\.14: .*; nor on 3\.5\.33: "):
+    with pytest.raises(
+        Failed, match=r"n1 did not come back with etcd 3\.6\.14: .*; the rollback to 3\.5\.33 failed too: "
+    ):
         upgrade(town, NEW)
     assert "v3.6.14/" in (there.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
     there.broken = set()
@@ -174,7 +178,9 @@ def test_after_a_killed_downgrade_a_later_run_puts_it_back(
     there = world(town)
     there.broken = {(node, str(older))}
     cut_off(town, node, lambda: downgrade(town, older.line))
-    with pytest.raises(Failed, match=rf"{node} did not come back .* was put back on {start}, and serves"):
+    with pytest.raises(
+        Failed, match=rf"{node} was rolled back to {start} and is healthy\. It did not come back"
+    ):
         downgrade(town, older.line)
     there.broken = set()
     downgrade(town, older.line)
@@ -216,7 +222,7 @@ def test_what_does_not_last_ends_the_run(at: Found, task: str) -> None:
 
     there.settle = settle  # type: ignore[method-assign]
     there.forget(150)
-    with pytest.raises(Failed, match="did not last") as error:
+    with pytest.raises(Failed, match="were reverted right after they were made") as error:
         upgrade(town, NEW) if task == "upgrade" else downgrade(town, "3.6")
     assert set(error.value.hosts) == {"n1", "n2", "n3"}
     assert len(steps(town, "restart etcd")) == 3
@@ -229,7 +235,7 @@ def test_a_downgrade_that_restarted_nobody_is_given_up(at: Found, start: str, ta
     run = (lambda: downgrade(town, "3.6")) if start == "3.7.1" else (lambda: upgrade(town))
     cut_off(town, "n1", run, EnableDowngrade)
     assert world(town).downgrade
-    (way,) = [line for line in looked_up(town.session()).way if "under way" in line]
+    (way,) = [line for line in looked_up(town.session()).way if "in progress" in line]
     assert f"`upgrade --to {target}`" in way
     todo = reloaded(town).deploy()
     assert (bool(todo), todo.notes[-1]) == (False, way)
@@ -252,7 +258,7 @@ def test_an_upgrade_is_given_up_while_the_cluster_is_of_the_old_line(
     assert f"`downgrade --to {start[:3]}`" in str(error.value)
     before = town.starts()
     downgrade(town, start[:3])
-    assert not steps(town, "tell the cluster")
+    assert not steps(town, "enable the downgrade")
     assert sum(restarts(town, before).values()) == 1
     whole(town, Version.parse(start))
 
@@ -266,7 +272,7 @@ def test_a_deploy_amid_a_checkpoint_does_its_work_and_tells_of_it(at: Found) -> 
     world(town).stop("n2")
     before = town.starts()
     todo = reloaded(town).deploy()
-    assert any("a downgrade to 3.5 is under way" in note for note in todo.notes)
+    assert any("a downgrade to 3.5 is in progress" in note for note in todo.notes)
     assert set(restarts(town, before).values()) == {1}
     upgrade(town)
     whole(town, NEWEST)
@@ -279,7 +285,7 @@ def test_no_member_is_replaced_during_a_downgrade(at: Found) -> None:
     want = DesiredState(town.cluster, town.held, {})
     with pytest.raises(Refused) as error:
         refuse_unfit_hosts(want, town.world.observe(), ["n2"])
-    assert "cancel it by `upgrade --to 3.7.1`" in error.value.hosts["n2"]
+    assert "cancel it with `upgrade --to 3.7.1`" in error.value.hosts["n2"]
     upgrade(town)
     refuse_unfit_hosts(want, town.world.observe(), ["n2"])
 
@@ -300,7 +306,7 @@ def test_a_bad_patch_is_taken_back(at: Found) -> None:
     todo = up.upgrade(town.session(), agreed, up.Request(good, older_patch=True))
     assert todo.title == "downgrade demo: 3.6.14 → 3.6.13"
     whole(town, good)
-    with pytest.raises(Refused, match="is `upgrade`"):
+    with pytest.raises(Refused, match="is an upgrade"):
         up.upgrade(town.session(), agreed, up.Request(NEW, older_patch=True))
 
 
@@ -326,8 +332,8 @@ def test_a_command_that_fails_in_the_middle_says_who_runs_what_and_how_to_go_on(
         upgrade(town, NEW)
     assert str(caught.value) == (
         "n3: restart etcd.service: exit 4: Transaction is destructive.; "
-        "by now it is etcd 3.5.33 on n1 n3, etcd 3.6.14 on n2\n"
-        "  → run the same command again: it goes on from here"
+        "current state: etcd 3.5.33 on n1 n3, etcd 3.6.14 on n2\n"
+        "  → run the same command again: it continues where it stopped"
     )
 
 
@@ -346,7 +352,7 @@ def test_a_host_lost_between_two_restarts_is_not_told_as_no_change(at: Found) ->
     with pytest.raises(Unreachable) as caught:
         upgrade(town, NEW)
     assert caught.value.message == (
-        "not every host could be observed; by now it is etcd 3.5.33 on n1, etcd 3.6.14 on n2, n3 is not seen"
+        "not every host could be checked; current state: etcd 3.5.33 on n1, etcd 3.6.14 on n2, n3 is unreachable"
     )
 
 
@@ -355,7 +361,7 @@ def test_a_downgrade_that_was_announced_is_named_though_all_run_what_they_ran(at
     town = at("3.7.1")
     fails_at(town, "n2", RestartEtcd, CommandFailed("n2", "restart etcd.service", 1, "no"))
     with pytest.raises(
-        Failed, match=r"by now it is etcd 3.7.1 on n1 n2 n3, and a downgrade to 3.6\S* is under way"
+        Failed, match=r"current state: etcd 3.7.1 on n1 n2 n3, and a downgrade to 3.6\S* is in progress"
     ):
         downgrade(town, "3.6")
 

@@ -42,7 +42,9 @@ def test_what_was_never_deployed_is_not_put_back(at: Found, node: str) -> None:
     """The member serves again with the files it had; the mended inventory comes with its next turn."""
     town = at("3.5.33")
     heavy(town, node)
-    with pytest.raises(Failed, match=rf"{node} did not come back .* was put back on 3\.5\.33, and serves"):
+    with pytest.raises(
+        Failed, match=rf"{node} was rolled back to 3\.5\.33 and is healthy\. It did not come back"
+    ):
         upgrade(town, NEW)
     assert all(machine.ready for machine in town.world.machines.values())
     edit(town, HEAVY, "max-concurrent-streams: 900")
@@ -56,12 +58,12 @@ def test_a_mended_inventory_reaches_a_member_of_two(at: Found, task: str) -> Non
     town = at("3.5.33", size=2)
     heavy(town, "n2")
     cut_off(town, "n2", lambda: upgrade(town, NEW))
-    with pytest.raises(Failed, match=r"nor on 3\.5\.33") as first:
+    with pytest.raises(Failed, match=r"the rollback to 3\.5\.33 failed too") as first:
         upgrade(town, NEW)
-    assert "mend the inventory; then run the same command again" in first.value.hint
+    assert "fix the inventory. Then run the same command again" in first.value.hint
     edit(town, HEAVY, "max-concurrent-streams: 900")
     run = (lambda: upgrade(town, NEW)) if task == "upgrade" else (lambda: downgrade(town, "3.5"))
-    with pytest.raises(Failed, match=r"was put back on 3\.5\.33, and serves"):
+    with pytest.raises(Failed, match=r"was rolled back to 3\.5\.33 and is healthy"):
         run()
     run()
     assert set(world(town).runs.values()) == {NEW if task == "upgrade" else OLD}
@@ -89,7 +91,7 @@ def test_who_was_stopped_gets_nothing_new(at: Found) -> None:
     town.world.stop("n2")
     with pytest.raises(Refused, match="not every member") as error:
         upgrade(town, NEW)
-    assert "`start` starts who is down" in error.value.hint
+    assert "run `start` to start stopped members" in error.value.hint
     assert not steps(town, "write")
     town.world.start("n2")
     upgrade(town, NEW)
@@ -117,13 +119,13 @@ def test_a_member_alone_keeps_a_line_it_has_agreed_on(at: Found) -> None:
     town = at("3.5.33", size=1)
     raised(town)
     with pytest.raises(
-        Failed, match=r"n1 did not come back with etcd 3\.6\.14: .*; nor on 3\.5\.33: "
+        Failed, match=r"n1 did not come back with etcd 3\.6\.14: .*; the rollback to 3\.5\.33 failed too: "
     ) as error:
         upgrade(town, NEW)
     assert "`logs --node n1`" in error.value.hint
     assert "v3.6.14/" in (world(town).machines["n1"].paths["/usr/local/bin/etcd"].target or "")
     world(town).broken = set()
-    with pytest.raises(Failed, match=r"it serves with 3\.6\.14 by now"):
+    with pytest.raises(Failed, match=r"it is now healthy on 3\.6\.14"):
         upgrade(town, NEW)
     upgrade(town, NEW)
     assert set(world(town).runs.values()) == {NEW}
@@ -148,9 +150,11 @@ def test_a_killed_step_to_an_older_patch_is_taken_back(at: Found, size: int, ahe
         edit(town, "3.6.14", "3.6.13")
         with pytest.raises(Refused) as error:
             patch(town, older)
-        assert "has to name the last release that all members ran" in error.value.hint
+        assert "must be the last version that all members ran" in error.value.hint
         edit(town, "3.6.13", "3.6.14")
-    with pytest.raises(Failed, match=r"n1 did not come back with etcd 3\.6\.13, was put back on 3\.6\.14"):
+    with pytest.raises(
+        Failed, match=r"n1 was rolled back to 3\.6\.14 .* did not come back with etcd 3\.6\.13"
+    ):
         patch(town, older)
     assert there.machines["n1"].ready
     there.broken = set()
@@ -188,7 +192,7 @@ def test_a_unit_that_no_etcd_was_started_with_is_not_put_back(at: Found) -> None
         unit, text=edited, sha256=hashlib.sha256(edited.encode()).hexdigest()
     )
     there.broken, there.poison = {("n2", str(NEW))}, "--max-concurrent-streams=7"
-    with pytest.raises(Failed, match=r"n2 did not come back .* was put back on 3\.5\.33, and serves"):
+    with pytest.raises(Failed, match=r"n2 was rolled back to 3\.5\.33 and is healthy\. It did not come back"):
         upgrade(town, NEW)
     assert there.machines["n2"].ready
 
@@ -218,7 +222,7 @@ def test_a_host_that_goes_down_in_its_restart(at: Found, halting: str) -> None:
     there._do = refused
     with pytest.raises(Failed, match="the transaction is destructive"):
         upgrade(town, NEW)
-    assert any("put back" in line for line in town.told) != bool(halting)
+    assert any("rolling it back" in line for line in town.told) != bool(halting)
     there._do, there.observe = do, observe
     there.start("n2")
     upgrade(town, NEW)

@@ -90,7 +90,12 @@ def test_nothing_stops_before_all_is_ready(at: Found) -> None:
     upgrade(town)
     done = [step for _, step in town.world.done]
     first = done.index("restart etcd")
-    for word, count in (("install etcd", 9), ("whether it takes", 9), ("v2 API", 3), ("save a snapshot", 1)):
+    for word, count in (
+        ("install etcd", 9),
+        ("accepts its settings", 9),
+        ("v2 API", 3),
+        ("save a snapshot", 1),
+    ):
         assert sum(word in step for step in done[:first]) == count
         assert sum(word in step for step in done) == count
 
@@ -148,7 +153,7 @@ def test_a_release_that_fails_on_a_node_is_taken_back_there(at: Found, node: str
     town = at("3.5.33")
     world(town).broken = {(node, "3.6.14")}
     with pytest.raises(
-        Failed, match=rf"{node} did not come back with etcd 3\.6\.14, was put back on 3\.5\.33"
+        Failed, match=rf"{node} was rolled back to 3\.5\.33 .* did not come back with etcd 3\.6\.14"
     ) as error:
         upgrade(town)
     assert "run the same command again" in error.value.hint
@@ -164,7 +169,7 @@ def test_a_member_alone_is_put_back_too(at: Found) -> None:
     """Nobody else could tell, and nobody else could have agreed."""
     town = at("3.5.33", size=1)
     world(town).broken = {("n1", "3.6.14")}
-    with pytest.raises(Failed, match=r"was put back on 3\.5\.33, and serves"):
+    with pytest.raises(Failed, match=r"was rolled back to 3\.5\.33 and is healthy"):
         upgrade(town)
     assert town.world.machines["n1"].ready
 
@@ -208,7 +213,7 @@ def test_without_a_checkpoint_3_7_would_not_start(at: Found, monkeypatch: pytest
     """What 3.5 wrote lately is in the log: the fake knows it, and the member is put back."""
     town = at("3.5.33")
     monkeypatch.setattr(checkpoint, "plan", lambda *args: Plan("none"))
-    with pytest.raises(Failed, match=r"was put back on 3\.6\.14"):
+    with pytest.raises(Failed, match=r"was rolled back to 3\.6\.14"):
         upgrade(town)
     assert [end.partition(" ")[2] for end in world(town).ends] == ["3.7.1: unmarshal should never fail"]
 
@@ -218,12 +223,12 @@ def test_members_are_listed_anew_before_3_6_reads_them(at: Found, monkeypatch: p
     town = at("3.5.16")
     upgrade(town, Version(3, 6, 14))
     done = [step for _, step in town.world.done]
-    (anew,) = [number for number, step in enumerate(done) if "write down anew who is one" in step]
+    (anew,) = [number for number, step in enumerate(done) if "refresh the member list" in step]
     assert done[:anew].count("restart etcd") == 3
     whole(town, Version(3, 6, 14))
     town = at("3.5.33")
     monkeypatch.setattr(up, "_listing_anew", lambda now: Plan("none"))
-    with pytest.raises(Failed, match=r"was put back on 3\.5\.33"):
+    with pytest.raises(Failed, match=r"was rolled back to 3\.5\.33"):
         upgrade(town)
     assert [end.partition(" ")[2] for end in world(town).ends] == [
         "3.6.14: too many learner members in cluster"
@@ -283,7 +288,7 @@ def test_line_by_line_back(at: Found) -> None:
         downgrade(town, line)
         whole(town, version)
         assert not downgrade(town, line)
-    with pytest.raises(Refused, match=r"from 3\.5 to 3\.4 is not supported here"):
+    with pytest.raises(Refused, match=r"from 3\.5 to 3\.4 is not supported"):
         downgrade(town, "3.4")
     upgrade(town)
     whole(town, NEWEST)
@@ -341,7 +346,7 @@ def test_too_late_to_put_back(at: Found) -> None:
 
     there.settle = settle_and_agree  # type: ignore[method-assign]
     with pytest.raises(
-        Failed, match=r"cannot be put back on 3\.5\.33: the cluster has agreed on 3\.6\.0"
+        Failed, match=r"cannot be rolled back to 3\.5\.33: the cluster version is already 3\.6\.0"
     ) as error:
         upgrade(town)
     assert "`replace-node --name n3`" in error.value.hint

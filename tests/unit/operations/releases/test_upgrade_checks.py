@@ -30,7 +30,7 @@ def test_a_release_to_be_avoided_takes_the_name_of_the_cluster(at: Found, target
     with pytest.raises(UsageError, match="nobody to ask"):
         up.upgrade(town.session(), consent(town.shown), wanted)
     assert town.world.done == []
-    (note,) = [line for line in town.shown[0].notes if "is to be avoided" in line]
+    (note,) = [line for line in town.shown[0].notes if "should be avoided" in line]
     assert "a snapshot applied during a defragmentation corrupts data (#20650)" in note
     assert up.upgrade(town.session(), consent([], dry_run=True), wanted)
     up.upgrade(town.session(), consent([], confirm="demo"), wanted)
@@ -40,9 +40,9 @@ def test_a_release_to_be_avoided_takes_the_name_of_the_cluster(at: Found, target
 def test_what_is_known_of_the_target_is_told(at: Found) -> None:
     """Where there is nothing to avoid, too; going back brings back what was mended."""
     notes = upgrade(at("3.5.33"), Version(3, 6, 13), dry_run=True).notes
-    assert any("known of etcd 3.6.13: " in note and "CVE-2026-73500" in note for note in notes)
-    assert any("(#18667, mended in 3.7.0)" in note for note in notes)
-    assert any("(#18667, mended in 3.7.0)" in note for note in downgrade(at("3.7.1"), "3.6").notes)
+    assert any("known issue in etcd 3.6.13: " in note and "CVE-2026-73500" in note for note in notes)
+    assert any("(#18667, fixed in 3.7.0)" in note for note in notes)
+    assert any("(#18667, fixed in 3.7.0)" in note for note in downgrade(at("3.7.1"), "3.6").notes)
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
@@ -53,7 +53,7 @@ def test_an_inventory_that_could_not_follow_is_refused_before_anything(at: Found
     source.write_text(source.read_text().replace('version: "3.6.14"', "version: >-\n  3.6.14"))
     before = source.read_bytes()
     with pytest.raises(
-        UsageError, match=rf"{source}:3: could not be changed.*nothing was changed on any host"
+        UsageError, match=rf"{source}:3: cannot edit this line.*nothing was changed on any host"
     ):
         upgrade(town) if task == "upgrade" else downgrade(town, "3.5")
     assert (town.world.done, source.read_bytes(), town.shown) == ([], before, [])
@@ -105,12 +105,12 @@ def test_a_course_that_goes_on_keeps_its_snapshot_and_says_so(at: Found) -> None
     upgrade(town, Version(3, 6, 14), pause=True)
     todo = upgrade(town, Version(3, 6, 14), pause=True)
     (path,) = world(town).snapshots
-    assert any(f"the snapshot from before stays ({path})" in note for note in todo.notes)
+    assert any(f"keeping the snapshot taken at its start ({path})" in note for note in todo.notes)
     old = Path(path).name.replace(Path(path).name[:8], "20200102")
     Path(path).rename(Path(path).with_name(old))
     todo = upgrade(town, Version(3, 6, 14))
     assert len(world(town).snapshots) == 2
-    assert not any("snapshot from before" in note for note in todo.notes)
+    assert not any("snapshot taken at its start" in note for note in todo.notes)
 
 
 def test_a_downgrade_that_goes_on_keeps_its_snapshot_without_the_journal(at: Found) -> None:
@@ -132,9 +132,11 @@ def test_members_that_disagree_on_who_is_one_end_an_upgrade(at: Found) -> None:
     odd = replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], members=again)})
     assert odd.members == listed, "what most say, whoever is asked first"
     refuse_list_mismatch(town.cluster, now)
-    with pytest.raises(Refused, match="do not agree on who is one") as caught:
+    with pytest.raises(Refused, match="have different member lists") as caught:
         refuse_list_mismatch(town.cluster, odd)
-    assert "`replace-node --name n1 --confirm demo`: it takes what the others hold" in caught.value.hint
+    assert (
+        "`replace-node --name n1 --confirm demo` to copy the data from the other members" in caught.value.hint
+    )
     assert {name for name, why in caught.value.hosts.items() if "(learner)" in why} == {"n1"}
 
 
@@ -147,7 +149,7 @@ def test_without_a_leader_in_sight_somebody_else_is_asked(at: Found) -> None:
     assert replace(now, hosts=blind).leader is None
     assert snapshot(town.cluster, replace(now, hosts=blind), datetime.now(UTC)).host == "n2"
     mute = {name: replace(host, told=None) for name, host in blind.items()}
-    with pytest.raises(Refused, match="can be asked for a snapshot"):
+    with pytest.raises(Refused, match="can provide a snapshot"):
         snapshot(town.cluster, replace(now, hosts=mute), datetime.now(UTC))
 
 
@@ -159,7 +161,7 @@ def _seen(host: HostState, **what: Any) -> HostState:
 def test_what_was_edited_and_never_deployed_is_told(at: Found) -> None:
     """It comes with the restarts; where nothing was edited, nothing is said."""
     town = at("3.6.14")
-    told = "has changed since the last `deploy` comes with these restarts (n1, n2, n3)"
+    told = "also apply the inventory changes made since the last `deploy` (n1, n2, n3)"
     assert not [note for note in upgrade(town, dry_run=True).notes if told in note]
     source = town.cluster.source
     source.write_text(source.read_text() + "service: {Nice: -5}\n")
@@ -181,7 +183,7 @@ def test_nothing_begins_while_an_alarm_is_raised(at: Found) -> None:
     seen_as(town, lambda host: _seen(host, errors=alarm) if host.endpoint else host)
     upgrade(town, Version(3, 6, 14))
     assert set(world(town).runs.values()) == {Version(3, 6, 14)}
-    with pytest.raises(Refused, match="the alarm NOSPACE is raised; nothing was changed") as error:
+    with pytest.raises(Refused, match="the alarm NOSPACE is active; nothing was changed") as error:
         upgrade(town, NEWEST)
     assert error.value.hosts == {"4d": "NOSPACE"}
 
@@ -192,7 +194,9 @@ def test_members_that_have_parted_are_refused(at: Found) -> None:
     town.parted["n3"] = "a stray key"
     with pytest.raises(Refused, match="the members hold different data at revision") as error:
         upgrade(town, Version(3, 6, 14))
-    assert "`replace-node --name n3 --confirm demo`: it takes what the others hold" in error.value.hint
+    assert (
+        "`replace-node --name n3 --confirm demo` to copy the data from the other members" in error.value.hint
+    )
     assert set(error.value.hosts) == {"n1", "n2", "n3"}
     assert set(world(town).runs.values()) == {Version(3, 5, 33)}
     town.parted["n2"] = "another"
@@ -207,7 +211,9 @@ def test_the_data_of_a_big_database_is_not_compared(at: Found) -> None:
     town.parted["n3"] = "a stray key"
     seen_as(town, lambda host: _seen(host, db_size=3 << 30) if host.endpoint else host)
     todo = upgrade(town, Version(3, 6, 14))
-    assert any("the database has 3 GiB: what the members hold is not compared" in note for note in todo.notes)
+    assert any(
+        "the members' data is not compared: the database is large (3 GiB)" in note for note in todo.notes
+    )
 
 
 def test_a_release_that_would_hide_its_members_is_refused(at: Found) -> None:
@@ -215,13 +221,13 @@ def test_a_release_that_would_hide_its_members_is_refused(at: Found) -> None:
     town = at("3.5.33")
     town.rootless = {"n2", "n3"}
     for dry_run in (True, False):
-        with pytest.raises(Refused, match=r"etcd 3\.6\.5 would deny `endpoint status`") as error:
+        with pytest.raises(Refused, match=r"etcd 3\.6\.5 denies `endpoint status`") as error:
             upgrade(town, Version(3, 6, 5), dry_run=dry_run)
         assert error.value.hosts == {
-            name: f"etcdctl-{name} is no root user (user name not found)" for name in ("n2", "n3")
+            name: f"etcdctl-{name} does not have the root role (user name not found)" for name in ("n2", "n3")
         }
-        assert "user grant-role etcdctl-n2 root`; the same for etcdctl-n3" in error.value.hint
-        assert error.value.hint.endswith("; or go to etcd 3.6.14, which denies less")
+        assert "user grant-role etcdctl-n2 root`. Do the same for etcdctl-n3" in error.value.hint
+        assert error.value.hint.endswith("; or choose etcd 3.6.14, which does not have this problem")
     assert town.world.done == []
     upgrade(town, Version(3, 6, 14))
     assert set(world(town).runs.values()) == {Version(3, 6, 14)}
