@@ -111,7 +111,7 @@ class Passphrase:
         return typed
 
     def _ways(self) -> str:
-        return f"run the task from a terminal, or set {self.by} to env:NAME or fd:NUMBER"
+        return f"run the task from a terminal, or choose another source with {self.by}: env:NAME or fd:NUMBER"
 
     def _from_descriptor(self, number: int, what: str) -> Secret:
         content, lacks = b"", self.lacks

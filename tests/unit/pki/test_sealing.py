@@ -196,7 +196,7 @@ def test_a_missing_passphrase_has_a_way_out(monkeypatch: pytest.MonkeyPatch) -> 
         assert "with `pki.ca_key.passphrase`" in caught.value.hint
         with pytest.raises(UsageError) as flagged:
             replace(given, by="--passphrase").of_each("of x")
-        assert "set --passphrase" in flagged.value.hint
+        assert "with --passphrase" in flagged.value.hint
 
 
 def test_a_recipient_that_is_a_file_is_told(tmp_path: Path) -> None:
