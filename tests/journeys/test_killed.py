@@ -47,7 +47,7 @@ def one_at_a_time(lab: Lab) -> None:
     working = drive.start(lab, "deploy", "-y", program=drive.FIRST)
     drive.await_event(lab, working, "step", "restart etcd", runs=runs)
     drive.suspend(working)  # or it might be done by then
-    drive.fails(lab, 4, "the cluster is locked", "runs deploy since")
+    drive.fails(lab, 4, "the cluster is locked", "has been running deploy since")
     working.send_signal(signal.SIGCONT)
     done = drive.interrupt(working)
     assert done.code == 130, done

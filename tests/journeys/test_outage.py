@@ -27,7 +27,7 @@ def a_lost_quorum(lab: Lab) -> None:
     """`deploy` refuses and names `start`."""
     each(lab.nodes[1:], lambda node: execute(node, "systemctl stop etcd"))
     with drive.untouched(lab, "/var/lib/etcd/"):
-        drive.fails(lab, 4, "lost its quorum", "→ `start`")
+        drive.fails(lab, 4, "lost its quorum", "→ run `start`")
         assert "there is no quorum" in drive.must(lab, "status").out
     drive.must(lab, "start", "-y")
     serves(lab)

@@ -21,7 +21,7 @@ def test_from_one_survivor(lab3: Lab, tmp_path: Path) -> None:
     """What its log has is all there, acknowledged or not."""
     drive.deploy(lab3)
     survivor, *others = lab3.nodes
-    drive.fails(lab3, 4, "has its quorum", "replace-node", task="recover")
+    drive.fails(lab3, 4, "has a quorum, so there is nothing to recover", "replace-node", task="recover")
     clients.equip(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, pause=0.0) as seen:
         each(others, faults.kill)

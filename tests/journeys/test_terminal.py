@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 JOURNAL = "journalctl --sync; journalctl -q -o cat"
 """All that was logged by now, as it was told."""
 KEY, SUDO = r"passphrase of \S+: ", r"sudo password[^:\n]*: "
-QUESTION = r"Carry out these \d+ steps\? \[y/N\]: "
+QUESTION = r"Run these \d+ steps\? \[y/N\]: "
 
 
 def test_by_hand_with_passwords(lab3: Lab) -> None:
@@ -36,7 +36,7 @@ def mistyped(lab: Lab) -> str:
     """A wrong password ends the run before three hosts have counted it."""
     done = invoke(lab, "deploy", answers=[(KEY, PASSPHRASE), (SUDO, "not this one")])
     assert done.code == 3, done
-    assert "retype it" in done.out
+    assert "retype the password" in done.out
     tries = each(lab.nodes, lambda node: execute(node, f"{JOURNAL} -g 'auth.*failure' || true"))
     assert sum("authentication failure" in line for text in tries for line in text.splitlines()) == 1
     return done.out

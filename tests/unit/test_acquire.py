@@ -100,13 +100,13 @@ def look(release: ReleaseSpec, tmp_path: Path) -> str:
 def test_a_look_fetches_the_sums_only(secure: Mirror, get: Get, tmp_path: Path) -> None:
     """That the archive could be had is known by the answer's head; once it is there, by its sum."""
     release = ReleaseSpec(secure.url)
-    assert look(release, tmp_path) == f"{secure.url}/v3.6.14/{NAME} can be fetched"
+    assert look(release, tmp_path) == f"{secure.url}/v3.6.14/{NAME} can be downloaded"
     assert secure.asked == ["SHA256SUMS", NAME]
     assert list(tmp_path.rglob("*.gz*")) == []
     path = get(release).path
-    assert look(release, tmp_path) == f"{path} is there, with the right sum"
+    assert look(release, tmp_path) == f"{path} exists and has the right checksum"
     path.write_bytes(b"x" + CONTENT[1:])
-    assert look(release, tmp_path).endswith("can be fetched")
+    assert look(release, tmp_path).endswith("can be downloaded")
 
 
 def test_a_look_says_what_a_deploy_would(mirror: Mirror, secure: Mirror, get: Get, tmp_path: Path) -> None:
@@ -125,7 +125,7 @@ def test_a_look_says_what_a_deploy_would(mirror: Mirror, secure: Mirror, get: Ge
 
 def test_a_look_leaves_a_pinned_sum_to_the_download(secure: Mirror, tmp_path: Path) -> None:
     """The mirror's own sums are not asked for."""
-    assert look(pinned(secure), tmp_path).endswith("can be fetched")
+    assert look(pinned(secure), tmp_path).endswith("can be downloaded")
     assert secure.asked == [NAME]
 
 
@@ -180,7 +180,7 @@ def test_an_archive_that_ends_early(mirror: Mirror, get: Get, tmp_path: Path) ->
     mirror.cut_at = [200]
     with pytest.raises(Failed, match=f"ended {len(CONTENT) - 200} bytes early") as caught:
         get(pinned(mirror))
-    assert caught.value.hint.startswith("run again")
+    assert caught.value.hint.startswith("run the task again")
     assert list(tmp_path.glob("cache/*/*/*")) == []
     assert get(pinned(mirror)).path.read_bytes() == CONTENT
 
@@ -266,7 +266,7 @@ def test_https_that_sends_us_to_http(secure: Mirror, mirror: Mirror, get: Get) -
     """Sums that come over plain http after a redirect are not believed."""
     mirror.files["/v3.6.14/SHA256SUMS"] = secure.files["/v3.6.14/SHA256SUMS"]
     secure.redirect["/v3.6.14/SHA256SUMS"] = f"{mirror.url}/v3.6.14/SHA256SUMS"
-    with pytest.raises(Failed, match="which can be forged"):
+    with pytest.raises(Failed, match="where the checksum can be forged"):
         get(ReleaseSpec(secure.url))
 
 
@@ -280,7 +280,7 @@ def test_an_unknown_mirror_certificate(secure: Mirror, get: Get, monkeypatch: py
 def test_sums_without_our_archive(secure: Mirror, get: Get) -> None:
     """An architecture that this release was not made for is said so: bad input."""
     secure.files["/v3.6.14/SHA256SUMS"] = f"{SUM}  other.tar.gz\n".encode()
-    with pytest.raises(UsageError, match=f"has no sum for {NAME}; nothing was changed"):
+    with pytest.raises(UsageError, match=f"has no checksum for {NAME}; nothing was changed"):
         get(ReleaseSpec(secure.url))
 
 
@@ -307,5 +307,5 @@ def test_progress_is_told(mirror: Mirror, tmp_path: Path, monkeypatch: pytest.Mo
         monkeypatch.setattr(module, "NEWS", news)
         lines: list[str] = []
         acquire(pinned(mirror), VERSION, "amd64", tmp_path / str(news), lines.append)
-        assert lines[0] == f"fetching {mirror.url}/v3.6.14/{NAME}"
+        assert lines[0] == f"downloading {mirror.url}/v3.6.14/{NAME}"
         assert (lines[-1] == f"{NAME}: 1.2 MiB of 1.2 MiB") == told

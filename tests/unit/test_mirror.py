@@ -64,7 +64,7 @@ def test_the_login_of_the_address(served: Served, tmp_path: Path, capsys: pytest
     mirror.login = f"me:{PASSWORD}"
     assert got(with_login(mirror), tmp_path) == CONTENT
     said = capsys.readouterr().out
-    assert f"fetching {mirror.url}/" in said
+    assert f"downloading {mirror.url}/" in said
     release = ReleaseSpec(with_login(mirror), sha256=PINNED)
     assert (release.url, PASSWORD in repr(release)) == (mirror.url, False)
 
@@ -116,9 +116,9 @@ def test_a_proxy_with_a_login(
 @pytest.mark.parametrize(
     ("proxy", "told"),
     [
-        ("http://me:secret@127.0.0.1:1/", "(by way of the proxy 127.0.0.1:1: $http_proxy): "),
-        ("socks5://me:secret@127.0.0.1:1", "the address in $https_proxy or $http_proxy cannot be read"),
-        ("'http://me:secret@127.0.0.1:1'", "the address in $https_proxy or $http_proxy cannot be read"),
+        ("http://me:secret@127.0.0.1:1/", "(through the proxy 127.0.0.1:1 from $http_proxy): "),
+        ("socks5://me:secret@127.0.0.1:1", "the address in $https_proxy or $http_proxy is not valid"),
+        ("'http://me:secret@127.0.0.1:1'", "the address in $https_proxy or $http_proxy is not valid"),
     ],
 )
 def test_a_proxy_that_is_none(proxy: str, told: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

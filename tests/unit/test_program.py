@@ -100,12 +100,12 @@ def test_the_checkout_has_the_same_tasks() -> None:
         (("deploy", "--no-such-flag"), "--no-such-flag"),
         (("deploy", "-x"), "-x"),
         (("deploy", "now"), "now"),
-        (("logs", "--lines", "many", *MISSING), "error: --lines many: not a whole number from 1"),
-        (("logs", "--lines=-1", *MISSING), "--lines -1: not a whole number from 1"),
-        (("logs", "--lines", "-5", *MISSING), "--lines -5: not a whole number from 1"),
-        (("logs", "--lines", "0", *MISSING), "--lines 0: not a whole number from 1"),
+        (("logs", "--lines", "many", *MISSING), "error: --lines many: must be a whole number, 1 or more"),
+        (("logs", "--lines=-1", *MISSING), "--lines -1: must be a whole number, 1 or more"),
+        (("logs", "--lines", "-5", *MISSING), "--lines -5: must be a whole number, 1 or more"),
+        (("logs", "--lines", "0", *MISSING), "--lines 0: must be a whole number, 1 or more"),
         (("lab.up", "--nodes", "1.5"), "--nodes 1.5"),
-        (("defrag", "--free", "200", *MISSING), "--free 200: no file has more than 100 per cent"),
+        (("defrag", "--free", "200", *MISSING), "--free 200: must be at most 100 per cent"),
         (("no-such-task",), "no-such-task"),
         (("bakup",), "did you mean `backup`?"),
         (("backup", "list"), "did you mean `backup.list`?"),
@@ -153,14 +153,14 @@ def test_a_wrong_number_in_the_checkout() -> None:
         [*CHECKOUT, "logs", "--lines", "many"], capture_output=True, text=True, env=environment(), cwd=ROOT
     )
     assert (done.returncode, done.stdout) == (2, "")
-    assert done.stderr == "error: --lines many: not a whole number from 1\n"
+    assert done.stderr == "error: --lines many: must be a whole number, 1 or more\n"
 
 
 def test_a_wrong_number_in_json_is_one_document(tmp_path: Path) -> None:
     """As any other mistake."""
     done = run("certs.issue", "--name", "app", "--days", "0", "-o", "json", folder=tmp_path)
     assert done.returncode == 2
-    assert json.loads(done.stdout)["error"] == "--days 0: not a whole number from 1"
+    assert json.loads(done.stdout)["error"] == "--days 0: must be a whole number, 1 or more"
 
 
 @pytest.mark.parametrize("task", ["check", "deploy", "status", "audit"])
@@ -170,7 +170,7 @@ def test_an_error_in_json_is_one_document(task: str, tmp_path: Path) -> None:
     assert done.returncode == 2
     assert json.loads(done.stdout) == {
         "error": "/nonexistent/inventory.yaml: no such file",
-        "hint": "make one with `init`, or name it with --inventory",
+        "hint": "create an inventory with `init`, or give its path with --inventory",
         "hosts": {},
     }
     assert "error: /nonexistent" in done.stderr

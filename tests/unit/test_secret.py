@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import json
+import re
 import time
 from pathlib import Path
 
@@ -95,7 +96,8 @@ def test_a_login_that_others_can_read_is_a_warning(line: str, tmp_path: Path) ->
     """On the way to the mirror; in the unit, which every user of a host may read."""
     path = tmp_path / "inventory.yaml"
     path.write_text(f'cluster: demo\nversion: "3.6.14"\nnodes: {{n1: 10.0.0.11}}\n{line}\n')
-    assert ["can read the login" in warning for warning in load(path).warnings] == [True]
+    (warning,) = load(path).warnings
+    assert re.search("can read (a|the) login", warning)
 
 
 @pytest.mark.parametrize(

@@ -146,7 +146,7 @@ def test_an_inventory_that_another_run_changed_meanwhile_is_not_acted_on(
     monkeypatch.setattr(Fleet, "connect", connect)
     new = INVENTORY.replace("  n3: {address: 10.0.0.3, host: 127.0.0.3}\n", "")
     with (
-        pytest.raises(Refused, match="was changed while"),
+        pytest.raises(Refused, match="was edited while"),
         session(inventory, "add-node", "change"),
     ):
         pytest.fail("it would add the node that was just removed")
@@ -276,7 +276,7 @@ def test_only_nodes_with_an_interface_are_asked() -> None:
 @pytest.mark.parametrize(
     ("lines", "message"),
     [
-        ((), "n1: the interface wg0 does not exist or has no lasting global address"),
+        ((), "n1: the interface wg0 does not exist or has no permanent global address"),
         ((FIRST, OTHER), "n1: the interface wg0 has several addresses: 10.8.0.11, 10.9.0.1"),
     ],
 )
@@ -312,8 +312,8 @@ def test_a_host_cannot_take_the_address_of_another(
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
     with session(inventory, "health", partial=True) as opened:
         assert list(opened.fleet.hosts) == (["n1"] if theirs == "n3" else ["n1", "n3"])
-        assert f"which is that of {'n3' if theirs == 'n3' else 'n1'}" in opened.unreachable["n2"].message
-    with pytest.raises(Failed, match="it says that it has the address"), session(inventory, "deploy"):
+        assert f"which belongs to {'n3' if theirs == 'n3' else 'n1'}" in opened.unreachable["n2"].message
+    with pytest.raises(Failed, match="reports the address"), session(inventory, "deploy"):
         pytest.fail("a deploy needs every node")
 
 

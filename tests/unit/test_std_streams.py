@@ -13,7 +13,7 @@ from tests.unit.program import CHECKOUT, PROGRAM, ROOT, environment
 
 OWN = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.11}\n"
 WORDS = ["--help", "--list", "--version", "deploy --help", "init --schema", "audit", "audit -o json"]
-FULL = "error: standard output cannot be written to: No space left on device\n"
+FULL = "error: cannot write to standard output: No space left on device\n"
 
 
 def run(words: str, folder: Path, ends: str, *, unbuffered: str = "") -> tuple[int, str]:

@@ -284,10 +284,10 @@ def test_up_is_idempotent_and_refuses_another_shape(
         faults.power_off(first.nodes[0])
         said: list[str] = []
         assert nodes.up(name, shape, tmp_path, say=said.append) == first
-        assert "stands already" in said[-1]
+        assert "already exists" in said[-1]
         assert str(first.password) in said[-1]
         assert ssh(first, first.nodes[0], "true").returncode == 0
-        with pytest.raises(Refused, match="stands already, with 1 debian12 nodes"):
+        with pytest.raises(Refused, match="already exists, with 1 debian12 nodes"):
             nodes.up(name, nodes.Shape(nodes=2, owner=owners.me()), tmp_path)
         assert name in {lab.name for lab in nodes.list_labs()}
         first.password.unlink()  # as a lab of a former release has it
@@ -328,6 +328,6 @@ def test_a_folder_of_somebody_else_gets_no_keys(tmp_path: Path) -> None:
     """He could put others in their place, and an inventory of his."""
     (tmp_path / "theirs").mkdir()
     (tmp_path / "lab").symlink_to(tmp_path / "theirs")
-    with pytest.raises(Refused, match="somebody else's"):
+    with pytest.raises(Refused, match="not a folder that you own"):
         access.make_key(tmp_path / "lab")
     assert not list((tmp_path / "theirs").iterdir())

@@ -38,7 +38,7 @@ def test_a_lab_by_its_tasks(tmp_path: Path, lab_pool: object) -> None:
         assert node.address in listed[0]
         run(tmp_path, "deploy", "-y", "-i", inventory)
         assert f"https://{node.address}:2379 is healthy" in run(tmp_path, "health", "-i", inventory)
-        assert f"{name} is gone" in run(tmp_path, "lab.down", "--name", name)
+        assert f"{name} is removed" in run(tmp_path, "lab.down", "--name", name)
     finally:
         nodes.down(name, state=tmp_path / ".lab")
     assert name not in run(tmp_path, "lab.list")
@@ -55,7 +55,7 @@ def test_a_lab_belongs_to_its_folder(tmp_path: Path, lab_pool: object) -> None:
             run(folder, "lab.up", "--nodes", "1", "--name", name)
         (node,) = nodes.find(name, theirs / ".lab").nodes  # type: ignore[union-attr]
         assert [line for line in run(ours, "lab.list").splitlines() if node.address in line] == []
-        assert f"{name} is gone" in run(ours, "lab.down", "--name", name)
+        assert f"{name} is removed" in run(ours, "lab.down", "--name", name)
         assert f"there is no lab {name}" in run(ours, "lab.down", "--name", name)
         assert node.address in run(theirs, "lab.list")
         assert node.handle().status == "running"

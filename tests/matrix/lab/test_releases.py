@@ -51,6 +51,6 @@ def test_a_tampered_archive_is_not_taken(tmp_path: Path) -> None:
     (folder / "SHA256SUMS").write_text(f"{digest}  {archive.name}\n", encoding="ascii")
     assert releases.ensure("3.4.99", tmp_path) == archive
     archive.write_bytes(b"tampered")
-    with pytest.raises(Failed, match=r"no source gives etcd 3\.4\.99") as caught:
+    with pytest.raises(Failed, match=r"cannot get etcd 3\.4\.99 from any source") as caught:
         releases.ensure("3.4.99", tmp_path)
     assert caught.value.hosts.keys() == {"official", "go modules", "debian"}

@@ -122,7 +122,9 @@ def test_the_second_operator_is_told_who_holds_the_lock(lab3: Lab) -> None:
         second = drive.run(lab3, "deploy", "-y", "-o", "json")
         assert second.code == 4, second
         assert second.json().keys() == drive.ERROR
-        told = re.search(r"locked: (\S+) runs (\w+) since ([0-9T:+-]+)", json.dumps(second.json()))
+        told = re.search(
+            r"locked: (\S+) has been running (\w+) since ([0-9T:+-]+)", json.dumps(second.json())
+        )
         assert told, second
         assert (told[1], told[2]) == (operator(), "deploy")
         assert began <= datetime.fromisoformat(told[3]) <= asked

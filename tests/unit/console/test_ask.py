@@ -27,8 +27,8 @@ def asker(answer: str) -> tuple[Asker, Terminal]:
 def test_only_yes_is_yes(answer: str, agreed: bool) -> None:
     """Enter, Ctrl-D and a typing mistake all mean no."""
     asked, err = asker(answer)
-    assert asked.confirm("Carry out these 14 steps?") is agreed
-    assert err.getvalue().startswith("Carry out these 14 steps? [y/N]: ")
+    assert asked.confirm("Run these 14 steps?") is agreed
+    assert err.getvalue().startswith("Run these 14 steps? [y/N]: ")
 
 
 def test_ctrl_c_at_a_question_says_that_nothing_happened(capsys: pytest.CaptureFixture[str]) -> None:
@@ -77,15 +77,15 @@ def test_without_a_terminal_the_flag_is_named(blind: str) -> None:
     stdin = io.StringIO("y\n") if blind == "stdin" else Terminal("y\n")
     asked = Asker(output, stdin, lambda prompt: pytest.fail("asked for a password"))
     with pytest.raises(UsageError) as yes:
-        asked.confirm("Carry out these 14 steps?")
+        asked.confirm("Run these 14 steps?")
     with pytest.raises(UsageError) as name:
         asked.typed("demo", "data is lost")
     with pytest.raises(UsageError) as password:
         asked.password("sudo password")
     assert "--yes" in yes.value.hint
-    assert yes.value.message == "Carry out these 14 steps? There is no terminal to ask on"
+    assert yes.value.message == "Run these 14 steps? Cannot ask without a terminal"
     assert name.value.message == (
-        "there is no terminal to ask on; nothing was changed. What you would agree to: data is lost"
+        "cannot ask without a terminal; nothing was changed. You would confirm this: data is lost"
     )
     assert "--confirm demo" in name.value.hint
     assert password.value.hint == "run the task from a terminal"

@@ -14,9 +14,9 @@ from tests.unit.backups.stored import manifest
 @pytest.mark.parametrize(
     ("ok", "why", "proof"),
     [
-        (True, "", "restored once here in 1.5 s, and it holds what n1 does"),
-        (True, "HashKV was not compared", "restored once here in 1.5 s"),
-        (False, "n1 has 57 keys", "NOT GOOD: n1 has 57 keys"),
+        (True, "", "test restore passed on this computer in 1.5 s, and the data matches n1"),
+        (True, "HashKV was not compared", "test restore passed on this computer in 1.5 s"),
+        (False, "n1 has 57 keys", "TEST RESTORE FAILED: n1 has 57 keys"),
     ],
 )
 def test_only_what_was_compared_is_the_same(ok: bool, why: str, proof: str) -> None:
@@ -32,9 +32,9 @@ def test_only_what_was_compared_is_the_same(ok: bool, why: str, proof: str) -> N
 
 def test_nobody_tried() -> None:
     """Which is said."""
-    assert "nobody knows whether it can be restored" in saved(Saved(manifest(drilled=None), ()))
+    assert "no test restore has shown that it can be restored" in saved(Saved(manifest(drilled=None), ()))
 
 
 def test_no_store_took_it() -> None:
     """A snapshot that was good, and is gone: the last line is not one of success."""
-    assert saved(Saved(manifest(), (), ("no room",))).splitlines()[-1].startswith("stored nowhere")
+    assert saved(Saved(manifest(), (), ("no room",))).splitlines()[-1].startswith("not stored")

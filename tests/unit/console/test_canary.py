@@ -41,7 +41,7 @@ ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "
         ),
         (
             replace(QUIET, lost=3, stale=2),
-            "canary: 412 writes acknowledged, 3 LOST; 2 READS WITHOUT A WRITE ACKNOWLEDGED BEFORE; "
+            "canary: 412 writes acknowledged, 3 LOST; 2 STALE READS THAT MISSED AN ACKNOWLEDGED WRITE; "
             "longest gap 0.21 s, within 1 election timeout of 1 s; no leader change; no stop of a member seen; n2 not seen",
         ),
         (
@@ -49,7 +49,10 @@ ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "
             "canary: 412 writes acknowledged, not read back (n1: no answer); longest gap 0.21 s, "
             "within 1 election timeout of 1 s; 2 leader changes; no stop of a member seen; n2 not seen",
         ),
-        (Report(why="n1: the JSON gateway is off there"), "canary: none: n1: the JSON gateway is off there"),
+        (
+            Report(why="n1: the JSON gateway is off there"),
+            "canary: no measurement: n1: the JSON gateway is off there",
+        ),
     ],
 )
 def test_one_line(report: Report, line: str) -> None:
@@ -61,7 +64,7 @@ def test_who_was_not_stopped_is_left_out() -> None:
     """What a busy computer adds is no stop; what is as long as a crash is told, and as what it is."""
     busy = replace(ROLLED, stops={"n1": 1.94, "n2": 0.84, "n3": 7.1})
     end = summary(busy, ("n1",)).partition("1 leader change")[2]
-    assert end == "; longest stop: n1 1.94 s; n3 silent for 7.10 s, and no step stopped it"
+    assert end == "; longest stop: n1 1.94 s; n3 did not respond for 7.10 s, although no step stopped it"
     assert summary(ROLLED, ()).endswith("1 leader change")
     found: Any = document(busy)["canary"]
     assert found["stops"] == {"n1": 1.94, "n2": 0.84, "n3": 7.1}

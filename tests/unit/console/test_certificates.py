@@ -90,7 +90,7 @@ def test_nothing_is_deployed_yet() -> None:
     """One line, and the next task."""
     gone = Fault(Verdict.MISSING, "etcd is not installed on n1", "`deploy`")
     text = CertificatesView(Report("demo", BORN, (row("n1", "server", "disk", None, gone),))).text(plain)
-    assert text == "demo is not deployed yet: there is no certificate anywhere. Next: `deploy`"
+    assert text == "demo is not deployed yet, so it has no certificates. Next: `deploy`"
 
 
 def test_what_has_expired_is_said_so() -> None:
@@ -104,8 +104,8 @@ def test_what_fails_by_its_date_alone_is_said_so() -> None:
     """Nothing else is wrong with it: how long, and what renews it before it is due."""
     rows = (row("n1", "server", "disk", leaf("x", "11112222", 365)), AUTHORITIES[0])
     text = CertificatesView(Report("demo", BORN, rows), 4000 * DAY).text(plain)
-    assert "fails: n1 (server): ends within 4000d: `rotate-certs --within 4000d`" in text
-    assert "fails: laptop (client CA): ends within 4000d: `rotate-certs --ca`" in text
+    assert "fails: n1 (server): expires within 4000d: `rotate-certs --within 4000d`" in text
+    assert "fails: laptop (client CA): expires within 4000d: `rotate-certs --ca`" in text
 
 
 def test_no_renewal_is_advised_that_would_not_last() -> None:
@@ -116,10 +116,12 @@ def test_no_renewal_is_advised_that_would_not_last() -> None:
         text = CertificatesView(report, limit * DAY).text(plain)
         fails = [line for line in text.splitlines() if line.startswith("fails: ")]
         assert len(fails) == len(none)
-        assert all("no new one lasts so long" in line and "`rotate-certs" not in line for line in fails)
+        assert all("a new one would too" in line and "`rotate-certs" not in line for line in fails)
         assert [key for key in ("pki.leaf_days", "pki.ca_days") if key in text] == none
     short = Report("demo", BORN, (row("n1", "server", "disk", leaf("x", "11112222", 20)),), leaf_days=365)
-    assert "ends within 363d: `rotate-certs --within 363d`" in CertificatesView(short, 363 * DAY).text(plain)
+    assert "expires within 363d: `rotate-certs --within 363d`" in CertificatesView(short, 363 * DAY).text(
+        plain
+    )
 
 
 def test_the_document(snapshot: SnapshotAssertion) -> None:
@@ -145,3 +147,11 @@ def test_no_key_is_shown() -> None:
     assert "PRIVATE" not in text
     for name, file in sight.nodes["n1"].files.items():
         assert not (name.endswith(".key") and file.sha256 in text)
+
+
+def test_the_table_rewords_a_verdict_that_json_keeps() -> None:
+    """Scripts compare the verdict."""
+    fault = Fault(Verdict.OPEN_KEY, "peer.key has mode 0644", "`deploy`")
+    report = Report("demo", BORN, (row("n2", "peer", "disk", PEER, fault),))
+    assert "exposed key: peer.key has mode 0644" in CertificatesView(report).text(plain)
+    assert document(report)["verdict"] == "open key"

@@ -59,7 +59,7 @@ def test_the_list(journal: Path) -> None:
     who = found[0].who
     pad = " " * max(0, len(who) - 3)
     assert history.runs_table(found).text(plain) == (
-        f"RUN                     WHEN                  WHO{pad}  TASK    OUTCOME     STEPS\n"
+        f"RUN                     WHEN                  USER{pad} TASK    OUTCOME     STEPS\n"
         f"20261121T051233-done    2026-11-21T05:12:33Z  {who}  deploy  done            1\n"
         f"20261121T051233-failed  2026-11-21T05:12:33Z  {who}  deploy  failed          0\n"
         f"20261121T051233-killed  2026-11-21T05:12:33Z  {who}  deploy  unfinished      0"
@@ -193,7 +193,7 @@ def test_damage_among_the_newest_is_named(journal: Path) -> None:
     with journal.open("a") as file:
         file.write("\n[1, 2]\n")
     history.newest(backwards(journal), 1, told.append)
-    assert told == ["passed over a damaged line of the journal: '[1, 2]'"]
+    assert told == ["skipped a damaged line of the journal: '[1, 2]'"]
 
 
 def test_fewer_than_asked_for_are_all(journal: Path) -> None:

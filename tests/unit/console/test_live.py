@@ -101,7 +101,7 @@ def test_a_long_step_moves() -> None:
     for one, next_ in pairwise(seen):
         assert one[1] != next_[1]
         assert one[2] != next_[2]
-    assert seen[-1][1].endswith("1 KiB there, at work for 21 s")
+    assert seen[-1][1].endswith("1 KiB transferred, working for 21 s")
     assert seen[-1][2].endswith("for 21 s")
     assert len({each[2][1:].partition("for")[0] for each in seen}) > 1, "the bar stands still"
 

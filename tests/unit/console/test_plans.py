@@ -91,7 +91,7 @@ def test_long_changes_are_counted_in_the_question() -> None:
 
 def test_nothing_to_do_is_said() -> None:
     """The second run."""
-    assert shown(Plan("deploy demo")) == ("deploy demo\nnothing to do: every host is as the inventory says")
+    assert shown(Plan("deploy demo")) == ("deploy demo\nnothing to do: every host matches the inventory")
     waits = Plan("recover demo", left_out=("n2", "n3"), incomplete=True)
     assert shown(waits) == "recover demo\nnothing can be done yet; left out: n2 n3"
 

@@ -35,7 +35,7 @@ n1    a1         leader       3.6.14    20 KiB  16 KiB     3   1000    0  none  
 n2    a2         voter        3.6.14    25 MiB  16 KiB     3    998    2  NOSPACE         12
 n3    a3         unreachable  -              -       -     -      -    -  -                -  timed out
 -     a4         unstarted    -              -       -     -      -    -  -                -  a stranger
-tolerates the loss of 0 more: one more lost member stops all writes
+no spare member: one more failure stops the cluster
 → do something"""
 
 
@@ -49,7 +49,7 @@ def test_status_of_a_healthy_cluster_has_no_error_column() -> None:
     healthy = Status("demo", 1, "3.6.14", "n1", 1, STATUS.members[:1])
     lines = reports.status_table(healthy).text(plain).splitlines()
     assert lines[1].endswith("CERT DAYS")
-    assert lines[-1] == "tolerates the loss of 1 more"
+    assert lines[-1] == "tolerates the loss of 1 more member"
 
 
 def test_a_lost_quorum_is_said_plainly() -> None:
@@ -57,17 +57,17 @@ def test_a_lost_quorum_is_said_plainly() -> None:
     text = reports.status_table(Status("demo", None, None, None, -1, STATUS.members[2:3])).text(plain)
     assert text.splitlines()[0] == "demo, no cluster id seen, no version seen, no leader"
     assert text.splitlines()[-1] == (
-        "there is no quorum: the cluster takes no writes until lost members are back"
+        "there is no quorum: the cluster accepts no writes until lost members are back"
     )
 
 
 def test_what_cannot_be_told_is_not_called_lost() -> None:
-    """Where etcd denies the answer, or the others cannot be reached, nobody knows of a quorum, or of no leader."""
+    """Where etcd denies the request, or the others cannot be reached, nobody knows of a quorum, or of no leader."""
     denied = StatusRow("n1", 0xA1, "unknown", denied=True)
-    for row, why in ((denied, "etcd's auth denies the answer"), (STATUS.members[2], "n3 cannot be reached")):
+    for row, why in ((denied, "etcd's auth denies the request"), (STATUS.members[2], "n3 cannot be reached")):
         text = reports.status_table(Status("demo", 0xC1, None, None, None, (row,))).text(plain)
         assert text.splitlines()[0] == "demo, cluster id c1, no version seen, no leader seen"
-        assert text.splitlines()[-1] == f"it cannot be told whether there is a quorum: {why}"
+        assert text.splitlines()[-1] == f"cannot tell whether there is a quorum: {why}"
 
 
 def test_trouble_is_red_on_a_terminal() -> None:
@@ -139,7 +139,7 @@ def test_a_member_that_could_not_be_asked_failed_nothing() -> None:
     """etcdctl's words are for what etcd was asked."""
     health = Health("demo", (EndpointHealth("n1", "https://a:2379", False, None, "no sudo", asked=False),))
     assert reports.health_table(health).text(plain) == (
-        "https://a:2379 is unhealthy: it could not be asked: no sudo"
+        "https://a:2379 is unhealthy: could not be checked: no sudo"
     )
 
 

@@ -38,7 +38,7 @@ def test_asks_once_after_showing() -> None:
     """How many steps it is about."""
     somebody, shown = Somebody(), list[Plan]()
     assert consent(somebody, shown).given(PLAN)
-    assert (somebody.asked, shown) == (["Carry out these 2 steps?"], [PLAN])
+    assert (somebody.asked, shown) == (["Run these 2 steps?"], [PLAN])
 
 
 def test_no_is_an_end() -> None:
@@ -118,7 +118,7 @@ def test_a_yes_to_a_stale_plan_is_refused() -> None:
     """Also where the cluster's name was typed; the next run asks anew."""
     somebody = Slow(after=STALE + 1)
     asking = replace(consent(somebody, []), clock=lambda: somebody.now)
-    with pytest.raises(Refused, match=r"more than 5 minutes old.*not carried out") as caught:
+    with pytest.raises(Refused, match=r"was not run: it is more than 5 minutes old") as caught:
         asking.given(PLAN)
     assert "run the task again" in caught.value.hint
     with pytest.raises(Refused, match="more than 5 minutes old"):

@@ -49,7 +49,7 @@ def test_a_clock_that_most_nodes_deny_is_named(
         lambda: town.rotate(FORCED, dry_run=True),
         lambda: town.replace_ca(confirm="demo"),
     ):
-        with pytest.raises(Refused, match="the clock of this computer says") as caught:
+        with pytest.raises(Refused, match=r"this computer's clock \(.* UTC\) disagrees with") as caught:
             run()
         assert sorted(caught.value.hosts) == [f"n{i}" for i, off in enumerate(ahead, 1) if abs(off) > 300]
         assert "timedatectl" in caught.value.hint
@@ -61,7 +61,7 @@ def test_a_ca_that_has_ended_by_that_clock_alone_stays(found: Found, monkeypatch
     """Else all members would restart together, for nothing."""
     town = found(born=ago(4000))
     told(town, monkeypatch, *(-4000 * 24 * HOUR,) * 3)
-    with pytest.raises(Refused, match="the clock of this computer says"):
+    with pytest.raises(Refused, match=r"this computer's clock \(.* UTC\) disagrees with"):
         town.rotate(confirm="demo")
 
 
@@ -93,7 +93,7 @@ def test_certificates_that_members_would_not_take(
         assert opened.held()
         return
     for run in (opened.signed, opened.save, opened.issued):
-        with pytest.raises(Refused, match="the clock of this computer says"):
+        with pytest.raises(Refused, match=r"this computer's clock \(.* UTC\) disagrees with"):
             run(made)
     assert opened.held() is None
 

@@ -78,17 +78,17 @@ ISSUE = ("certs.issue", "--name", "app", "--out", "out")
 
 IMPORTS = {
     "missing": ((*IMPORT, "none.crt,none.key"), "none.crt cannot be read: No such file", "none.key cannot"),
-    "unreadable": ((*IMPORT, "garbage.crt,good.key"), "garbage.crt holds no certificate as PEM, DER", ""),
-    "no key": ((*IMPORT, "good.crt,good.crt"), "good.crt: holds no private key", ""),
+    "unreadable": ((*IMPORT, "garbage.crt,good.key"), "garbage.crt contains no certificate in PEM, DER", ""),
+    "no key": ((*IMPORT, "good.crt,good.crt"), "good.crt: contains no private key", ""),
     "mismatched": ((*IMPORT, "good.crt,other.key"), "other.key is not the key of good.crt", "'good'"),
     "expired": ((*IMPORT, "ended-chain.crt,ended.key"), "ended-chain.crt: 'ended' expired on", ""),
-    "no CA": ((*IMPORT, "leaf.crt,leaf.key"), "leaf.crt: 'leaf' is no CA", "may not sign certificates"),
+    "no CA": ((*IMPORT, "leaf.crt,leaf.key"), "leaf.crt: 'leaf' is not a CA", "may not sign certificates"),
     "a wrong passphrase": (
         (*IMPORT, "good.crt,locked.key", "--passphrase", "env:PHRASE"),
-        "locked.key: does not open: the passphrase is wrong",
+        "locked.key: cannot be decrypted: the passphrase is wrong",
         "",
     ),
-    "no passphrase": ((*IMPORT, "good.crt,locked.key"), "locked.key", "there is nobody to ask"),
+    "no passphrase": ((*IMPORT, "good.crt,locked.key"), "locked.key", "there is no terminal to ask"),
     "two at once": ((*IMPORT, "good.crt,other.key", "--import-peer", "a,b"), "--import-peer", "share one CA"),
 }
 
@@ -101,14 +101,14 @@ def test_a_ca_that_cannot_be_taken_in(case: str, folder: Callable[[bool], Path])
 
 
 OTHERS = {
-    "a changed request": ((*ISSUE, "--csr", "bad.csr"), "bad.csr: the signature is not that of the key", ""),
-    "no request": ((*ISSUE, "--csr", "good.crt"), "good.crt is no request", "openssl req -new"),
-    "a node's name": (("certs.issue", "--name", "n1"), "--name n1: that is the node n1", ""),
+    "a changed request": ((*ISSUE, "--csr", "bad.csr"), "bad.csr: its signature does not match its key", ""),
+    "no request": ((*ISSUE, "--csr", "good.crt"), "good.crt is not a certificate signing request", "openssl req -new"),
+    "a node's name": (("certs.issue", "--name", "n1"), "--name n1: this name is used by the node n1", ""),
     "nobody's bundle": (("certs.export", "--name", "nobody", "--out", "out"), "to 'nobody'", "certs.issue"),
     "nobody's certificate": (("certs.revoke", "--name", "nobody"), "issued to 'nobody'", "--serial"),
-    "an unknown node": (("rotate-certs", "--node", "n9", "-y"), "--node n9: no such node", "one of: n1"),
+    "an unknown node": (("rotate-certs", "--node", "n9", "-y"), "--node n9: no such node", "choose from: n1"),
     "one of one CA": (("rotate-certs", "--ca-only", "peer", "-y"), "share one CA", "leave it out"),
-    "no duration": (("rotate-certs", "--within", "soon"), "--within 'soon' is no span of time", "30d"),
+    "no duration": (("rotate-certs", "--within", "soon"), "--within 'soon' is not a duration", "30d"),
     "a lost backup": (("certs.restore", "--from", "none.age"), "none.age cannot be read", ""),
     "no backup": (("certs.restore", "--from", "good.crt"), "good.crt", ""),
     "no recipient": (("certs.backup", "--recipient", "age1x"), "age1x", ""),
@@ -129,9 +129,9 @@ def test_a_wrong_passphrase_for_the_ca(folder: Callable[[bool], Path]) -> None:
     inventory.write_text(INVENTORY.replace("\npki: {peer_ca: same}\n", SEALED))
     made = run("certs.init", folder=place, env={"PHRASE": "right"})
     assert made.returncode == 0, made
-    refused(place, ISSUE, "does not open: the passphrase", "wrong")
+    refused(place, ISSUE, "cannot decrypt", "the passphrase is wrong")
     inventory.write_text(inventory.read_text().replace("protect: passphrase,", "protect: none,"))
-    refused(place, ("certs.init",), "does not open: the passphrase", "wrong")
+    refused(place, ("certs.init",), "cannot decrypt", "the passphrase is wrong")
 
 
 def refused(folder: Path, words: tuple[str, ...], *said: str) -> None:

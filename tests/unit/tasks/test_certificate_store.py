@@ -28,13 +28,13 @@ def test_init_makes_or_takes_in(folder: Path) -> None:
     given = f"{ca.certificate.name},{ca.key.name}"
     tried = run("certs.init", "--import", given, "-n", folder=folder)
     assert tried.returncode == 0, tried.stderr
-    assert "would be: CA 'theirs' for clients and servers (taken in" in tried.stdout
+    assert "dry run: CA 'theirs' for clients and servers (imported" in tried.stdout
     assert not (folder / "certs").exists()
     done = run("certs.init", "--import", given, "-o", "json", folder=folder)
     assert done.returncode == 0, done.stderr
     found = json.loads(done.stdout)
     assert found["authorities"]["client"]["subject"] == "theirs"
-    assert "for peers (made here" in found["done"][1]
+    assert "for peers (created" in found["done"][1]
     again = run("certs.init", "--import", given, folder=folder)
     assert (again.returncode, again.stdout) == (0, "nothing to do\n")
     other = openssl.root(folder, "other")
@@ -48,12 +48,12 @@ def test_init_makes_or_takes_in(folder: Path) -> None:
     [
         (("certs.init", "--import", "none.crt,none.key"), "none.crt cannot be read"),
         (("certs.init", "--import", "one"), "expected two files, CERT,KEY"),
-        (("certs.init", "--passphrase", "hunter2"), "not what it is"),
-        (("certs.restore",), "--from: which backup?"),
+        (("certs.init", "--passphrase", "hunter2"), "not the passphrase itself"),
+        (("certs.restore",), "needs exactly one of --from and --from-hosts"),
         (("certs.restore", "--from", "none.age"), "none.age cannot be read"),
         (
             ("certs.backup", "--recipient", "age1x", "--passphrase", "ask"),
-            "both --recipient and --passphrase",
+            "--recipient cannot be used with --passphrase",
         ),
     ],
 )
@@ -82,7 +82,7 @@ def test_backup_and_restore(folder: Path) -> None:
     back = run("certs.restore", "--from", "store.age", "--identity", "id", folder=folder)
     assert back.returncode == 0, back.stderr
     again = run("certs.restore", "--from", "store.age", "--identity", "id", folder=folder)
-    assert again.stdout == "nothing to do: this is what is there\n"
+    assert again.stdout == "nothing to do: the certificate store already matches the backup\n"
     assert "PRIVATE KEY" not in "".join(path.read_text() for path in folder.glob("*.jsonl"))
 
 
@@ -91,7 +91,7 @@ def test_a_passphrase_is_typed_once_a_run(folder: Path) -> None:
     inventory = folder / "inventory.yaml"
     inventory.write_text(HEAD + "pki: {ca_key: {protect: passphrase}}\n")
     secrets.opened_by("a long one")
-    typed = [("New passphrase", "a long one"), ("Again: new passphrase", "a long one")]
+    typed = [("New passphrase", "a long one"), ("Repeat the new passphrase", "a long one")]
     made = terminal.on(inventory, "certs.init", answers=typed, program=LOADED)
     assert made.code == 0, made
     assert {path.name for path in folder.glob("certs/demo/ca/*/*key*")} == {"ca.key.age", "peer-ca.key.age"}

@@ -86,7 +86,7 @@ def test_an_empty_span_is_none(flag: str, value: str, tmp_path: Path) -> None:
     """A variable that is not set is no reason to check nothing; a negative one is no flag."""
     done = run("certs", flag, value, "-o", "json", folder=tmp_path)
     assert done.returncode == 2
-    assert f"{flag} {value!r} is no span of time" in json.loads(done.stdout)["error"]
+    assert f"{flag} {value!r} is not a duration" in json.loads(done.stdout)["error"]
 
 
 @pytest.mark.parametrize("name", ["certs", "certs.list"])
@@ -94,4 +94,4 @@ def test_both_names(name: str, tmp_path: Path) -> None:
     """The collection itself runs the list; the flags are the same."""
     done = run(name, "--fail-within", "soon", "-o", "json", folder=tmp_path)
     assert done.returncode == 2
-    assert "'soon' is no span of time" in json.loads(done.stdout)["error"]
+    assert "'soon' is not a duration" in json.loads(done.stdout)["error"]

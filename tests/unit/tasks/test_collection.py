@@ -26,7 +26,6 @@ from etcdctl_remote.tasks.flags import HELP, SHORT
 from etcdctl_remote.tasks.lab import lab_up
 from etcdctl_remote.tasks.running import consent_on
 from tests.unit.operations.here import Canned, session
-from tests.unit.program import ROOT
 
 CHANGING = {
     "deploy", "start", "stop", "destroy", "rotate-certs", "certs.revoke", "restart", "upgrade", "downgrade",
@@ -94,13 +93,9 @@ def test_what_changes_something_can_be_tried_first(name: str) -> None:
     assert flags(name)["yes"].kind is flags(name)["dry_run"].kind is bool
 
 
-def test_the_readme_says_which_tasks_can_be_tried_first() -> None:
-    """Those that take --yes, but for those that never ask; `certs.init` alone takes a dry run without it."""
-    said = " ".join((ROOT / "README.md").read_text("utf-8").split())
-    listed = said.partition("change a cluster by a plan (")[2].partition(")")[0]
-    assert {name.strip(" `") for name in listed.split(",")} == {
-        name for name in TASKS if "yes" in flags(name)
-    } - UNASKING
+def test_which_tasks_can_be_tried_first() -> None:
+    """Every task that asks has a dry run. Of those that never ask, only `certs.init` has one."""
+    assert {name for name in TASKS if "yes" in flags(name)} == CHANGING | UNASKING
     assert {name for name in TASKS if "dry_run" in flags(name)} == CHANGING | {"certs.init"}
 
 
@@ -112,10 +107,12 @@ def test_what_prints_has_an_output_format(name: str) -> None:
 
 @EVERY
 def test_every_task_says_what_it_does(name: str) -> None:
-    """One line for the list; every shared flag with its help."""
-    first = (TASKS[name].__doc__ or "").strip().splitlines()[0]
-    assert first
-    assert len(first) < 110
+    """One short sentence without flags for the list, an example at the end, and help for every flag."""
+    first, *_, last = (TASKS[name].__doc__ or "").strip().splitlines()
+    assert len(first) <= 60
+    assert first.endswith(".")
+    assert "--" not in first
+    assert last.strip().startswith("Example: `etcdctl-remote ")
     own = vars(TASKS[name].body).get("help", {})
     assert own.keys() <= flags(name).keys(), "help for a flag that the task does not have"
     for flag, argument in flags(name).items():
@@ -158,7 +155,7 @@ def test_a_lab_wants_a_folder_to_write_to(
         lab_up(Context())
     assert caught.value.code == 2
     told = capsys.readouterr().err
-    assert f"{state} is for the lab's files" in told
+    assert f"cannot store the lab's files in {state}:" in told
     assert "Traceback" not in told
 
 
@@ -198,7 +195,7 @@ def test_a_document_has_an_end(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(Exit) as caught:
         TASKS["logs"](Context(), follow=True, output="json")
     assert caught.value.code == 2
-    assert "--follow has no end" in capsys.readouterr().err
+    assert "--follow cannot be used with --output json" in capsys.readouterr().err
 
 
 def test_what_goes_past_the_gate_is_refused_before_anybody_is_reached(
@@ -210,7 +207,7 @@ def test_what_goes_past_the_gate_is_refused_before_anybody_is_reached(
     with pytest.raises(Exit) as caught:
         TASKS["etcdctl"](Context(), command="-w json member remove 1")
     assert (caught.value.code, seen) == (2, [])
-    assert "`remove-node` does it" in capsys.readouterr().err
+    assert "use the task `remove-node` instead" in capsys.readouterr().err
 
 
 def test_the_journal_gets_the_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -71,8 +71,8 @@ def test_a_bug_is_not_hidden(capsys: pytest.CaptureFixture[str]) -> None:
     assert caught.value.code == 1
     told = capsys.readouterr()
     assert "Traceback" in told.err
-    assert "error: a bug: ZeroDivisionError: by zero" in told.err
-    assert json.loads(told.out)["error"] == "a bug: ZeroDivisionError: by zero"
+    assert "error: this is a bug in etcdctl-remote: ZeroDivisionError: by zero" in told.err
+    assert json.loads(told.out)["error"] == "this is a bug in etcdctl-remote: ZeroDivisionError: by zero"
 
 
 @pytest.mark.parametrize("output", ["xml", "", "JSON", "text "])
@@ -111,7 +111,7 @@ def test_invokes_own_dry_run_is_never_ignored(capsys: pytest.CaptureFixture[str]
     with pytest.raises(Exit) as caught:
         remove(Context(Config(overrides={"run": {"dry": True}})), output="json")
     assert caught.value.code == 2
-    assert json.loads(capsys.readouterr().out)["error"] == "--dry: this task has no dry run"
+    assert json.loads(capsys.readouterr().out)["error"] == "--dry: this task has no dry run; nothing was done"
 
 
 @pytest.mark.parametrize("value", ["--help", "-h", "-y", "--", ["n1=1.2.3.4", "-n"]])

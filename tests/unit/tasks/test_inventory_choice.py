@@ -6,8 +6,10 @@ import os
 from pathlib import Path
 
 import pytest
+from invoke.context import Context
 
 from etcdctl_remote.errors import UsageError
+from etcdctl_remote.tasks.deploy import init
 from etcdctl_remote.tasks.inventory_choice import inventory_path
 from tests.unit.program import ROOT
 
@@ -44,7 +46,7 @@ def test_an_example_is_nobodys_cluster(old: str, new: str, here: Path) -> None:
     assert old in text
     Path("inventory.yaml").write_text(text.replace(old, new) if old else text, "utf-8")
     told = refused()
-    assert "inventory.yaml is an example, and no cluster of yours: bastion" in told
+    assert "inventory.yaml is an example, not a real inventory: bastion" in told
     assert ".lab" not in told
     (here / ".lab/demo").mkdir(parents=True)
     (here / ".lab/demo/inventory.yaml").write_text(OWN)
@@ -72,12 +74,14 @@ def test_whatever_else_is_read(text: str) -> None:
 def test_a_folder_is_no_inventory(here: Path) -> None:
     """The usual name of the file in it is given."""
     (here / "mine").mkdir()
-    assert "mine is a folder\n  → name the file, such as -i mine/inventory.yaml" in refused("mine/")
+    assert "mine is a folder\n  → give a file, for example -i mine/inventory.yaml" in refused("mine/")
 
 
 def test_a_file_that_is_not_there() -> None:
     """Both ways out are named."""
-    assert "no such file\n  → make one with `init`, or name it" in refused("/nonexistent/inventory.yaml")
+    assert "no such file\n  → create an inventory with `init`, or give its path" in refused(
+        "/nonexistent/inventory.yaml"
+    )
 
 
 def test_what_cannot_be_looked_at_is_told() -> None:
@@ -104,3 +108,22 @@ def test_a_pipe_is_read_once(here: Path) -> None:
     """`-i <(sops -d inventory.yaml)`: whoever looked into it would take it away."""
     os.mkfifo(here / "pipe")
     assert inventory_path("pipe") == Path("pipe")
+
+
+@pytest.mark.parametrize(
+    ("given", "variable", "flag"),
+    [
+        ("", "", ""),
+        ("./inventory.yaml", "", ""),
+        ("my prod.yaml", "", " -i 'my prod.yaml'"),
+        ("", "other.yaml", " -i inventory.yaml"),
+        ("other.yaml", "other.yaml", ""),
+    ],
+)
+def test_init_suggests_commands_that_use_the_new_inventory(
+    given: str, variable: str, flag: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    """Without -i, they could deploy another cluster."""
+    monkeypatch.setenv("ETCDCTLREMOTE_INVENTORY", variable)
+    init(Context(), cluster="demo", node=["n1=10.0.0.11"], inventory=given)
+    assert capsys.readouterr().out.endswith(f"Next: `check{flag}`, then `deploy{flag}`.\n")

@@ -66,7 +66,7 @@ def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, fil
     done = run(*words, folder=tmp_path)
     assert (done.returncode, (tmp_path / "certs").exists()) == (4, False), done.stderr
     command = f"certs.restore --from {place.path}/{pki_of(old.name)}"
-    assert f"`{command}`, then run this again" in done.stderr
+    assert f"`{command}`, then run the task again" in done.stderr
     assert run(*command.split(), folder=tmp_path).returncode == 0
     assert "127.0.0.1" in run(*words, folder=tmp_path).stderr, "it goes on to the hosts"
 
@@ -80,9 +80,12 @@ def test_the_certificates_of_a_lost_laptop(tmp_path: Path) -> None:
     (place.path / found.pki).write_bytes(pki)
     shutil.rmtree(tmp_path / "certs")
 
-    unproven = f"nothing proves who made {found.name} (it is signed, and there is no backups.key here that could tell)"
+    unproven = (
+        f"the origin of {found.name} is not verified "
+        "(it is signed, but this computer has no backups.key to check the signature)"
+    )
     for words, code, said in (
-        (("-y",), 2, "to agree, give --confirm demo"),
+        (("-y",), 2, "to confirm, give --confirm demo"),
         (("-y", "--confirm", "other"), 2, "--confirm other is not the cluster's name"),
         (("--dry-run",), 4, "a dry run writes nothing"),
     ):
@@ -96,7 +99,7 @@ def test_the_certificates_of_a_lost_laptop(tmp_path: Path) -> None:
     assert "127.0.0.1" in done.stderr, "it goes on to the hosts"
     assert Store.beside(cluster).signer().signed(b"x", signer.sign(b"x")), "the key has come back with them"
     again = run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path)
-    assert "nothing proves" not in again.stderr
+    assert "is not verified" not in again.stderr
 
 
 def test_no_backup_has_certificates(tmp_path: Path) -> None:
@@ -114,8 +117,8 @@ def test_a_backup_that_fills_the_quota(tmp_path: Path, settings: str, refused: b
     found = put(Folder(tmp_path / "backups"), manifest())
     done = run("restore", "--from", found.name, "--confirm", "demo", folder=tmp_path)
     assert (done.returncode == 4) == refused, done.stderr
-    assert (f"{found.name} has a database of " in done.stderr) == refused
-    assert ("members with a `quota-backend-bytes` of 1.5 MiB would take no write" in done.stderr) == refused
+    assert (f"the database of {found.name} is " in done.stderr) == refused
+    assert ("members with a `quota-backend-bytes` of 1.5 MiB would reject" in done.stderr) == refused
 
 
 def test_another_clusters_backup(tmp_path: Path) -> None:
@@ -126,16 +129,16 @@ def test_another_clusters_backup(tmp_path: Path) -> None:
     refused = run(*words, folder=tmp_path)
     assert refused.returncode == 4
     assert "is a backup of other" in refused.stderr
-    assert "add `--foreign`" in refused.stderr
+    assert "Add `--foreign`" in refused.stderr
     assert "127.0.0.1" in run(*words, "--foreign", folder=tmp_path).stderr, "it goes on to the hosts"
 
 
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (("--undo", "--from", "latest"), "--undo and --from: one at a time"),
-        (("--undo", "--foreign"), "--undo and --foreign: one at a time"),
-        ((), "which backup?"),
+        (("--undo", "--from", "latest"), "--undo cannot be used with --from"),
+        (("--undo", "--foreign"), "--undo cannot be used with --foreign"),
+        ((), "restore needs a backup"),
     ],
 )
 def test_what_is_wanted_is_asked_first(tmp_path: Path, words: tuple[str, ...], said: str) -> None:
@@ -149,12 +152,12 @@ def test_hosts_that_are_lost_for_good(tmp_path: Path) -> None:
     """Who recovers has some: the first thing to say of a host that cannot be reached is what to put in its place."""
     nodes = ", ".join(f"n{at}: {{address: 10.0.0.{at}, host: 127.0.0.{at}}}" for at in (1, 2))
     (tmp_path / "inventory.yaml").write_text(HEAD.replace("n1: 127.0.0.1", nodes))
-    way = "if {} is lost for good, put a blank machine at its address, or take it out of the inventory"
+    way = "if {} is lost for good, put a blank host at its address or remove it from the inventory"
     done = run("recover", "--confirm", "demo", folder=tmp_path)
     assert done.returncode == 3
     assert "n2: cannot connect" in done.stderr
     assert f"→ {way.format('a host')}" in done.stderr
     tried = run("recover", "--dry-run", folder=tmp_path)
     assert tried.returncode == 1
-    assert f"n2 cannot be reached; {way.format('it')}" in tried.stdout
+    assert f"n2 is unreachable; {way.format('it')}" in tried.stdout
     assert "nothing to do" not in tried.stdout

@@ -130,29 +130,32 @@ def test_going_back_and_agreement_are_handed_on(call: Call, ask: Ask) -> None:
 @pytest.mark.parametrize(
     ("flags", "said"),
     [
-        ({"within": "30"}, ["--within '30' is no span of time", "30d (days)"]),
-        ({"within": ""}, ["--within '' is no span of time"]),
+        ({"within": "30"}, ["--within '30' is not a duration", "30d (days)"]),
+        ({"within": ""}, ["--within '' is not a duration"]),
         ({"within": "soon"}, ["--within 'soon'"]),
-        ({"only": "leaf"}, ["--only leaf", "of: server, peer, client"]),
+        ({"only": "leaf"}, ["--only leaf", "choose from server, peer, client"]),
         ({"only": "peer,ca,leaf"}, ["--only ca, leaf"]),
         ({"only": "leaf", "within": "x"}, ["--only leaf", "--within 'x'"]),
         ({"ca_only": "server"}, ["--ca-only server", "client or peer"]),
-        ({"ca": True, "pause_before_leaves": True, "pause_before_drop": True}, ["--pause-before-leaves and"]),
+        (
+            {"ca": True, "pause_before_leaves": True, "pause_before_drop": True},
+            ["--pause-before-leaves cannot be used with"],
+        ),
         (
             {"ca_only": "x", "pause_before_leaves": True, "pause_before_drop": True},
-            ["--ca-only x", "--pause-before-leaves and"],
+            ["--ca-only x", "--pause-before-leaves cannot be used with"],
         ),
-        ({"ca": True, "force": True}, ["--force beside --ca"]),
-        ({"ca_only": "peer", "node": ["n1"]}, ["--node beside --ca"]),
+        ({"ca": True, "force": True}, ["--force cannot be used with --ca"]),
+        ({"ca_only": "peer", "node": ["n1"]}, ["--node cannot be used with --ca"]),
         (
             {"pause_before_drop": True, "only": "peer", "within": "3d", "if_needed": True},
-            ["--only --within --if-needed beside --pause-before-drop"],
+            ["--only --within --if-needed cannot be used with --pause-before-drop"],
         ),
-        ({"back": True, "ca": True}, ["--back beside --ca"]),
-        ({"back": True, "force": True, "node": ["n1"]}, ["--back beside --node --force"]),
-        ({"back": True, "if_needed": True}, ["--back beside --if-needed"]),
-        ({"node": ["n1", "n9"]}, ["--node n9: no such node in the inventory", "one of: n1, n2"]),
-        ({"node": ["n1,n2"]}, ["--node n1,n2: no such node in the inventory", "--node NAME once for each"]),
+        ({"back": True, "ca": True}, ["--back cannot be used with --ca"]),
+        ({"back": True, "force": True, "node": ["n1"]}, ["--back cannot be used with --node --force"]),
+        ({"back": True, "if_needed": True}, ["--back cannot be used with --if-needed"]),
+        ({"node": ["n1", "n9"]}, ["--node n9: no such node in the inventory", "choose from: n1, n2"]),
+        ({"node": ["n1,n2"]}, ["--node n1,n2: no such node in the inventory", "repeat --node NAME"]),
         ({"node": ["n9"], "within": "x"}, ["--node n9", "--within 'x'"]),
     ],
 )
@@ -175,7 +178,13 @@ def test_every_mistake_of_every_kind_at_once(call: Call, ask: Ask, capsys: Told)
         ask(within="x", only="leaf", back=True, ca=True, ca_only="server")
     assert caught.value.code == 2
     told = " ".join(capsys.readouterr().err.split())
-    for words in ("--within 'x'", "--only leaf", "--ca-only server", "beside --ca", "--back beside"):
+    for words in (
+        "--within 'x'",
+        "--only leaf",
+        "--ca-only server",
+        "cannot be used with --ca",
+        "--back cannot be used with --only",
+    ):
         assert words in told
     assert call.opened == 0
 

@@ -28,7 +28,7 @@ def test_a_plan_ends_as_its_deploy_would(capsys: pytest.CaptureFixture[str]) -> 
     """Nothing to do, and a member that does not serve: neither says that all is well."""
     silent = Plan("deploy demo", (), ("n3 runs and does not serve",), incomplete=True)
     for form, told in (
-        ("text", "nothing to do, but not every member serves"),
+        ("text", "nothing to do, but not every member is healthy"),
         ("json", '"incomplete": true'),
     ):
         with pytest.raises(Exit) as caught:
@@ -36,7 +36,7 @@ def test_a_plan_ends_as_its_deploy_would(capsys: pytest.CaptureFixture[str]) -> 
         assert caught.value.code == 1
         assert told in capsys.readouterr().out
     show_plan(Output("text"), Plan("deploy demo"))
-    assert "every host is as the inventory says" in capsys.readouterr().out
+    assert "every host matches the inventory" in capsys.readouterr().out
 
 
 def test_an_unreachable_host_is_a_warning(capsys: pytest.CaptureFixture[str]) -> None:

@@ -15,12 +15,12 @@ HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 192.0.2.1}\n'
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (("--every", "5h"), "--every: the nodes meet at the same times every day"),
-        (("--every", "6"), "--every '6' is no span of time"),
-        (("--max-size", "10"), "--max-size '10' is no size"),
-        (("--keep", "0"), "--keep 0: not a whole number"),
-        (("--show", "--remove"), "one at a time"),
-        (("--show", "--keep", "3"), "one at a time"),
+        (("--every", "5h"), "--every must divide an hour or a day evenly"),
+        (("--every", "6"), "--every '6' is not a duration"),
+        (("--max-size", "10"), "--max-size '10' is not a size"),
+        (("--keep", "0"), "--keep 0: must be a whole number"),
+        (("--show", "--remove"), "cannot be combined"),
+        (("--show", "--keep", "3"), "cannot be combined"),
     ],
 )
 def test_wrong_input_is_exit_2_and_changes_nothing(tmp_path: Path, words: tuple[str, ...], said: str) -> None:

@@ -32,10 +32,11 @@ FOREIGN = said(f"{INSTALLED}\n@@end\n")
 @pytest.mark.parametrize(
     ("answer", "says", "way"),
     [
-        (member("theirs"), "is a member of the cluster theirs: not demo", "its own inventory"),
+        (member("theirs"), "is a member of the cluster theirs, not of demo", "its own inventory"),
         (
             FOREIGN,
-            "etcd 3.5.30 of another installation runs here, with data: kv.service runs /usr/bin/etcd, /srv/kv (20 KiB)",
+            "etcd 3.5.30 from another installation is running here and has data: "
+            "kv.service runs /usr/bin/etcd, /srv/kv (20 KiB)",
             "leave that etcd as it is",
         ),
     ],
@@ -56,7 +57,7 @@ def test_one_host_of_somebody_else_beside_others(other: Answer) -> None:
     mine, theirs = Canned("n1", {"observe": other}), Canned("n2", {"observe": FOREIGN})
     opened = refuse_others(session(mine, theirs), partial=True)
     assert set(opened.fleet.hosts) == {"n1"}
-    assert "etcd 3.5.30 of another installation" in opened.unreachable["n2"].message
+    assert "etcd 3.5.30 from another installation" in opened.unreachable["n2"].message
     with pytest.raises(NotOurs) as caught:
         refuse_others(session(mine, theirs), partial=False)
     assert set(caught.value.hosts) == {"n2"}
@@ -91,7 +92,7 @@ def test_certificates_of_another_cluster_of_the_name(tmp_path: Path) -> None:
     store = Store.beside(spec)
     store.save(store.prepare(spec, datetime.now(UTC)))
     opened = session(Canned("n1", {"observe": host}), Canned("n2", {"observe": BLANK}), spec=spec)
-    with pytest.raises(NotOurs, match="are not those with which demo was deployed") as caught:
+    with pytest.raises(NotOurs, match="demo was not deployed with the certificates in certs/demo") as caught:
         refuse_others(opened, partial=True)
     first = caught.value.hint.split("`")[1]
     assert first == "certs.restore --from-hosts"

@@ -31,8 +31,8 @@ def told(spec: ClusterSpec, hosts: dict[str, HostState], problem: Problem = GONE
 def test_the_way_without_it(monkeypatch: pytest.MonkeyPatch) -> None:
     """By the host that was named for it; else off the list. Where nothing can be signed nobody new comes."""
     four, three = inventory("n1", "n2", "n3", "n4"), inventory("n1", "n2", "n3")
-    instead = "see that the host is up; if n3 is lost for good, `replace-node --name n3 --with n4`"
-    off = "see that the host is up; if n3 is lost for good, `remove-node --name n3`"
+    instead = "see that the host is up; if n3 is lost permanently, run `replace-node --name n3 --with n4`"
+    off = "see that the host is up; if n3 is lost permanently, run `remove-node --name n3`"
     assert told(four, without("n3", n4=BLANK)) == instead
     assert told(three, without("n3")).startswith(off)
     monkeypatch.setattr(lost_certificates, "keyless", lambda session: True)

@@ -36,7 +36,7 @@ def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     session = replace(seeing(want, electing, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]
     asked = may(session, "restart", ["n1"])
     assert not asked.free
-    assert "only 1 of 3 voters would serve" in asked.verdict.refusals[0]
+    assert "only 1 of 3 voters would be available" in asked.verdict.refusals[0]
 
 
 @pytest.mark.parametrize("act", ["stop", "restart"])
@@ -45,6 +45,6 @@ def test_of_nobody_nothing_is_said(tmp_path: Path, act: str) -> None:
     want = wish(tmp_path)
     now = deployed(want).observe()
     session = replace(seeing(want, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]
-    with pytest.raises(UsageError, match="--node n11 is no node and no member") as caught:
+    with pytest.raises(UsageError, match="--node n11 is neither a node nor a member") as caught:
         may(session, act, ["n1", "n11"])
-    assert caught.value.hint == "one of: n1, n2, n3"
+    assert caught.value.hint == "use one of: n1, n2, n3"

@@ -61,7 +61,7 @@ def test_a_log_that_is_no_journal() -> None:
     )
     opened = session(Canned("n1"), spec=replace(cluster(), nodes=(*nodes, three)))
     (told,) = elsewhere(opened, ["n1", "n2", "n3"])
-    assert told.startswith(f"n1: etcd logs to {file} there")
+    assert told.startswith(f"n1: etcd logs to {file} on that host")
 
 
 def test_the_node_of_logs() -> None:

@@ -32,7 +32,7 @@ ALARMED = said(
     '{"level":"warn","msg":"x"}\nError: unhealthy cluster\n',
     1,
 )
-MISSING = said("", "etcd is not installed here: run deploy\n", 127)
+MISSING = said("", "etcd is not installed on this host: run deploy\n", 127)
 GONE = Unreachable("n3: no route to host", "is it up?")
 
 
@@ -51,7 +51,9 @@ def test_every_endpoint_has_a_line() -> None:
         EndpointHealth("n1", "https://10.0.0.1:2379", True, 1.383097, ""),
         EndpointHealth("n2", "https://10.0.0.2:2379", False, 3.05, "Active Alarm(s): NOSPACE "),
         EndpointHealth("n3", "https://10.0.0.3:2379", False, None, "no route to host", asked=False),
-        EndpointHealth("n4", "https://10.0.0.4:2379", False, None, "etcd is not installed here: run deploy"),
+        EndpointHealth(
+            "n4", "https://10.0.0.4:2379", False, None, "etcd is not installed on this host: run deploy"
+        ),
     )
     assert not found.healthy
 
@@ -82,7 +84,7 @@ def test_what_is_no_answer_is_unhealthy(answer: Result | Problem, error: str) ->
 def test_hosts_that_let_nobody_ask() -> None:
     """Where it is all of them, nothing is known of etcd: exit 3, and the way out; else only their own line tells."""
     barred = {"health": LoginFailed("n1: sudo asks for a password", "allow NOPASSWD")}
-    with pytest.raises(Unreachable, match="no node could be asked") as caught:
+    with pytest.raises(Unreachable, match="the health check could not run on any host") as caught:
         health(session(Canned("n1", barred), unreachable={"n2": GONE}, spec=cluster(2)))
     assert caught.value.hosts["n1"] == "sudo asks for a password"
     assert caught.value.hint == "is it up?; allow NOPASSWD"
@@ -318,9 +320,9 @@ def test_arguments_that_are_none(arguments: str, why: str) -> None:
 def test_what_has_a_gate_does_not_go_past_it(arguments: str, asked: str, task: str) -> None:
     """However it is spelled; the way out is the task, and the node itself in an emergency."""
     host = Canned("n1")
-    with pytest.raises(UsageError, match=f"`{asked}` would go past the gate and the lock") as caught:
+    with pytest.raises(UsageError, match=f"`{asked}` would bypass the safety check and the lock") as caught:
         etcdctl(session(host), arguments)
-    assert caught.value.hint.startswith(f"`{task}` does it")
+    assert caught.value.hint.startswith(f"use the task `{task}` instead")
     assert f"`sudo /usr/local/bin/etcdctl.sh {asked} …`" in caught.value.hint
     assert "hunter2" not in f"{caught.value} {caught.value.hint}"
     assert not host.asked
@@ -373,7 +375,7 @@ def test_the_journal_gets_the_first_word_only(arguments: str, noted: str) -> Non
 @pytest.mark.parametrize(
     ("arguments", "hint"),
     [
-        ("get k", b"n1's etcd does not answer (connection refused); another node: --node n2\n"),
+        ("get k", b"etcd on n1 does not respond (connection refused); try --node n2\n"),
         ("--endpoints=https://10.0.0.9:2379 get k", b""),
         ("endpoint health --cluster", b""),
     ],
@@ -390,7 +392,7 @@ def test_a_node_whose_etcd_is_down_names_another(arguments: str, hint: bytes) ->
 def test_where_no_etcdctl_is(tmp_path: Path) -> None:
     """As `health` says it, not as a shell does."""
     found = etcdctl(session(Local("n1"), spec=cluster(1, PathsSpec(bin=str(tmp_path)))), "get k")
-    assert (found.exit, found.stderr) == (127, b"etcd is not installed here: run deploy\n")
+    assert (found.exit, found.stderr) == (127, b"etcd is not installed on this host: run deploy\n")
 
 
 def test_which_node(tmp_path: Path) -> None:
@@ -417,5 +419,5 @@ def test_a_whole_command_line_of_etcdctl() -> None:
     """Pasted as it is typed on a node; what goes past the gate is refused in it, too."""
     assert split("etcdctl member list -w table") == ("member", "list", "-w", "table")
     assert verb("etcdctl member list") == "member"
-    with pytest.raises(UsageError, match="past the gate"):
+    with pytest.raises(UsageError, match="bypass the safety check"):
         split("etcdctl member remove 1")

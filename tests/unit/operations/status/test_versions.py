@@ -23,7 +23,7 @@ from tests.unit.operations.world import World
 
 Found = Callable[..., Town]
 
-CLEAN = "without any known advisory: "
+CLEAN = "to fix all known advisories: "
 
 
 def test_the_way_out(at: Found) -> None:
@@ -32,8 +32,8 @@ def test_the_way_out(at: Found) -> None:
     found = looked_up(town.session())
     assert found.running == dict.fromkeys(("n1", "n2", "n3"), Version(3, 4, 23))
     assert found.way == (
-        "without known holes: `upgrade --to 3.5.33`",
-        f"{CLEAN}`upgrade --to 3.7.1`, over 3.5.33, 3.6.14",
+        "to fix known security holes: `upgrade --to 3.5.33`",
+        f"{CLEAN}`upgrade --to 3.7.1`, which goes through 3.5.33, 3.6.14",
     )
     assert any(hit.advisory.security for hit in found.hits)
     document = versions_document(found)
@@ -50,7 +50,7 @@ def test_the_way_out(at: Found) -> None:
     [
         (("3.6.14", "3.6.14", "3.6.14"), f"{CLEAN}`upgrade --to 3.7.1`"),
         (("3.6.14", "3.7.1", "3.7.1"), f"{CLEAN}`upgrade --to 3.7.1`"),
-        (("3.5.33", "3.5.33", "3.5.33"), f"{CLEAN}`upgrade --to 3.7.1`, over 3.6.14"),
+        (("3.5.33", "3.5.33", "3.5.33"), f"{CLEAN}`upgrade --to 3.7.1`, which goes through 3.6.14"),
     ],
 )
 def test_an_advisory_of_the_newest_of_a_line_has_a_way_out(
@@ -80,10 +80,10 @@ def test_a_paused_upgrade_is_gone_on_with(at: Found, start: str, target: str, sa
     up.upgrade(town.session(), agreed, up.Request(Version.parse(target), pause=True))
     first, *others = looked_up(reloaded(town).session()).way
     assert first == (
-        f"the inventory wants {start}, members run {start} and {target}: {said} brings all to one release"
+        f"the inventory asks for {start}, but members run {start} and {target}: {said} brings all members to one version"
     )
     assert not [line for line in others if "downgrade" in line]
-    with pytest.raises(Refused, match=re.escape(f"{said} brings all to one release")):
+    with pytest.raises(Refused, match=re.escape(f"{said} brings all members to one version")):
         town.deploy()
 
 
@@ -93,7 +93,7 @@ def test_a_line_that_is_younger_than_the_program(at: Found) -> None:
     assert isinstance(town.world, Lineage)
     town.world.runs["n2"] = Version(3, 8, 0)
     assert looked_up(town.session()).way[-1] == (
-        "etcd 3.8.0 is of a line that is not known here: a newer version of this program may"
+        "etcdctl-remote does not know the minor version of etcd 3.8.0; a newer etcdctl-remote may"
     )
 
 
@@ -145,4 +145,6 @@ def test_who_is_not_seen_is_in_no_advisory() -> None:
     assert [node.error for node in found.nodes] == ["", "no route to host", ""]
     assert found.way == (), "n2 may run"
     stopped = Town(cluster(3), World({name: Machine(name, "") for name in ("n1", "n2", "n3")}))
-    assert looked_up(stopped.session()).way == (f"{CLEAN}nothing runs: put 3.7.1 into the inventory",)
+    assert looked_up(stopped.session()).way == (
+        f"{CLEAN}set `version` to 3.7.1 in the inventory (no member runs)",
+    )
