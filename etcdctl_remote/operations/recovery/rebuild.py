@@ -188,7 +188,7 @@ def undo_hint(cluster: ClusterSpec) -> str:
 @contextmanager
 def hint_on_failure(*ways_back: str) -> Iterator[None]:
     """Tell the operator how to continue or undo, on any error in the block and on Ctrl-C."""
-    again = "run the task again to continue"
+    again = "run the task again: it continues from here"
     try:
         yield
     except Problem as problem:
