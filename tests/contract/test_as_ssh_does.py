@@ -114,8 +114,8 @@ def test_all_keys_that_could_not_be_used_are_named(server, connect, ssh_config, 
     configured(server, ssh_config, *(f"IdentityFile {path}" for path in (locked, other, server.key)))
     with pytest.raises(LoginFailed) as caught:
         connect(server, user=None, port=None, key=None, known_hosts=None)
-    assert f"the key {locked} has a passphrase" in caught.value.message
-    assert f"the key {server.key} is open to others" in caught.value.message
+    assert f"the key {locked} needs a passphrase" in caught.value.message
+    assert f"the key {server.key} is accessible to other users" in caught.value.message
     assert "refused ssh-ed25519" in caught.value.message
     assert caught.value.hint.startswith(f"add it to the agent: ssh-add {locked}; or try `ssh ")
 
@@ -150,13 +150,13 @@ def test_nothing_in_common_and_no_ssh(start, connect, ssh_config, monkeypatch):
     """The message names what the server offers, what we have, and where to put it."""
     server = start("hardened", "Ciphers chacha20-poly1305@openssh.com")
     ssh_config.write_text("Ciphers aes256-ctr\n")
-    with pytest.raises(Unreachable, match=r"ssh did not log in instead: .* no matching cipher found"):
+    with pytest.raises(Unreachable, match=r"logging in with ssh also failed: .* no matching cipher found"):
         connect(server)
     monkeypatch.setenv("PATH", "/no/where")
     with pytest.raises(Unreachable) as caught:
         connect(server)
     assert "no common Ciphers" in caught.value.message
-    assert "it offers chacha20-poly1305@openssh.com" in caught.value.message
+    assert "which offers chacha20-poly1305@openssh.com" in caught.value.message
     assert "No such file or directory: 'ssh'" in caught.value.message
     assert "`Ciphers` in the host's sshd_config" in caught.value.hint
     assert "aes256-gcm@openssh.com" in caught.value.hint
@@ -243,7 +243,7 @@ def test_a_login_that_is_shared_already(server, connect, ssh_config, tmp_path):
     subprocess.run(["ssh", "127.0.0.1", "true"], check=True, stderr=subprocess.DEVNULL)
     let_in(server)
     freeze(server, host := as_ssh_does(server, connect))
-    with pytest.raises(ConnectionLost, match="no sign of life"):
+    with pytest.raises(ConnectionLost, match="no response for"):
         host.run(HELLO)
 
 
@@ -270,7 +270,7 @@ def test_host_keys_that_nobody_keeps(server, connect, ssh_config):
     ssh_config.write_text(text)
     said = []
     as_ssh_does(server, connect, tell=said.append)
-    assert "whoever answers for n1 is taken for it" in said[-1]
+    assert "the identity of n1 is not checked" in said[-1]
     said.clear()
     connect(server, user=None, port=None, key=None, tell=said.append)
     assert len(said) == 1
@@ -340,7 +340,7 @@ def test_a_silent_peer_is_noticed(by_ssh):
     """As on a connection of our own."""
     server, host = by_ssh
     freeze(server, host)
-    with pytest.raises(ConnectionLost, match=r"n1: .*no sign of life for 2 s"):
+    with pytest.raises(ConnectionLost, match=r"n1: .*no response for 2 s"):
         host.run(HELLO)
 
 

@@ -118,7 +118,7 @@ def test_there_and_back(server: int, bucket: Open, source: Path, tmp_path: Path)
     for _ in range(2):
         store.remove(NAME)
     assert NAME not in store.sizes()
-    with pytest.raises(Failed, match=f"{NAME} is not there"):
+    with pytest.raises(Failed, match=f"{NAME} was not found"):
         store.get(NAME, tmp_path / "back", nothing)
 
 
@@ -131,7 +131,7 @@ def test_never_over_another_object(server: int, bucket: Open, source: Path, tmp_
         name = path.name
         store.put(name, path, nothing)
         store.put(name, path, nothing)
-        with pytest.raises(Refused, match=f"{name} is there already, and is another file"):
+        with pytest.raises(Refused, match=f"a different file named {name} already exists"):
             store.put(name, another, nothing)
         store.get(name, tmp_path / f"{name}.back", nothing)
         assert (tmp_path / f"{name}.back").read_bytes() == path.read_bytes()
@@ -151,7 +151,7 @@ def test_a_bucket_that_locks_what_it_gets(
     store.put("two", small, nothing)
     store.get("one", tmp_path / "back", nothing)
     assert (tmp_path / "back").read_bytes() == path.read_bytes()
-    with pytest.raises(Refused, match="two is there already"):
+    with pytest.raises(Refused, match="a different file named two already exists"):
         store.put("two", source, nothing)
 
 
@@ -184,7 +184,7 @@ def test_a_store_that_dies_for_good(server: int, bucket: Open, source: Path, tmp
 def test_what_was_spoilt_on_the_way_is_no_backup(server: int, bucket: Open, source: Path) -> None:
     """This server does not hold what comes against its signature; we hold what it has against ours."""
     store = bucket(Relay(server, spoils=3 * PART).port)
-    with pytest.raises(Failed, match=f"what the store has of {NAME} is not what was sent"):
+    with pytest.raises(Failed, match=f"the stored copy of {NAME} differs from the uploaded file"):
         store.put(NAME, source, nothing)
     assert store.sizes() == {}
 

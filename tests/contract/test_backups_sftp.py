@@ -88,7 +88,7 @@ def test_never_over_another_file(start: Start, ssh_config: Path, tmp_path: Path)
     other.write_bytes(b"")
     store.put(NAME, one, nothing)
     store.put(NAME, one, nothing)
-    with pytest.raises(Refused, match=f"{NAME} is there already, and is another file"):
+    with pytest.raises(Refused, match=f"a different file named {NAME} already exists"):
         store.put(NAME, other, nothing)
     store.put("empty", other, nothing)
     assert store.sizes() == {NAME: 3, "empty": 0}
@@ -190,7 +190,7 @@ def test_what_a_server_refuses_is_told(start: Start, ssh_config: Path, tmp_path:
     (tmp_path / "one").write_bytes(b"one")
     server = start("plain")
     known(ssh_config, server)
-    with pytest.raises(Failed, match="speaks no SFTP") as caught:
+    with pytest.raises(Failed, match="does not support SFTP") as caught:
         folder_on(server).sizes()
     assert "Subsystem sftp" in caught.value.hint
     server = start("nas", SUBSYSTEM)

@@ -60,7 +60,7 @@ def test_frozen_peer_is_noticed_in_time(server: Sshd, host: SshHost, when: str) 
     began = time.monotonic()
     sends = replace(step, script=f"{step.script} & cat >/dev/null; wait")
     wanted, data = (sends, b"x" * 100_000_000) if when == "while it sends" else (step, b"")
-    with pytest.raises(ConnectionLost, match="no sign of life for 2 s"):
+    with pytest.raises(ConnectionLost, match="no response for 2 s"):
         host.run(wanted, data)
     assert time.monotonic() - began < PATIENCE
 
@@ -89,7 +89,7 @@ def test_cut_link_during_a_command(server: Sshd, host: SshHost) -> None:
     step = under_way(lambda: signal_sessions(server, signal.SIGKILL))
     with pytest.raises(ConnectionLost, match="during: a long step") as caught:
         host.run(step)
-    assert "no sign of life" not in caught.value.message
+    assert "no response for" not in caught.value.message
 
 
 def test_commands_after_a_cut_link(server: Sshd, host: SshHost) -> None:
@@ -129,7 +129,7 @@ def test_server_that_says_nothing(server: Sshd, connect: Connect) -> None:
     """A port that accepts and stays silent ends within the connect timeout, and is told so."""
     with socket.create_server(("127.0.0.1", 0)) as mute:
         began = time.monotonic()
-        with pytest.raises(Unreachable, match="TCP is accepted, and then nothing is said for 1 s"):
+        with pytest.raises(Unreachable, match="the port is open, but there was no response for 1 s"):
             connect(server, port=mute.getsockname()[1], patience=Timeouts(connect=1.0))
         assert time.monotonic() - began < PATIENCE
 
@@ -137,8 +137,8 @@ def test_server_that_says_nothing(server: Sshd, connect: Connect) -> None:
 @pytest.mark.parametrize(
     ("said", "seen"),
     [
-        (b"", "TCP is accepted, and then closed before sshd greets"),
-        (b"SSH-2.0-OpenSSH_9.2\r\n", "sshd greets, then says nothing for 2 s"),
+        (b"", "the connection was accepted, then closed before sshd sent its banner"),
+        (b"SSH-2.0-OpenSSH_9.2\r\n", "sshd sent its banner, then did not respond for 2 s"),
     ],
 )
 def test_server_that_stops_speaking(server: Sshd, connect: Connect, said: bytes, seen: str) -> None:

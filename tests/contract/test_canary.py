@@ -274,7 +274,7 @@ def test_a_gateway_that_is_off(programs: Release, tmp_path: Path) -> None:
         heard: list[Event] = []
         with with_canary(found.session(heard), RESTARTS) as canary:
             until(lambda: "enable-grpc-gateway" in canary.trouble)
-        assert seen(heard).why == "n1: the JSON gateway is off there (`enable-grpc-gateway`)"
+        assert seen(heard).why == "n1: the member's JSON gateway is disabled (`enable-grpc-gateway`)"
 
 
 def test_nobody_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -149,7 +149,7 @@ def test_timeout_ends_the_remote_process_too(host: SshHost, monkeypatch: pytest.
     """A command over its time is ended by the host itself: TimedOut, and nothing of it is left there."""
     monkeypatch.setattr(ssh_host, "GRACE", PATIENCE)
     began, long = time.monotonic(), forever(1)
-    with pytest.raises(TimedOut, match="not done after 1 s"):
+    with pytest.raises(TimedOut, match="timed out after 1 s"):
         host.run(command(long, timeout=1.0))
     assert time.monotonic() - began < PATIENCE
     until(lambda: not asleep(long))

@@ -141,7 +141,7 @@ def test_what_cannot_be_compared_is_told(begin: Callable[..., Alone]) -> None:
     members["n1"].ask("compact", "4")
     refused, (spoken,) = parted(members)
     assert refused == {}
-    assert spoken.startswith("what the members hold could not be compared: ")
+    assert spoken.startswith("the members' data could not be compared: ")
 
 
 def test_v2_data_is_found_by_etcds_own_tool(begin: Callable[..., Alone], programs: Release) -> None:
@@ -158,6 +158,7 @@ def test_v2_data_is_found_by_etcds_own_tool(begin: Callable[..., Alone], program
     for number in range(20):
         member.ask("put", "a", str(number))
     with pytest.raises(
-        Refused, match=r"custom content in v2store.*etcd 3\.6 would not start on it; nothing was stopped"
+        Refused,
+        match=r"etcd 3\.6 would not start with the data in .*custom content in v2store.*; nothing was stopped",
     ):
         step.run(local, no_progress)

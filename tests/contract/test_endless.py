@@ -35,9 +35,9 @@ def endless(script: str) -> Command:
 @pytest.mark.parametrize("script", ANSWERS)
 def test_an_answer_without_an_end_is_ended(host: SshHost, script: str) -> None:
     """It is an error that names the host, and nothing of it goes on there."""
-    with pytest.raises(Failed, match="n1: the test: it said more than 16 MiB") as caught:
+    with pytest.raises(Failed, match="n1: the test: stopped after more than 16 MiB") as caught:
         host.run(endless(script))
-    assert "look at that host" in caught.value.hint
+    assert "check the host" in caught.value.hint
     until(lambda: not still_running(MARK))
 
 
@@ -91,7 +91,8 @@ def announce(caller: socket.socket) -> None:
 
 
 @pytest.mark.parametrize(
-    ("say", "seen"), [(greet, "it greets without an end"), (announce, "a packet of 42949672")]
+    ("say", "seen"),
+    [(greet, "the server sends an endless banner"), (announce, "an oversized packet of 42949672")],
 )
 def test_a_server_that_is_none(server: Sshd, say: Callable[[socket.socket], None], seen: str) -> None:
     """It is told as soon as little of it was read, and not when we have lost our patience."""
@@ -110,6 +111,6 @@ def test_what_nobody_asked_for_ends_the_connection(
     assert isinstance(host, SshHost)
     host.sudo = False
     held = host.hold(endless("echo; cat /dev/zero"))
-    until(lambda: "it sends more than was asked for" in held.ended())
-    with pytest.raises(ConnectionLost, match="it sends more than was asked for"):
+    until(lambda: "the host sent more data than was requested" in held.ended())
+    with pytest.raises(ConnectionLost, match="the host sent more data than was requested"):
         host.run(endless("true"))

@@ -35,7 +35,9 @@ from .sshd import Sshd
 NAMES = ("n1", "n2", "n3")
 RUNS = 20
 SINCE = datetime(2026, 11, 5, 12, 30, tzinfo=UTC)
-TAKEN = r"(n\d): the cluster is locked: run-(\d+)@laptop runs deploy since 2026-11-05T12:30:00\+00:00"
+TAKEN = (
+    r"(n\d): the cluster is locked: run-(\d+)@laptop has been running deploy since 2026-11-05T12:30:00\+00:00"
+)
 
 
 @pytest.fixture
@@ -204,7 +206,7 @@ def laptop(hosts: list[Sshd]) -> Iterator[Laptop]:
 def test_a_killed_run_frees_all_hosts_at_once(laptop: Laptop, connect: Callable[[], Fleet]) -> None:
     """kill -9 of the one that has the lock: another gets it, long before the hosts miss a sign of life."""
     fleet = connect()
-    with pytest.raises(Locked, match="ann@laptop runs restart since"):
+    with pytest.raises(Locked, match="ann@laptop has been running restart since"):
         hold(fleet, "bob", "deploy", path="@/run.lock").__enter__()
     laptop.kill()
 
@@ -241,7 +243,7 @@ def test_a_laptop_that_slept_while_another_took_the_lock(
     with hold(connect(), "bob@desk", "upgrade", SINCE, "@/run.lock") as lock:
         laptop.process.send_signal(signal.SIGCONT)
         for name, host in zip(NAMES, hosts, strict=True):
-            said = f"4 {name}: the cluster is locked: bob@desk runs upgrade since 2026-11-05T12:30:00+00:00"
+            said = f"4 {name}: the cluster is locked: bob@desk has been running upgrade since 2026-11-05T12:30:00+00:00"
             assert laptop.act(name) == said
             assert not (host.folder / "made").exists()
         lock.require()
@@ -254,7 +256,10 @@ def test_a_laptop_that_slept_while_its_lock_was_freed(laptop: Laptop, hosts: lis
     laptop.process.send_signal(signal.SIGSTOP)
     free(hosts[1])
     laptop.process.send_signal(signal.SIGCONT)
-    assert laptop.act("n2") == "3 n2: this run has lost the cluster's lock: nothing more is done there"
+    assert (
+        laptop.act("n2")
+        == "3 n2: this run has lost the cluster's lock, and makes no more changes on this host"
+    )
     assert not (hosts[1].folder / "made").exists()
 
 
@@ -282,7 +287,7 @@ def test_a_run_is_told_from_its_twin(connect: Callable[[], Fleet], hosts: list[S
         stale = former.fenced(fleet).hosts
     with hold(fleet, "ann", "restart", SINCE, "@/run.lock") as lock:
         for name, host in zip(NAMES, hosts, strict=True):
-            with pytest.raises(Locked, match=f"{name}: the cluster is locked: ann runs restart"):
+            with pytest.raises(Locked, match=f"{name}: the cluster is locked: ann has been running restart"):
                 stale[name].run(make)
             assert not (host.folder / "made").exists()
             lock.fenced(fleet).hosts[name].run(make)
@@ -298,7 +303,7 @@ def test_what_a_link_held_up_for_too_long_does_nothing(
     make = Command(':>"$1"', ("@/made",), about="restart etcd")
     with hold(fleet, "ann", "restart", path="@/run.lock") as lock:
         host = lock.fenced(fleet).hosts["n1"]
-        with pytest.raises(Overdue, match="n1: restart etcd came to its host too late"):
+        with pytest.raises(Overdue, match="n1: restart etcd: not run: its safety check had expired"):
             Fenced("n1", host, Due(up - 2)).run(make)
         assert not made.exists()
         due = Due(up + 600)

@@ -208,7 +208,7 @@ def test_upload_with_a_wrong_sum_leaves_the_old_file(host: SshHost, tmp_path: Pa
     local, remote = tmp_path / "local", tmp_path / "remote"
     local.write_bytes(b"new" * 100_000)
     remote.write_text("old")
-    with pytest.raises(CommandFailed, match="not what was sent") as caught:
+    with pytest.raises(CommandFailed, match="arrived with a wrong checksum") as caught:
         files.upload(host, local, str(remote), "0" * 64)
     assert "run the task again" in caught.value.hint
     assert remote.read_text() == "old"

@@ -164,11 +164,13 @@ def test_what_an_etcd_has_open_stays_where_it_is(member: tuple[Path, Path]) -> N
             assert time.monotonic() < end
         with pytest.raises(Refused, match=r"n1: .*/member/snap/db is locked: .*nothing was moved") as refused:
             set_aside_until(end, data)
-        assert f"stop what has {data} open" in refused.value.hint
+        assert f"stop the etcd that uses {data}" in refused.value.hint
         assert process.poll() is None
     leave_a_bare_log(data)
     for active in ("activating", "active", "deactivating", ""):
-        with pytest.raises(Refused, match=f"n1: systemd says that etcd.service is {active or 'in no state'}"):
+        with pytest.raises(
+            Refused, match=f"n1: systemd reports that etcd.service is {active or 'in an unknown state'}"
+        ):
             set_aside(data, active)
     assert sorted(each.name for each in data.iterdir()) == ["member"]
     assert judged(data) is Data.NO_LOG

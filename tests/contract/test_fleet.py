@@ -81,7 +81,7 @@ def dialled_at_the_first_end(server: Sshd, seconds: float) -> int:
     for one in silent:
         one.close()
     assert (list(fleet.hosts), lost.keys()) == (["n1"], {node.name for node in nodes})
-    assert sorted(said[1:]) == sorted(f"{node.name} does not answer" for node in nodes)
+    assert sorted(said[1:]) == sorted(f"{node.name} is unreachable" for node in nodes)
     return dialled[1]
 
 

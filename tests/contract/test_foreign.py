@@ -37,11 +37,11 @@ def test_who_runs_is_known_by_the_database_it_has_open(programs: Release, tmp_pa
     assert (seen.runs, seen.version, bool(seen.size)) == (True, FOR_TESTS[0], True)
     port = int(client.rpartition(":")[2])
     assert port in seen.ports
-    assert f"etcd {FOR_TESTS[0]} of another installation runs here, with data: " in str(seen)
+    assert f"etcd {FOR_TESTS[0]} from another installation is running here and has data: " in str(seen)
     beside, same = cluster(), replace(cluster(), ports=PortsSpec(client=port))
     assert (seen.in_the_way(beside), seen.in_the_way(same)) == (False, True)
     stopped = found(data, wanted)
     assert stopped
-    assert "does not run" in str(stopped)
+    assert "is stopped here" in str(stopped)
     assert stopped.in_the_way(replace(beside, paths=PathsSpec(data=str(wanted))))
     assert not stopped.in_the_way(cluster())

@@ -150,6 +150,6 @@ def test_a_proxy_command_that_fails(
     monkeypatch.setattr(opening, "pause", lambda _: None)
     runs = server.folder / "runs"
     ssh_config.write_text(f"Host *\n  ProxyCommand sh -c 'echo log in first | tee -a {runs} >&2'\n")
-    with pytest.raises(Unreachable, match="ProxyCommand gave no connection"):
+    with pytest.raises(Unreachable, match="ProxyCommand did not connect"):
         connect(server)
     assert len(runs.read_text().splitlines()) == opening.PROXY_RUNS + 1

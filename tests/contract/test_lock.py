@@ -53,12 +53,12 @@ def test_second_run_is_told_who_holds_it(server: Sshd, connect: Connect) -> None
     with hold(ours, "ann@laptop", "deploy", SINCE, each_own(server)) as lock:
         assert lock.alive()
         with pytest.raises(
-            Refused, match=r"ann@laptop runs deploy since 2026-11-05T12:30:00\+00:00"
+            Refused, match=r"ann@laptop has been running deploy since 2026-11-05T12:30:00\+00:00"
         ) as caught:
             hold(theirs, "bob@desk", "deploy", SINCE, each_own(server)).__enter__()
         assert caught.value.exit_code == 4
         lock.require()
-        found = re.search(r"`sudo kill (\d+)` on n1 frees the lock", caught.value.hint)
+        found = re.search(r"`sudo kill (\d+)` on n1 to free the lock", caught.value.hint)
         assert found is not None
     assert not lock.alive()
     with hold(theirs, "bob@desk", "deploy", SINCE, each_own(server)) as lock:
@@ -85,14 +85,14 @@ printf '%s\n%s\n' '{"who": "ann", "task": "deploy", "since": "now"}' "$self" 1<>
         until(lambda: not waited_for(path))
         holder.stdin.write(b"\n")
         holder.stdin.flush()
-        with pytest.raises(Refused, match=r"ann runs deploy since now"):
+        with pytest.raises(Refused, match=r"ann has been running deploy since now"):
             ours.result()
         holder.communicate(b"\n")
 
 
 def test_two_nodes_that_are_one_host_are_told(server: Sshd, connect: Connect) -> None:
     """The run meets its own lock: that is a mistake of the inventory, and nobody else is blamed."""
-    with pytest.raises(UsageError, match="another node of the inventory is the same host") as caught:
+    with pytest.raises(UsageError, match="two nodes in the inventory are one host") as caught:
         hold(connect(server, "n1", "n2"), "ann", "deploy", SINCE, each_own(server)).__enter__()
     assert caught.value.host == "n2"
     taken(server, connect)
@@ -155,7 +155,7 @@ def test_a_host_that_hears_nothing_frees_its_lock(
         notices(lock)
         with pytest.raises(ConnectionLost) as caught:
             lock.require()
-        assert "it heard nothing from here for 0.5 s" in caught.value.hosts["n1"]
+        assert "the host received nothing from this computer for 0.5 s" in caught.value.hosts["n1"]
 
 
 def test_signs_of_life_keep_the_lock(server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -170,7 +170,7 @@ def test_signs_of_life_keep_the_lock(server: Sshd, connect: Connect, monkeypatch
                 with hold(connect(server), "bob", "deploy", SINCE, each_own(server)):
                     return False
             except Refused as refused:
-                return "ann runs deploy" in refused.message and lock.alive()
+                return "ann has been running deploy" in refused.message and lock.alive()
 
     assert outlasts(2.0) or outlasts(30.0), "a busy machine may miss many signs, not three hundred"
 
@@ -242,7 +242,7 @@ def test_a_process_that_has_not_the_lock_is_not_named(server: Sshd, connect: Con
         with pytest.raises(Refused, match="the cluster is locked: another run") as caught:
             hold(connect(server), "bob", "deploy", SINCE, str(path)).__enter__()
     assert "kill" not in caught.value.hint
-    assert "grep run/etcdctl-remote'` on n1 shows which process has the lock" in caught.value.hint
+    assert "grep run/etcdctl-remote'` on n1 to see which process has the lock" in caught.value.hint
 
 
 def test_a_process_that_ended_is_not_named(
@@ -255,10 +255,10 @@ def test_a_process_that_ended_is_not_named(
     monkeypatch.setattr(locks, "PATIENCE", 0.0)
     with busy.open() as file:
         fcntl.flock(file, fcntl.LOCK_SH)
-        with pytest.raises(Refused, match="a command that does not tell its name") as caught:
+        with pytest.raises(Refused, match="an unknown command") as caught:
             hold(connect(server), "bob", "deploy", SINCE, each_own(server)).__enter__()
     assert "kill" not in caught.value.hint
-    assert "grep run/etcdctl-remote'` on n1 shows its process" in caught.value.hint
+    assert "grep run/etcdctl-remote'` on n1 to find its process" in caught.value.hint
 
 
 def test_unreadable_holder_is_still_a_lock(server: Sshd, connect: Connect) -> None:
@@ -320,7 +320,7 @@ def test_what_a_dead_run_began_is_waited_for(server: Sshd, connect: Connect, wor
         assert pipe.with_suffix(".done").exists()
     (line,) = told
     assert re.fullmatch(
-        rf"n1: waiting for what another run began there: unpack etcd, since \S+, for 60 s at most \(process {process}\)",
+        rf"n1: waiting for a command of another run: unpack etcd, since \S+, for 60 s at most \(process {process}\)",
         line,
     )
 
@@ -332,8 +332,8 @@ def test_what_a_dead_run_began_is_not_waited_for_for_ever(
     monkeypatch.setattr(locks, "PATIENCE", 0.0)
     with pytest.raises(Refused, match=rf"unpack etcd, since .* \(process {work[1]}\)") as caught:
         hold(connect(server), "bob", "deploy", SINCE, each_own(server)).__enter__()
-    assert "it ends by itself" in caught.value.hint
-    assert "`sudo kill PROCESS` on n1 ends it" in caught.value.hint
+    assert "wait until it finishes" in caught.value.hint
+    assert "stop it with `sudo kill PROCESS` on n1" in caught.value.hint
     os.kill(work[1], signal.SIGTERM)
     taken(server, connect)
     assert not work[0].with_suffix(".done").exists()
@@ -356,7 +356,7 @@ def test_what_comes_late_does_nothing(server: Sshd, connect: Connect, check: boo
         host: Host = lost.fenced(connect(server)).hosts["n1"]
         lost.held["n1"].close()
         with hold(connect(server), "bob", "stop", SINCE, each_own(server)) as lock:
-            with pytest.raises(Refused, match="bob runs stop since"):
+            with pytest.raises(Refused, match="bob has been running stop since"):
                 host.run(touch, check=check)
             assert not made.exists()
             lock.fenced(connect(server)).hosts["n1"].run(touch, check=check)
@@ -371,11 +371,11 @@ def test_a_check_listens_only_while_nobody_is_at_work(server: Sshd, connect: Con
     )
     with (
         hold(connect(server), "ann", "deploy", SINCE, each_own(server)),
-        pytest.raises(Refused, match="ann runs deploy since"),
+        pytest.raises(Refused, match="ann has been running deploy since"),
     ):
         bob.hold(listen)
     held, told = bob.hold(listen), list[str]()
-    with pytest.raises(Refused, match="still goes on: listen on 2380 for a check by bob, since"):
+    with pytest.raises(Refused, match="still running: listen on 2380 for a check by bob, since"):
         eve.hold(listen)
     assert eve.run(Command("echo a file", about="measure the disk")).text == "a file\n"
 
@@ -385,7 +385,7 @@ def test_a_check_listens_only_while_nobody_is_at_work(server: Sshd, connect: Con
 
     with hold(connect(server), "ann", "deploy", SINCE, each_own(server), tell):
         assert held.ended()
-    assert "waiting for what another run began there: listen on 2380 for a check by bob" in told[0]
+    assert "waiting for a command of another run: listen on 2380 for a check by bob" in told[0]
 
 
 def test_a_check_that_takes_a_look_disturbs_nobody(server: Sshd, connect: Connect) -> None:

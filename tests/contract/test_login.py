@@ -59,7 +59,7 @@ def test_passphrase_is_asked_once_for_all_hosts(server: Sshd, connect: Connect, 
 def test_wrong_passphrase(server: Sshd, connect: Connect, tmp_path: Path) -> None:
     """A mistyped passphrase is said to be one; the server saw no failed login."""
     key = make_key(tmp_path / "locked", passphrase="open sesame")
-    with pytest.raises(LoginFailed, match=f"passphrase does not open the key {key}"):
+    with pytest.raises(LoginFailed, match=f"wrong passphrase for the key {key}"):
         connect(server, key=key, password=Asked("wrong"))
     assert server.sessions() == []
 
@@ -67,7 +67,7 @@ def test_wrong_passphrase(server: Sshd, connect: Connect, tmp_path: Path) -> Non
 def test_locked_key_and_nobody_to_ask(server: Sshd, connect: Connect, tmp_path: Path) -> None:
     """Without a terminal the way out is the agent."""
     key = make_key(tmp_path / "locked", passphrase="open sesame")
-    with pytest.raises(LoginFailed, match="has a passphrase") as caught:
+    with pytest.raises(LoginFailed, match="needs a passphrase") as caught:
         connect(server, key=key)
     assert caught.value.hint == f"add it to the agent: ssh-add {key}"
 
@@ -82,9 +82,9 @@ def test_the_public_half_for_the_private_one(
     given.write_text(public(key) + " me@here\n")
     with pytest.raises(LoginFailed) as caught:
         connect(server, key=given)
-    assert caught.value.message == f"n1: {given} is the public half of a key, and the private one is needed"
+    assert caught.value.message == f"n1: {given} is a public key, but the private key is needed"
     assert caught.value.hint == (
-        f"`ssh.key: {key}`" if name == "key.pub" else "name the private key with `ssh.key`"
+        f"set `ssh.key: {key}`" if name == "key.pub" else "set `ssh.key` to the private key"
     )
 
 
@@ -92,7 +92,7 @@ def test_a_file_that_is_no_key(server: Sshd, connect: Connect, tmp_path: Path) -
     """It is not taken for a public one, whatever is in it."""
     for content in (b"", b"hello aGVsbG8=\n", b"\xff\x00\n", b"ssh-ed25519 AAAA\n"):
         (tmp_path / "key").write_bytes(content)
-        with pytest.raises(LoginFailed, match="is no private key we can read"):
+        with pytest.raises(LoginFailed, match="is not a private key in a supported format"):
             connect(server, key=tmp_path / "key")
 
 
@@ -151,7 +151,7 @@ def test_key_of_the_inventory_must_exist(server: Sshd, connect: Connect, tmp_pat
 def test_file_that_is_no_key(server: Sshd, connect: Connect, tmp_path: Path) -> None:
     """Said plainly."""
     (tmp_path / "text").write_text("hello")
-    with pytest.raises(LoginFailed, match="no private key we can read"):
+    with pytest.raises(LoginFailed, match="not a private key in a supported format"):
         connect(server, key=tmp_path / "text")
 
 

@@ -60,7 +60,7 @@ def test_a_database_file(programs: Release, tmp_path: Path) -> None:
 
     with pytest.raises(UsageError, match="is a folder") as caught:
         fetched(data)
-    assert f"`--from {data}/member/snap/db` takes the database in it" in caught.value.hint
+    assert f"to restore the database in it, use `--from {data}/member/snap/db`" in caught.value.hint
     found = fetched(data / "member/snap/db")
     assert found.raw
     held = drill_locally(release, given, found.path, tmp_path / "drills").content
@@ -73,5 +73,5 @@ def test_a_database_file(programs: Release, tmp_path: Path) -> None:
     with pytest.raises(Unrestorable, match=r"db cannot be restored \(this computer\): \S+"):
         drill_locally(release, given, fetched(tmp_path / "torn/db").path, tmp_path / "drills")
     (tmp_path / "torn/none").write_bytes(b"\1" * 4096)
-    with pytest.raises(Damaged, match="no whole snapshot"):
+    with pytest.raises(Damaged, match="not a complete snapshot"):
         Fetcher(cluster(), [Folder(tmp_path / "torn")], spool).take("none")

@@ -136,7 +136,7 @@ def test_what_sudo_says_is_not_the_commands_own(prepare: Prepare, mode: str) -> 
 def test_a_wrong_password_for_sudo_rs(prepare: Prepare) -> None:
     """It is known as such, by the second prompt."""
     (host,) = prepare("rs", password=Asked("wrong"))
-    with pytest.raises(LoginFailed, match="sudo does not take the password"):
+    with pytest.raises(LoginFailed, match="sudo rejected the password"):
         host.run(CAT)
 
 
@@ -145,7 +145,7 @@ def test_no_secret_goes_through_a_sudo_that_records(prepare: Prepare, tmp_path: 
     (host,) = prepare("records")
     assert host.run(Command("cat"), b"plain").text == "plain"
     command, payload = written([FileSpec("/etc/x.key", Secret(b"PRIVATE"))], (), (), "0" * 12)
-    with pytest.raises(Refused, match="n1: sudo records what it is given there") as caught:
+    with pytest.raises(Refused, match="n1: sudo records the input of commands") as caught:
         host.run(command, payload)
     assert f"{USER} ALL=(root) NOPASSWD: NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env" in caught.value.hint
     log = (tmp_path / "log").read_bytes()
@@ -197,7 +197,7 @@ def test_wrong_password_is_tried_once_in_all(prepare: Prepare, tmp_path: Path) -
 
     with ThreadPoolExecutor(3) as pool:
         messages = list(pool.map(attempt, hosts))
-    assert all("sudo does not take the password" in message for message in messages)
+    assert all("sudo rejected the password" in message for message in messages)
     assert tries(tmp_path) == 1
     assert len(asked.prompts) == 1
 
@@ -219,7 +219,7 @@ def test_a_wrong_password_is_told_host_by_host(prepare: Prepare, tmp_path: Path)
 def test_password_wanted_and_nobody_to_ask(prepare: Prepare, tmp_path: Path) -> None:
     """Without a terminal: a plain error, and nothing was typed."""
     (host,) = prepare("password")
-    with pytest.raises(LoginFailed, match="n1: sudo asks for a password and nobody can be asked"):
+    with pytest.raises(LoginFailed, match="n1: sudo needs a password, but this run cannot ask for it"):
         host.run(CAT)
     assert tries(tmp_path) == 0
 
@@ -248,7 +248,7 @@ def test_no_sudo_at_all(prepare: Prepare, tmp_path: Path, monkeypatch: pytest.Mo
     for name in ("sh", "timeout", "dd"):
         (tmp_path / "bin" / name).symlink_to(f"/usr/bin/{name}")
     monkeypatch.setattr(privilege, "ENVIRONMENT", f"/usr/bin/env -i PATH={tmp_path}/bin LC_ALL=C")
-    with pytest.raises(LoginFailed, match="there is no sudo"):
+    with pytest.raises(LoginFailed, match="sudo is not installed"):
         host.run(CAT)
 
 

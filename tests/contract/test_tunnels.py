@@ -110,7 +110,7 @@ def test_listen_back_carries_bytes_both_ways(host: SshHost) -> None:
 def test_nobody_comes(host: SshHost) -> None:
     """accept ends with TimeoutError."""
     listener = host.listen_back()
-    with pytest.raises(TimeoutError, match="nobody connected"):
+    with pytest.raises(TimeoutError, match="no connection arrived"):
         listener.accept(0.1)
     listener.close()
 

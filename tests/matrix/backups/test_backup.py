@@ -77,12 +77,12 @@ def test_a_cluster_goes_back_to_a_backup_and_forth(lab3: Lab, tmp_path: Path) ->
     drive.put(first, "after", "the backup")
     before = revision(lab3)
 
-    drive.fails(lab3, 2, "which backup?", "--from latest", task="restore")
+    drive.fails(lab3, 2, "restore needs a backup", "--from latest", task="restore")
     with drive.untouched(lab3, "/var/lib/etcd/member"):
         assert drive.run(lab3, "restore", "--from", "latest", "-y").code == 2, "--yes is not enough"
         planned = drive.must(lab3, "restore", "--from", "latest", "-n").out
         assert "moved-aside" in planned
-        assert "it was restored once" in planned or "was restored once" in planned
+        assert "passed a test restore" in planned
     done = drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
     drive.tells(done, f"{saved['content']['keys']} keys")
     assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")
@@ -112,7 +112,7 @@ def test_two_of_three_are_destroyed_then_all(
     kept.serve(lab3)
     survivor, *others = lab3.nodes
     execute(survivor, FILL)
-    drive.fails(lab3, 4, "has its quorum", "replace-node", task="recover")
+    drive.fails(lab3, 4, "has a quorum", "replace-node", task="recover")
     clients.equip(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, pause=0.0) as seen:
         each(others, lambda node: faults.kill(node))
@@ -125,7 +125,7 @@ def test_two_of_three_are_destroyed_then_all(
     record_property(
         TOLD, f"two of three destroyed: serves again {done.seconds:.1f} s after `recover` was typed"
     )
-    drive.tells(done, f"{survivor.name}: term", "taken")
+    drive.tells(done, f"{survivor.name}: term", "chosen")
     drive.tells(done, others[0].name, "no data")
     found = execute(others[0], "etcdctl.sh get --prefix fresh/ --keys-only | grep . | cut -d/ -f2")
     assert set(map(int, found.split())) >= logged
@@ -136,14 +136,14 @@ def test_two_of_three_are_destroyed_then_all(
     saved = _drilled_on_a_node(lab3, tmp_path)
     with clients.writing(lab3, tmp_path, pause=0.0):
         each(lab3.nodes, lambda node: execute(node, drive.BLANK))
-    drive.fails(lab3, 4, "no host has data", "restore --from latest", task="recover")
+    drive.fails(lab3, 4, "no host has any data", "restore --from latest", task="recover")
     done = drive.must(lab3, "restore", "--from", saved["name"], "--confirm", lab3.name)
     record_property(TOLD, f"all three destroyed: serves again {done.seconds:.1f} s after `restore` was typed")
     proof.alike(lab3.nodes)
     drive.settle_nothing(lab3)
     assert drive.document(lab3, "backup")["content"]["keys"] == saved["content"]["keys"]
     with drive.untouched(lab3, "/var/lib/etcd/member"):
-        undone(lab3, 4, "nobody had data of")
+        undone(lab3, 4, "no host had data of")
 
 
 def undone(lab: Lab, code: int, *said: str) -> None:
@@ -155,9 +155,14 @@ def undone(lab: Lab, code: int, *said: str) -> None:
 def _back_to_one_member(lab: Lab, survivor: Node) -> None:
     """What was there before a recovery serves nobody: only who has stopped the cluster goes back to it."""
     with drive.untouched(lab, "/var/lib/etcd/member"):
-        undone(lab, 4, f"only {survivor.name} had data of", "`stop` first")
+        undone(lab, 4, f"only {survivor.name} had data of", "run `stop`, then `restore --undo`")
     drive.must(lab, "stop", "--confirm", lab.name)
-    undone(lab, 1, f"as it was before the restore: only {survivor.name} had data", "`recover`")
+    undone(
+        lab,
+        1,
+        f"the restore was undone, but no member was started: only {survivor.name} had data",
+        "`recover`",
+    )
     drive.must(lab, "recover", "--confirm", lab.name)
     proof.alike(lab.nodes)
 
@@ -209,7 +214,7 @@ def _refused_if_damaged(lab: Lab, name: str, folder: Path) -> None:
     ):
         refused(good[:size])
     other = b"\1" * 4096
-    assert "of its manifest" in str(refused(other + hashlib.sha256(other).digest()))
+    assert "does not match its manifest: its checksum" in str(refused(other + hashlib.sha256(other).digest()))
     assert "is a backup of another" in str(refused(good, cluster="another"))
     assert "of another.db" in str(refused(good, name="another.db"))
 
@@ -222,7 +227,7 @@ def _refused_if_damaged(lab: Lab, name: str, folder: Path) -> None:
     manifest.write_text(json.dumps(told | lie), "utf-8")
     with drive.untouched(lab, "/var/lib/etcd/member"):
         done = drive.run(lab, "restore", "--from", str(path), "--confirm", lab.name)
-        assert (done.code, "is not what its manifest says" in done.err) == (4, True), done
+        assert (done.code, "does not match its manifest: it has" in done.err) == (4, True), done
 
 
 def _never_taken_in(lab: Lab) -> None:
@@ -272,7 +277,7 @@ def test_killed_after_any_step(lab3: Lab) -> None:
 
     def check(cut: Cut) -> None:
         killed(lab3, cut, *words)
-        if "that it is done" not in cut.step:  # another one would keep what this one has brought
+        if "that the task has finished" not in cut.step:  # another one would keep what this one has brought
             drive.must(lab3, *words)
         assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")
         proof.alike(lab3.nodes)
@@ -299,12 +304,12 @@ def test_half_a_restore_and_a_reboot(lab3: Lab) -> None:
     execute(third, "pkill -g $(cat /run/held); systemctl start --no-block etcd")
     each(lab3.nodes[:2], lambda node: execute(node, "systemctl start etcd"))
     status = drive.document(lab3, "status")
-    assert "has not finished: `start` ends it" in status["advice"][0]
+    assert "has not finished: run `start` to end it" in status["advice"][0]
     for task in ("deploy", "restart", "defrag"):
         drive.fails(lab3, 4, "has not finished", "nothing was changed", task=task)
     drive.put(first, "since", "the reboot")
     drive.tells(
-        drive.run(lab3, "start", "-y"), "`sudo systemctl stop etcd` there, then `replace-node --name n3`"
+        drive.run(lab3, "start", "-y"), "`sudo systemctl stop etcd` on n3, then `replace-node --name n3`"
     )
     execute(third, "systemctl stop etcd")
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
@@ -320,7 +325,7 @@ def _ended_by_a_start(lab: Lab, restore: tuple[str, ...]) -> None:
     done = drive.run(lab, "all", "write /etc/etcd/identity", "after", *restore, program=CUT)
     assert done.code == KILLED, done
     advice = drive.document(lab, "status")["advice"]
-    assert "has not finished: `start` ends it and keeps the data in place" in advice[0]
+    assert "has not finished: run `start` to end it and keep the current data" in advice[0]
     assert not any("rm -r" in line for line in advice)
     drive.must(lab, "start", "-y")
     assert {drive.get(node, "after") for node in lab.nodes} == {""}
@@ -346,7 +351,7 @@ def _undo_killed(lab: Lab, restore: tuple[str, ...]) -> None:
         done = drive.run(lab, "all", cut.step, "after", *undo, program=CUT)
         assert done.code == KILLED, done
         again = drive.run(lab, *undo)
-        ended = cut.step.startswith("remove") and "serves again: `status`" in again.err
+        ended = cut.step.startswith("remove") and "is in use again: see `status`" in again.err
         assert ended or again.code == 0, again
         assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}
         drive.settle_nothing(lab)
@@ -367,7 +372,10 @@ def _recovery_killed(lab: Lab) -> None:
         each(others, lambda node: execute(node, drive.BLANK))
         killed(lab, cut, *words)
         again = drive.run(lab, *words)
-        ended = "that it is done" in step and "has its quorum: nothing is lost" in again.err
+        ended = (
+            "that the task has finished" in step
+            and "has a quorum, so there is nothing to recover" in again.err
+        )
         assert ended or again.code == 0, (cut, again)
         assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}, cut
         proof.alike(lab.nodes)
@@ -419,11 +427,11 @@ def test_a_node_lost_in_mid_restore(lab3: Lab) -> None:
     words = ("restore", "--from", saved, "--confirm", lab3.name)
     before = len(runs(read(beside(lab3.inventory))))
     process = drive.start(lab3, *words)
-    drive.await_event(lab3, process, "stage", "Put it in place", runs=before)
+    drive.await_event(lab3, process, "stage", "Switch to the new data", runs=before)
     faults.power_off(third)
     done = drive.finish(process)
     assert done.code in STOPPED, done
-    drive.tells(done, "it goes on", f"`restore --undo --confirm {lab3.name}`")
+    drive.tells(done, "it continues from here", f"`restore --undo --confirm {lab3.name}`")
     third.handle().start()
     execute_once_up(third, "systemctl is-active ssh")  # it is not up as a whole before there is a quorum
     drive.must(lab3, *words)
@@ -455,7 +463,7 @@ def test_full_disks(lab_factory: drive.Factory, tmp_path: Path) -> None:
     pids = drive.pids(lab)
     done = drive.run(lab, "restore", "--from", "latest", "--confirm", lab.name)
     assert (done.code, drive.pids(lab)) == (4, pids), done
-    drive.tells(done, "n2", "KiB free", "stays as it is")
+    drive.tells(done, "n2", "KiB free", "the existing data is unchanged")
     faults.free(second, "/var/lib/etcd")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     assert drive.get(second, "before") == "kept"
@@ -526,7 +534,7 @@ def test_several_stores_at_once(lab3: Lab, tmp_path: Path) -> None:
     assert (drive.get(nas, "before"), drive.get(nas, "after")) == ("kept", "")
     done = drive.run(lab3, "backup", env=env)
     assert done.code == 1, "the object store has died"
-    drive.tells(done, "s3://backups/etcd", "did not take it")
+    drive.tells(done, "could not be stored in s3://backups/etcd")
     assert done.out.count("stored in") == 2
 
 
@@ -549,7 +557,7 @@ def test_restored_onto_other_hosts(lab_factory: drive.Factory) -> None:
     execute(old.nodes[0], drive.BLANK)
     names(new)
     done = drive.must(new, "restore", "--from", "latest", "--confirm", lab.name)
-    drive.tells(done, "none of these hosts", "two clusters")
+    drive.tells(done, "none of these hosts", "two live clusters")
     assert [drive.get(node, "before") for node in new.nodes] == ["kept"] * 3
     proof.alike(new.nodes)
     drive.settle_nothing(new)

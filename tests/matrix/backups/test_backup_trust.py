@@ -51,25 +51,25 @@ def test_a_forged_backup_in_the_store(lab3: Lab, tmp_path: Path) -> None:
     drive.edit(lab3, backup=place)
 
     listed = drive.run(lab3, "backup.list", "--check")
-    assert f"does not count: nothing proves who made {other}; while it is the newest" in listed.out
+    assert f"does not count: cannot verify the origin of {other}; `latest` is refused while" in listed.out
     assert listed.code == 0, listed
     with drive.untouched(lab3, "/var/lib/etcd/member"):
         done = drive.run(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
         assert done.code == 4, done
-        drive.tells(done, f"nothing proves who made {other}, and it is newer than {saved['name']}")
+        drive.tells(done, f"the origin of {other} is not verified, and it is newer than {saved['name']}")
         drive.tells(done, f"`restore --from {saved['name']}`", f"`restore --from {other}`")
     drive.must(lab3, "restore", "--from", saved["name"], "--confirm", lab3.name)
     assert drive.get(third, "whose") == "ours"
 
-    unproven = f"nothing proves who made {other} (it is not signed)"
+    unproven = f"the origin of {other} is not verified (it is not signed)"
     with drive.untouched(lab3, "/var/lib/etcd/member"):
         done = drive.run(lab3, "restore", "--from", other, "-y")
         assert done.code == 2, done
-        drive.tells(done, unproven, "there is no terminal to ask on")
-        drive.tells(done, f"to agree, give --confirm {lab3.name}")
+        drive.tells(done, unproven, "cannot ask without a terminal")
+        drive.tells(done, f"to confirm, give --confirm {lab3.name}")
         done = terminal.run(lab3, "restore", "--from", other, answers=[("Type the name", "no")])
         assert done.code == 4, done
-        assert done.out.count("nothing proves who made") == 2, "in the plan, and in the question"
+        assert done.out.count(unproven) == 2, "in the plan, and in the question"
     done = drive.must(lab3, "restore", "--from", other, "--confirm", lab3.name)
     drive.tells(done, unproven)
     assert drive.get(third, "whose") == "theirs"

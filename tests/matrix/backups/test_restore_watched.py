@@ -65,7 +65,7 @@ def test_who_watches(lab3: Lab, tmp_path: Path, record_property: Callable[[str, 
     packed = execute(first, f"gzip -1 <$(ls {place}) | base64 -w0")
     (tmp_path / "db").write_bytes(gzip.decompress(base64.b64decode(packed)))
     done = drive.must(lab3, "restore", "--from", str(tmp_path / "db"), "--confirm", lab3.name)
-    drive.tells(done, "db is a member's database file, no snapshot")
+    drive.tells(done, "db is a member's database file, not a snapshot")
     assert drive.get(third, "since") == "the restore"
     proof.alike(lab3.nodes)
 
@@ -82,7 +82,11 @@ def test_an_undo_that_gets_no_snapshot(lab3: Lab) -> None:
     assert drive.get(third, "after") == ""
 
     done = drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
-    drive.tells(done, "note: what was kept is put back as it is", "permission denied")
-    drive.tells(done, "note: revisions go back: restart everything that watches")
+    drive.tells(
+        done,
+        "note: the previous data could not be rebuilt, so it is moved back as it is",
+        "permission denied",
+    )
+    drive.tells(done, "note: revisions go back: restart every client that watches keys")
     told = execute(third, "etcdctl.sh --user root:secret get --print-value-only after")
     assert told.strip() == "the backup"

@@ -35,30 +35,30 @@ def test_the_last_data_is_found(lab3: Lab, tmp_path: Path) -> None:
     store, other = tmp_path / "store", tmp_path / "other"
     keep = "{last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0}"
     drive.edit(lab, backup=f"{{to: [{store}, {other}], keep: {keep}}}")
-    first = saved(lab, 0 * HOUR, "first", "store it … done")
-    second = saved(lab, 2 * HOUR, "second", "is 2 h ahead of those of the hosts")
-    last = saved(lab, -3 * YEAR, "last", "is 1095 d behind those of the hosts")
+    first = saved(lab, 0 * HOUR, "first", "store the backup … done")
+    second = saved(lab, 2 * HOUR, "second", "is 2 h ahead of the clocks of the hosts")
+    last = saved(lab, -3 * YEAR, "last", "is 1095 d behind the clocks of the hosts")
     assert last < first < second, "by their dates"
     damage(lab, store, last)
 
     pruned = drive.must(lab, "backup.prune", "-y")
-    drive.tells(pruned, f"{last} stays: {last}.json: is no manifest of a backup: it is empty")
+    drive.tells(pruned, f"keeping {last}: {last}.json is not a backup manifest: it is empty")
     assert {path.name for path in other.glob("*.db")} == {last}
     for ahead in (-2 * HOUR, 3 * YEAR):
         refused = clocks.run(lab, ahead, "rotate-certs", "-y")
         assert refused.code == 4, refused
-        drive.tells(refused, "the clock of this computer says", "n1, n2, n3 another time")
+        drive.tells(refused, "this computer's clock (", "disagrees with n1, n2, n3")
 
     drive.put(lab.nodes[0], "last", "lost")
     done = clocks.run(lab, -2 * HOUR, "restore", "--from", "latest", "--confirm", lab.name)
     assert done.code == 0, done
-    drive.tells(done, f"{store}: its copy of {last} was not taken")
+    drive.tells(done, f"{store}: its copy of {last} was skipped")
     assert drive.get(lab.nodes[1], "last") == "last"
 
     running, disk = drive.pids(lab), (lab.state / "certs" / lab.name / "current").readlink()
     refused = clocks.run(lab, 3 * YEAR, "restore", "--undo", "--confirm", lab.name)
     assert refused.code == 4, refused
-    drive.tells(refused, "the clock of this computer says", "nothing was issued, nothing was changed")
+    drive.tells(refused, "this computer's clock (", "nothing was issued, nothing was changed")
     assert (drive.pids(lab), (lab.state / "certs" / lab.name / "current").readlink()) == (running, disk)
     drive.must(lab, "restore", "--undo", "--confirm", lab.name)
     assert drive.get(lab.nodes[1], "last") == "lost"
@@ -73,6 +73,6 @@ def damage(lab: Lab, store: Path, name: str) -> None:
         journal.write(DAMAGED)
     drive.must(lab, "members")
     for words in (("defrag", "-n"), ("audit",)):
-        drive.tells(drive.must(lab, *words), "passed over a damaged line of the journal")
-    told = f"no backup: {name}: {name}.json: is no manifest of a backup: it is empty"
+        drive.tells(drive.must(lab, *words), "skipped a damaged line of the journal")
+    told = f"not a backup: {name}: {name}.json is not a backup manifest: it is empty"
     assert told in drive.must(lab, "backup.list").out

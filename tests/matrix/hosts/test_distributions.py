@@ -46,7 +46,9 @@ def test_a_package_beneath_and_a_sudo_that_records(lab3: Lab, package: bytes) ->
     execute(first, f"{INSTALL} && systemctl disable -q --now etcd && mv /var/lib/etcd /srv/others")
 
     execute(third, INSTALL)
-    drive.fails(lab3, 4, "n3: etcd", "of another installation runs here", "A package that was never used")
+    drive.fails(
+        lab3, 4, "n3: etcd", "from another installation is running here", "An etcd package is installed"
+    )
     execute(third, "apt-get purge -y etcd-server")
 
     said = _findings(lab3)

@@ -195,7 +195,7 @@ def _wal_gone_and_back(lab: Lab, node: Node) -> None:
     assert execute(node, "systemctl show -P MainPID etcd").strip() == "0"
     with drive.untouched(lab, "/srv/kv/"):
         done = drive.fails(lab, 4, "nothing was changed")
-        drive.tells(done, "n2:", "/mnt/kv/wal is absent", "mount it")
+        drive.tells(done, "n2:", "/mnt/kv/wal does not exist", "mount it")
     execute(node, "mv /mnt/kv/unmounted /mnt/kv/wal")
     drive.deploy(lab)
     assert drive.get(node, "deployed") == "in the end"

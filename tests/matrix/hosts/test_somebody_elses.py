@@ -92,7 +92,7 @@ def test_an_etcd_of_another_installation(lab3: Lab) -> None:
     """Of a package, in a container, under another name, stopped: said first by every task, and it serves on."""
     install(lab3, "/var/lib/etcd/default")
     execute(lab3.nodes[0], 'ETCDCTL_API=3 "/opt/etcd/v$1/etcdctl" put precious kept', NEWEST)
-    runs = f"etcd {NEWEST} of another installation runs here, with data: etcd.service runs /usr/bin/etcd"
+    runs = f"etcd {NEWEST} from another installation is running here and has data: etcd.service runs /usr/bin/etcd"
     with drive.untouched(lab3, but="/var/lib/etcd/"):
         for task in LOOKING:
             recognised(lab3, task, says=runs)
@@ -103,9 +103,7 @@ def test_an_etcd_of_another_installation(lab3: Lab) -> None:
 
     each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
     for task in (("status",), ("deploy", "-y")):
-        recognised(
-            lab3, *task, says="of another installation is here, with data, and does not run: etcd.service"
-        )
+        recognised(lab3, *task, says="from another installation is stopped here and has data: etcd.service")
 
     def contain(node: Node) -> None:
         write(node, "/etc/systemd/system/kv.service", POD.encode())
@@ -120,7 +118,7 @@ def test_an_etcd_of_another_installation(lab3: Lab) -> None:
         recognised(
             lab3,
             *task,
-            says="an etcd of another installation runs here, with data: kv.service, in a container",
+            says="an etcd from another installation is running here and has data: kv.service, in a container",
         )
     assert get(lab3) == ["kept"] * 3
     each(lab3.nodes, lambda node: execute(node, "systemctl stop kv; rm -r /srv/pod"))
@@ -135,7 +133,7 @@ def test_whose_hosts_a_copied_inventory_names(lab3: Lab, tmp_path: Path) -> None
         words = (task, "-y") if task in ("deploy", "start") else (task,)
         done = drive.run(lab3, *words, inventory=copy)
         assert done.code == 4, done
-        drive.tells(done, "n1:", f"is a member of the cluster {lab3.name}: not other")
+        drive.tells(done, "n1:", f"is a member of the cluster {lab3.name}, not of other")
     assert not (tmp_path / "snapshots").exists()
     shutil.copy(lab3.inventory, copy)
     for task in ("status", "health", "members", "logs", "backup"):
@@ -163,7 +161,7 @@ def test_a_host_installed_anew_with_another_disk(lab3: Lab) -> None:
     execute(
         lab3.nodes[2], "dd if=/dev/zero of=$(echo /var/lib/etcd/member/wal/*.wal) bs=256 count=1 conv=notrunc"
     )
-    done = drive.fails(lab3, 4, "n3: the cluster has a member there", "`replace-node --name n3`")
+    done = drive.fails(lab3, 4, "n3: the cluster has a member on this host", "`replace-node --name n3`")
     (aside,) = re.findall(r"`sudo (sh -c '.*?')`", done.err)
     execute(lab3.nodes[2], aside)
     drive.must(lab3, "replace-node", "--name", "n3", "-y")

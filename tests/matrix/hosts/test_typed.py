@@ -46,7 +46,7 @@ def test_a_first_deploy_from_a_mirror(
         server.shutdown()
         server.server_close()
     assert "laptop" in said[0].out
-    assert "others can read the login" in said[0].out
+    assert "others can read a login" in said[0].out
     shown = "".join(done.out + done.err for done in said)
     assert "s3cret" not in shown + beside(lab.inventory).read_text("utf-8")
     assert execute(lab.nodes[0], ANYWHERE) == ""
@@ -59,7 +59,7 @@ def test_a_first_deploy_from_a_mirror(
             cwd=tmp_path, env=environ, capture_output=True, text=True,
         )  # fmt: skip
         lines = [line for line in done.stderr.splitlines() if not line.startswith("connecting to")]
-        assert lines == ["error: standard output cannot be written to: No space left on device"], task
+        assert lines == ["error: cannot write to standard output: No space left on device"], task
         assert done.returncode == 1
     plain = (
         "ETCDCTLREMOTE_INVENTORY=x etcdctl.sh get a 2>&1; ETCDCTL_REMOTE_INVENTORY=x etcdctl.sh get a 2>&1"

@@ -48,7 +48,7 @@ def test_missing_credentials_are_told_at_once(url: str, monkeypatch: pytest.Monk
 
 def test_azure_needs_an_account() -> None:
     """A container alone is no address."""
-    with pytest.raises(UsageError, match="of which storage account"):
+    with pytest.raises(UsageError, match="the storage account is not set"):
         options(parse("az://b1/x"))
 
 
@@ -180,7 +180,7 @@ def test_a_certificate_that_signed_itself(
     with serving(made.certificate, made.key) as bucket, pytest.raises(Unreachable, match=why) as caught:
         bucket.remove("one")
     made.key.rename(tmp_path / "private.key")
-    assert "CA:FALSE, and with its host in subjectAltName" in caught.value.hint
+    assert "CA:FALSE, and has the host in subjectAltName" in caught.value.hint
     (command,) = [line.strip() for line in PAGE.read_text().splitlines() if "openssl req -x509 -new" in line]
     subprocess.run(
         command.replace("DNS:", "IP:").replace("HOST", "127.0.0.1").split(), check=True, cwd=tmp_path
@@ -238,5 +238,5 @@ def test_a_store_without_conditions(grudging: Bucket, tmp_path: Path) -> None:
     grudging.put("name", tmp_path / "one", lambda count: None)
     assert list(Grudging.held.values()) == [b"one"]
     grudging.put("name", tmp_path / "one", lambda count: None)
-    with pytest.raises(Refused, match="name is there already"):
+    with pytest.raises(Refused, match="a different file named name already exists"):
         grudging.put("name", tmp_path / "two", lambda count: None)

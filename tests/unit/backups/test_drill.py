@@ -39,7 +39,7 @@ KEYS = '{"header":{"revision":%d},"kvs":[{"key":"YQ=="}],"more":true,"count":5}\
 def drilled(tmp_path: Path, text: str = "", errors: str = "", exit: int = 0) -> Restored:
     """Restore on a node where the script ends so."""
     (tmp_path / "x.db").touch()
-    host: Any = Canned("n1", {"restore the snapshot": said(text, errors, exit)})
+    host: Any = Canned("n1", {"run a test restore": said(text, errors, exit)})
     return drill_on_node(host, "/opt/etcd/v3.6.14", "/etc/etcd/pki/current", tmp_path / "x.db")
 
 
@@ -61,11 +61,11 @@ ODD = (
 @pytest.mark.parametrize("text", ODD, ids=range(len(ODD)))
 def test_what_is_no_answer(tmp_path: Path, text: str) -> None:
     """Failed, which a backup outlives; and never a number that is none."""
-    host: Any = Canned("n1", {"ask what": said(text)})
-    with pytest.raises(Failed, match="n1: etcd was asked what it holds, and said: "):
+    host: Any = Canned("n1", {"count the keys": said(text)})
+    with pytest.raises(Failed, match="n1: unexpected response from etcd when counting its keys: "):
         content_at(host, ("etcdctl",), 6, hashed=True)
     for first in ("6\n", "", "six\n", "-1\n"):
-        with pytest.raises(Failed, match="n1: etcd was asked what it holds, and said: "):
+        with pytest.raises(Failed, match="n1: unexpected response from etcd when counting its keys: "):
             drilled(tmp_path, first + text)
 
 
@@ -148,7 +148,7 @@ def test_what_the_system_cannot_do_is_no_verdict(tmp_path: Path, text: str) -> N
 def test_a_node_keeps_room_for_its_member(tmp_path: Path) -> None:
     """One disk may have both, and etcd ends where it has no room for the next piece of its log."""
     (tmp_path / "x.db").touch()
-    host: Any = Canned("n1", {"restore the snapshot": said("6\n" + HASH % 6 + KEYS % 6)})
+    host: Any = Canned("n1", {"run a test restore": said("6\n" + HASH % 6 + KEYS % 6)})
     drill_on_node(host, "/opt/etcd/v3.6.14", "/etc/etcd/pki/current", tmp_path / "x.db")
     assert int(host.asked[0].args[3]) == ROOM + MARGIN
 

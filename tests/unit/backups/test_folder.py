@@ -71,10 +71,10 @@ def test_never_over_another_file(folder: Folder, source: Path, tmp_path: Path) -
     folder.put(NAME, source, nothing)
     other = tmp_path / "other"
     other.write_bytes(b"other")
-    with pytest.raises(Refused, match=f"{NAME} is there already, and is another file"):
+    with pytest.raises(Refused, match=f"a different file named {NAME} already exists"):
         folder.put(NAME, other, nothing)
     assert (folder.path / NAME).read_bytes() == source.read_bytes()
-    with pytest.raises(Refused, match="is there already"):
+    with pytest.raises(Refused, match="already exists"):
         folder.get(NAME, other, nothing)
     assert other.read_bytes() == b"other"
 
@@ -104,7 +104,7 @@ def test_two_runs_write_one_name(folder: Folder, source: Path, tmp_path: Path) -
         if NAME not in folder.sizes():
             folder.put(NAME, other, nothing)
 
-    with pytest.raises(Refused, match="is there already"):
+    with pytest.raises(Refused, match="already exists"):
         folder.put(NAME, source, meanwhile)
     assert names(folder) == [NAME]
     assert (folder.path / NAME).read_bytes() == b"other"
@@ -129,7 +129,7 @@ def test_a_folder_we_make_in_a_repository_is_ignored_by_git(tmp_path: Path, sour
 def test_what_it_lies_in_is_not_made(tmp_path: Path, source: Path) -> None:
     """A disk that is not mounted is no reason to fill another one."""
     folder = Folder(tmp_path / "disk" / "backups")
-    with pytest.raises(Failed, match="No such file or directory; nothing has that name"):
+    with pytest.raises(Failed, match="No such file or directory; the file was not created"):
         folder.put(NAME, source, nothing)
     assert not (tmp_path / "disk").exists()
 
@@ -151,9 +151,9 @@ def small_disk(tmp_path: Path) -> Iterator[Path]:
 def test_a_full_disk(small_disk: Path, source: Path) -> None:
     """Told as what it is, with nothing left on the disk."""
     folder = Folder(small_disk / "backups")
-    with pytest.raises(Failed, match="No space left on device; nothing has that name") as caught:
+    with pytest.raises(Failed, match="No space left on device; the file was not created") as caught:
         folder.put(NAME, source, nothing)
-    assert "make room" in caught.value.hint
+    assert "free some space" in caught.value.hint
     assert names(folder) == []
 
 
@@ -186,5 +186,5 @@ def test_a_path_that_is_no_folder(source: Path) -> None:
 def test_a_disk_that_is_not_mounted(tmp_path: Path) -> None:
     """It is no folder without backups."""
     assert Folder(tmp_path / "backups").sizes() == {}
-    with pytest.raises(Failed, match="not there"):
+    with pytest.raises(Failed, match="does not exist"):
         Folder(tmp_path / "disk" / "backups").sizes()

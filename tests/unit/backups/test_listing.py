@@ -47,8 +47,8 @@ def test_what_does_not_count_as_a_backup(folder: Folder) -> None:
     found = look(folder, "demo")
     assert found.manifests == ()
     assert found.unknown[bare.name] == "it has no manifest"
-    assert "is no manifest of a backup" in found.unknown[damaged.name]
-    assert found.unknown[lying.name] == f"its manifest is that of {manifest().name}"
+    assert "is not a backup manifest" in found.unknown[damaged.name]
+    assert found.unknown[lying.name] == f"its manifest belongs to {manifest().name}"
 
 
 def test_a_later_manifest_takes_the_place_of_the_first(folder: Folder) -> None:

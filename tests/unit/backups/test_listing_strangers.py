@@ -105,7 +105,7 @@ def test_no_number_is_left(folder: Folder, by: Provenance) -> None:
     ours = signed(manifest(), by.signer)
     store(folder, ours)
     (folder.path / f"{ours.name}.999999999.json").write_bytes(b"{}")
-    with pytest.raises(Refused, match=r"no number comes after that of .*\.999999999\.json"):
+    with pytest.raises(Refused, match=r"\.999999999\.json already has the highest possible manifest number"):
         note(folder, signed(ours.after(FAILED), by.signer))
     assert look(folder, "demo", by).manifests == (ours,)
 
@@ -152,7 +152,7 @@ def test_a_file_without_an_end(tmp_path: Path) -> None:
     folder, sent = Folder(tmp_path), list[int]()
     with (tmp_path / "endless").open("wb") as file:
         file.truncate(1 << 40)
-    with pytest.raises(Damaged, match="endless is larger than it should be: more than 3 MiB came"):
+    with pytest.raises(Damaged, match="endless is larger than expected: more than 3 MiB were received"):
         folder.get("endless", tmp_path / "back", at_most(3 << 20, "endless", sent.append))
     assert sum(sent) == 3 << 20
     assert [path.name for path in tmp_path.iterdir()] == ["endless"]
@@ -196,5 +196,5 @@ def test_one_of_another_cluster_under_our_name(folder: Folder, by: Provenance) -
     store(folder, theirs)
     (folder.path / manifest().name).write_text("x")
     (folder.path / f"{manifest().name}.json").write_bytes(theirs.encode())
-    assert look(folder, "demo", by).unknown == {manifest().name: f"its manifest is that of {theirs.name}"}
+    assert look(folder, "demo", by).unknown == {manifest().name: f"its manifest belongs to {theirs.name}"}
     assert isinstance(look(folder, "staging", by).manifests[0], Manifest)

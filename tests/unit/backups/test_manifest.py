@@ -69,7 +69,7 @@ def test_ids_are_written_as_etcdctl_writes_them() -> None:
 def test_a_later_format_is_not_guessed_at() -> None:
     """The program that wrote it reads it."""
     text = manifest().encode().replace(b'"format": 1', b'"format": %d' % (FORMAT + 1))
-    with pytest.raises(Failed, match=r"x\.json: was written by a newer release"):
+    with pytest.raises(Failed, match=r"x\.json was written by a newer version"):
         Manifest.decode(text, "x.json")
 
 
@@ -89,7 +89,7 @@ def test_a_later_format_is_not_guessed_at() -> None:
 )
 def test_what_is_no_manifest(text: bytes) -> None:
     """Said with the name of the file."""
-    with pytest.raises(Failed, match=r"x\.json: is no manifest of a backup"):
+    with pytest.raises(Failed, match=r"x\.json is not a backup manifest"):
         Manifest.decode(text, "x.json")
 
 
@@ -148,7 +148,7 @@ def test_large_ones() -> None:
     again = Manifest.decode(text, "x.json")
     assert (len(again.drills), again.drills[-1].at) == (DRILLS, NOW + timedelta(hours=DRILLS + 19))
     for large in (text + b" " * LARGEST, b"[" * LARGEST, b"9" * LARGEST):
-        with pytest.raises(Failed, match=r"x\.json: is no manifest of a backup"):
+        with pytest.raises(Failed, match=r"x\.json is not a backup manifest"):
             Manifest.decode(large, "x.json")
 
 

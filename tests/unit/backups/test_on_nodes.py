@@ -81,7 +81,7 @@ def test_a_manifest_that_cannot_be_right_is_counted_and_left_out(odd: str) -> No
     """One from the future would be the newest for ever, and nobody would hear that there are no more backups."""
     found = told(answer(odd, manifest()))
     assert ([each.taken_at for each in found.backups], found.strange) == ([NOW], 1)
-    assert found.passed[0].startswith(f"{FILE}: ")
+    assert found.passed[0].startswith((f"{FILE} is not a backup manifest: ", f"{FILE}: it is dated "))
 
 
 VALUE = st.sampled_from(
@@ -109,13 +109,13 @@ def test_a_script_of_another_release_is_told() -> None:
 def test_a_node_that_says_nothing_sensible_hides_no_other() -> None:
     """`--show` tells of the others, and why nothing is known of this one."""
     hosts = (
-        Canned("n1", {"look": said("\n@@schedule\n")}),
-        Canned("n2", {"look": Failed("n2: timed out")}),
-        Canned("n3", {"look": said(answer(manifest()))}),
+        Canned("n1", {"list its backups": said("\n@@schedule\n")}),
+        Canned("n2", {"list its backups": Failed("n2: timed out")}),
+        Canned("n3", {"list its backups": said(answer(manifest()))}),
     )
     found: ScheduleReport = show(session(*hosts), Path("etcdctl-remote"))
     assert found.kept.keys() == {"n3"}
-    assert found.unreachable == {"n1": "the answer was cut off", "n2": "timed out"}
+    assert found.unreachable == {"n1": "the response was incomplete", "n2": "timed out"}
 
 
 # -- what is read, and as whom ---------------------------------------------------------------
@@ -153,7 +153,7 @@ def test_only_files_are_read(place: Path) -> None:
     (folder / "d.json").write_text(manifest())
     found = looked(place, folder)
     assert (len(found.backups), found.strange) == (0, 1)
-    assert found.passed[0].startswith("a.json: is no manifest")
+    assert found.passed[0].startswith("a.json is not a backup manifest")
     (folder / "a.json").write_text(manifest().replace(", ", ",\n"))
     assert len(looked(place, folder).backups) == 1
     assert looked(place, place / "none").backups == ()

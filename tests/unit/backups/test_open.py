@@ -63,11 +63,11 @@ def test_one_backup_by_its_address(
     store, name = file_of(text, tmp_path / "inventory.yaml")
     assert name == "x.db"
     assert store.url == (where if "://" in where else str((tmp_path / where).resolve()))
-    with pytest.raises(UsageError, match="names no file"):
+    with pytest.raises(UsageError, match="has no file name"):
         file_of("s3://b1/", tmp_path)
 
 
 def test_an_address_that_nobody_handles(tmp_path: Path) -> None:
     """As in an inventory, also where it was typed."""
-    with pytest.raises(UsageError, match="nobody here handles ftp://"):
+    with pytest.raises(UsageError, match="ftp:// URLs are not supported"):
         store_of("ftp://nas/x", tmp_path / "inventory.yaml")

@@ -52,7 +52,7 @@ def test_a_signature_covers_all_that_is_said(signer: Signer) -> None:
     assert by.doubt(Manifest.decode(found.encode(), "x.json")) == ""
     assert OTHERS.keys() == {field.name for field in fields(Manifest)}
     for key, value in OTHERS.items():
-        assert by.doubt(replace(found, **{key: value})) == "it is signed with another key than ours", key
+        assert by.doubt(replace(found, **{key: value})) == "it is not signed with this cluster's key", key
     assert by.doubt(found.after(Drill(NOW, "n1", True, 1.0)))
 
 
@@ -61,7 +61,7 @@ def test_the_journal_speaks_for_the_same(tmp_path: Path, signer: Signer) -> None
     spec = replace(cluster(), source=tmp_path / "inventory.yaml")
     found = signed(SIGNED, signer)
     (tmp_path / "certs" / "demo" / backup_key.FILE).unlink()
-    assert "there is no backups.key here" in read_provenance(spec).doubt(found)
+    assert "this computer has no backups.key" in read_provenance(spec).doubt(found)
     Journal(beside(spec.source))(BackedUp(found.name, found.stored_sha256, found.sum))
     with beside(spec.source).open("a") as file:
         file.write('{"event": "backup"}\n[]\n7\n{"event": "backup", "mani')
@@ -92,7 +92,7 @@ def test_why_nothing_speaks_for_it(tmp_path: Path, signer: Signer) -> None:
     spec = replace(cluster(), source=tmp_path / "inventory.yaml")
     assert read_provenance(spec).doubt(manifest()) == "it is not signed"
     other = signed(manifest(), keyed(tmp_path / "other"))
-    assert read_provenance(spec).doubt(other) == "it is signed with another key than ours"
+    assert read_provenance(spec).doubt(other) == "it is not signed with this cluster's key"
     (tmp_path / "certs" / "demo" / backup_key.FILE).write_text(
         "-----BEGIN PRIVATE KEY-----\nx\n-----END PRIVATE KEY-----"
     )

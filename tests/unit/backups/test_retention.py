@@ -133,7 +133,7 @@ def test_what_claims_to_be_taken_in_the_future() -> None:
     good, old, ahead = manifest(NOW), manifest(NOW - timedelta(days=1)), manifest(NOW + timedelta(days=1500))
     first, *rest = judge([old, ahead, good], KeepSpec(1, 0, 0, 0, 0), NOW - timedelta(minutes=4))
     assert (first.manifest, first.why) == (ahead, ("its age is not known",))
-    assert "taken at 2031-01-28 10:15 UTC, and it is 2026-12-20 10:11 UTC here" in first.ahead
+    assert "dated 2031-01-28 10:15 UTC, but the time on this computer is 2026-12-20 10:11 UTC" in first.ahead
     assert [(each.manifest, each.why, each.ahead) for each in rest] == [
         (good, ("newest", "newest drilled", "last"), ""),
         (old, (), ""),

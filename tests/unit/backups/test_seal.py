@@ -80,7 +80,7 @@ def test_a_damaged_file_leaves_nothing(plain: Path, age: tuple[Path, str], tmp_p
     whole = sealed.read_bytes()
     for content in (whole[:at], whole[:at] + bytes([whole[at] ^ 1]) + whole[at + 1 :]):
         sealed.write_bytes(content)
-        with pytest.raises(Problem, match=r"sealed\.age (does not open|is damaged)"):
+        with pytest.raises(Problem, match=r"sealed\.age (cannot be decrypted|is damaged)"):
             unseal(sealed, tmp_path / "open", age[0], nothing)
         assert sorted(path.name for path in tmp_path.iterdir()) == [
             "identity.txt",
@@ -100,7 +100,7 @@ def test_what_cannot_open_it(
     with pytest.raises(UsageError) as caught:
         unseal(sealed, tmp_path / "open", None, nothing)
     assert "backup.identity" in caught.value.hint
-    with pytest.raises(UsageError, match="no recipient that can be used"):
+    with pytest.raises(UsageError, match="not a valid recipient"):
         seal(plain, tmp_path / "other", ["age1" + "q" * 30], nothing)
     assert not (tmp_path / "open").exists()
     assert not (tmp_path / "other").exists()
@@ -110,7 +110,7 @@ def test_never_over_a_file_and_never_half(plain: Path, age: tuple[Path, str], tm
     """Also where somebody presses Ctrl-C in the middle."""
     there = tmp_path / "there"
     there.write_bytes(b"mine")
-    with pytest.raises(Refused, match="there is there already"):
+    with pytest.raises(Refused, match="a different file named there already exists"):
         seal(plain, there, [age[1]], nothing)
     assert there.read_bytes() == b"mine"
 

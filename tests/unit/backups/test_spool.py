@@ -70,5 +70,5 @@ def test_where_there_is_no_room(tmp_path: Path) -> None:
         pytest.fail("there is no such place")
     assert "XDG_CACHE_HOME" in caught.value.hint
     refuse_full(tmp_path, 1)
-    with pytest.raises(Failed, match=r"are free, and .* are needed"):
+    with pytest.raises(Failed, match=r"are free, but .* are needed"):
         refuse_full(tmp_path, os.statvfs(tmp_path).f_frsize * os.statvfs(tmp_path).f_blocks * 2)

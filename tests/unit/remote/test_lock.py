@@ -92,12 +92,12 @@ def seen(them: list[Node], **sick: Exception) -> Fleet:
     return Fleet({node.name: Side(node, sick.get(node.name)) for node in them})  # type: ignore[misc]
 
 
-HUNG = TimedOut("n1: take the lock: not done after 20 s")
+HUNG = TimedOut("n1: take the lock: timed out after 20 s")
 SICK = (
-    (HUNG, "not done after 20 s"),
+    (HUNG, "timed out after 20 s"),
     (LoginFailed("n1: sudo does not let ops run commands as root"), "sudo does not let ops"),
     (CommandFailed("n1", "take the lock", 1, "Read-only file system"), "Read-only file system"),
-    (CommandFailed("n1", "take the lock", BUSY, "unpack etcd (process 7)"), "still goes on: unpack etcd"),
+    (CommandFailed("n1", "take the lock", BUSY, "unpack etcd (process 7)"), "still running: unpack etcd"),
 )
 
 
@@ -139,7 +139,7 @@ def test_two_nodes_on_one_host_are_a_mistake() -> None:
     """Neither is left out as sick: it would be advised to replace a member that is well."""
     first, second = nodes(2)
     fleet = Fleet({"n1": Side(first), "n2": Side(second), "n3": Side(second)})  # type: ignore[dict-item]
-    with pytest.raises(UsageError, match="another node of the inventory is the same host"):
+    with pytest.raises(UsageError, match="two nodes in the inventory are one host"):
         hold_most(fleet, {}, "ann", "replace-node").__enter__()
     assert [node.owner for node in (first, second)] == ["", ""]
 
@@ -156,7 +156,7 @@ def test_less_than_a_majority_is_not_enough(size: int, sick: tuple[str, ...]) ->
     if sick:
         assert problem.message.startswith(f"{len(sick) + 1} of {size} hosts cannot be locked")
         assert problem.hosts == {last.name: "no route to host", **dict.fromkeys(sick, "it is sick")}
-        assert problem.hint.startswith("mend the route; heal it; lost for good?")
+        assert problem.hint.startswith("mend the route; heal it; if the hosts are lost for good,")
     else:
         assert problem is gone[last.name]
     assert [node.owner for node in them] == [""] * len(them)
@@ -177,7 +177,9 @@ def test_somebody_elses_lock_is_never_passed_over(name: str) -> None:
     other = next(node for node in them if node.name == name)
     other.owner = json.dumps({"who": "bob", "task": "deploy", "since": "noon"})
     sick = "n3" if name == "n1" else "n1"
-    with pytest.raises(Locked, match=f"{name}: the cluster is locked: bob runs deploy since noon"):
+    with pytest.raises(
+        Locked, match=f"{name}: the cluster is locked: bob has been running deploy since noon"
+    ):
         hold_most(seen(them, **{sick: HUNG}), {}, "ann", "start").__enter__()
     assert [node.name for node in them if node.owner] == [name]
     if name == "n1":

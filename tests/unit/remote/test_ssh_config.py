@@ -47,7 +47,7 @@ def test_hop(text: str, wanted: tuple[str | None, str, int | None]) -> None:
 @pytest.mark.parametrize("text", ["", "ann@", "-oProxyCommand=x", "ann@-x", "host:port", ":22"])
 def test_not_a_hop(text: str) -> None:
     """What could be taken for an option, or is nothing, is refused."""
-    with pytest.raises(UsageError, match="not a jump host"):
+    with pytest.raises(UsageError, match="not a valid jump host"):
         parse_hop(text)
 
 
@@ -97,7 +97,7 @@ def test_jump_hosts_keep_their_own_user_and_also_try_our_key(monkeypatch: pytest
 def test_circle_of_jump_hosts_ends(monkeypatch: pytest.MonkeyPatch) -> None:
     """A jump host that needs itself is an error, not a hang."""
     monkeypatch.setattr(ssh_config, "ask_openssh", lambda *_: {"proxyjump": ["gate"]})
-    with pytest.raises(UsageError, match="circle"):
+    with pytest.raises(UsageError, match="forms a loop"):
         route(SshSpec(), "n1")
 
 

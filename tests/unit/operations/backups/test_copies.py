@@ -73,15 +73,16 @@ def test_a_forged_one_is_not_the_latest(
     stranger = put(stores[1], signed(sized(manifest(NOW + 2 * HOUR)), keyed(cluster.source.parent / "x")))
     untried = ours(stores[0], manifest(NOW + HOUR / 2, drilled=None), signer)
     with pytest.raises(
-        Refused, match=f"who made {stranger.name}, and it is newer than {known.name}, the last"
+        Refused,
+        match=f"origin of {stranger.name} is not verified, and it is newer than {known.name}, the last",
     ) as caught:
         take(cluster, *stores)
-    assert caught.value.hosts == {untried.name: "nobody has restored it yet"}
+    assert caught.value.hosts == {untried.name: "it has had no test restore"}
     assert f"`restore --from {known.name}`" in caught.value.hint
     assert f"`restore --from {stranger.name}`" in caught.value.hint
     assert take(cluster, *stores, name=known.name).doubt == ""
     assert take(cluster, *stores, name=forged.name).doubt == "it is not signed"
-    assert take(cluster, *stores, name=stranger.name).doubt == "it is signed with another key than ours"
+    assert take(cluster, *stores, name=stranger.name).doubt == "it is not signed with this cluster's key"
     assert take(cluster, *stores, name=older.name).doubt == "it is not signed"
 
 
@@ -100,10 +101,10 @@ def test_where_those_that_were_signed_are_gone(
     put(stores[0], manifest(NOW - HOUR))
     newest = put(stores[1], manifest())
     with pytest.raises(
-        Refused, match=f"who made {newest.name}, and none of those that were signed"
+        Refused, match=f"{newest.name} is not verified, and no backup location has any backup that was signed"
     ) as caught:
         take(cluster, *stores)
-    assert f"if you know who made this one, `restore --from {newest.name}`" in caught.value.hint
+    assert f"if you trust this backup, run `restore --from {newest.name}`" in caught.value.hint
     assert take(cluster, *stores, name=newest.name).doubt == "it is not signed"
 
 
@@ -115,7 +116,7 @@ def test_older_ones_that_were_never_signed(
     failed = ours(stores[0], manifest(drilled=False), signer)
     found = take(cluster, *stores)
     assert (found.manifest, found.doubt) == (old, "it is not signed")
-    assert found.passed[0].startswith(f"{failed.name} is newer, and was not taken: it could not be restored")
+    assert found.passed[0].startswith(f"{failed.name} is newer, but was skipped: its test restore failed")
 
 
 def test_an_old_one_is_not_made_young(
@@ -137,7 +138,7 @@ def test_one_of_ours_and_a_forged_one_of_the_same_name(
     for name in ("latest", known.name):
         found = take(cluster, *stores, name=name)
         assert (found.manifest, found.doubt) == (known, "")
-        assert found.passed == (f"{stores[0].url}: its copy of {known.name} was not taken: it is not signed",)
+        assert found.passed == (f"{stores[0].url}: its copy of {known.name} was skipped: it is not signed",)
     damage(stores[1].path / known.name)
     with pytest.raises(Damaged):
         take(cluster, *stores)
@@ -162,7 +163,7 @@ def test_a_store_that_says_this_and_then_that(
     """What was chosen because it is ours has to be so when it is fetched."""
     ours(stores[0], manifest(), signer)
     store = TwoFaced(stores[0].path)
-    with pytest.raises(Refused, match="was changed while it was looked at; nothing was changed"):
+    with pytest.raises(Refused, match="changed while it was being read; nothing was changed"):
         take(cluster, store)
     assert store.asked == 2
 
@@ -174,7 +175,7 @@ def test_any_number_of_forged_ones(
     ours(stores[0], manifest(), signer)
     forged = [put(stores[0], manifest(NOW + hours * HOUR, drilled=False)) for hours in range(1, SHOWN + 4)]
     more, *told = take(cluster, *stores).passed
-    assert more == "3 more: `backup.list` has them all"
+    assert more == "3 more: `backup.list` shows them all"
     assert [line.partition(" ")[0] for line in told] == [each.name for each in forged[3:]]
 
 
@@ -186,7 +187,7 @@ def test_the_certificates_are_covered(
     known = ours(stores[0], known, signer)
     (stores[0].path / known.pki).write_bytes(b"others")
     (tmp_path / "own").mkdir()
-    with pytest.raises(Damaged, match=f"{known.pki} is not what was stored"):
+    with pytest.raises(Damaged, match=f"{known.pki} has changed since it was stored"):
         Fetcher(cluster, [stores[0]], tmp_path / "own").take("latest", with_pki=True)
 
 
@@ -198,7 +199,7 @@ def test_a_file_that_has_grown(cluster: ClusterSpec, signer: Signer, stores: tup
         file.truncate(1 << 40)
     found = take(cluster, *stores)
     assert found.path.read_bytes() == content(known)
-    assert f"is larger than it should be: more than {known.size} B came" in found.passed[0]
+    assert f"is larger than expected: more than {known.size} B were received" in found.passed[0]
 
 
 def test_nothing_that_could_be_restored(
@@ -206,7 +207,7 @@ def test_nothing_that_could_be_restored(
 ) -> None:
     """One of ours that failed is none."""
     ours(stores[0], manifest(drilled=False), signer)
-    with pytest.raises(Refused, match="no store has a backup of demo that could be restored"):
+    with pytest.raises(Refused, match="found no backup of demo that has passed a test restore"):
         take(cluster, *stores)
 
 
@@ -227,9 +228,9 @@ def test_a_clock_that_is_behind(cluster: ClusterSpec, signer: Signer, stores: tu
     """All but an old one seem to be of the future: the last is taken where the journal has them, and else it asks."""
     now = datetime.now(UTC).replace(microsecond=0)
     made = [ours(stores[0], manifest(now + at * HOUR), signer) for at in (-9000, 1, 2)]
-    with pytest.raises(Refused, match=f"{made[-1].name} may be the newest, or not: it says") as caught:
+    with pytest.raises(Refused, match=f"{made[-1].name} may not be the newest backup: it is dated") as caught:
         take(cluster, *stores)
-    assert f"`restore --from {made[-1].name}` takes it" in caught.value.hint
+    assert f"to use this backup, run `restore --from {made[-1].name}`" in caught.value.hint
     journal = Journal(beside(cluster.source))
     journal.start("backup", "demo", {})
     for each in made:
@@ -237,4 +238,4 @@ def test_a_clock_that_is_behind(cluster: ClusterSpec, signer: Signer, stores: tu
     found = take(cluster, *stores)
     assert found.manifest == made[-1]
     (said,) = found.passed
-    assert said.startswith(f"{made[-1].name}: it says that it was taken at")
+    assert said.startswith(f"{made[-1].name}: it is dated")

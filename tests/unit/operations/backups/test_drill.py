@@ -115,7 +115,7 @@ def test_the_cluster_compacts_all_the_time(compare: Compare) -> None:
     [
         (
             CommandFailed("n1", "ask", 1, "mvcc: required revision has been compacted"),
-            "has compacted revision 100",
+            "has already compacted revision 100",
         ),
         (CommandFailed("n1", "ask", 1, "context deadline exceeded"), "context deadline exceeded"),
         (ConnectionLost("n1: the link broke"), "the link broke"),

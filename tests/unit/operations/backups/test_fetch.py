@@ -89,19 +89,19 @@ def test_what_may_be_newer_is_told(stores: tuple[Folder, Folder], own: Path) -> 
     found = latest(own, two, one)
     assert found.name == manifest(NOW - HOUR).name
     silent, bare, new = found.passed
-    assert silent.startswith(f"{two.url} did not answer, and may have a newer one: ")
-    assert bare == f"{manifest(NOW).name} is newer, and was not taken: it has no manifest"
-    assert new == f"{untried.name} is newer, and was not taken: nobody has restored it yet"
+    assert silent.startswith(f"{two.url} did not respond, and may have a newer backup: ")
+    assert bare == f"{manifest(NOW).name} is newer, but was skipped: it has no manifest"
+    assert new == f"{untried.name} is newer, but was skipped: it has had no test restore"
 
 
 def test_one_that_claims_to_be_taken_in_the_future(stores: tuple[Folder, Folder], own: Path) -> None:
     """The clock here may be behind, or another was ahead: it asks, and never takes an older one by itself."""
     ahead = put(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
     known = put(stores[1], manifest())
-    with pytest.raises(Refused, match=f"{ahead.name} may be the newest, or not: it says that") as caught:
+    with pytest.raises(Refused, match=f"{ahead.name} may not be the newest backup: it is dated") as caught:
         latest(own, *stores)
     assert (
-        f"`restore --from {ahead.name}` takes it, `restore --from {known.name}` the newest"
+        f"`restore --from {ahead.name}`; to use the newest backup dated in the past, run `restore --from {known.name}`"
         in caught.value.hint
     )
 
@@ -111,10 +111,10 @@ def test_nothing_that_could_be_restored(stores: tuple[Folder, Folder], own: Path
     one, two = stores
     put(one, manifest(drilled=None))
     two.path.touch()
-    with pytest.raises(Refused, match="no store has a backup of demo that could be restored") as caught:
+    with pytest.raises(Refused, match="found no backup of demo that has passed a test restore") as caught:
         latest(own, one, two)
     assert list(caught.value.hosts) == [two.url, manifest().name]
-    assert caught.value.hint.endswith("`--from NAME` takes one that was never tried")
+    assert caught.value.hint.endswith("`--from NAME` also accepts an untested one")
 
 
 def test_a_store_whose_disk_is_not_mounted(tmp_path: Path, own: Path) -> None:
@@ -122,8 +122,8 @@ def test_a_store_whose_disk_is_not_mounted(tmp_path: Path, own: Path) -> None:
     gone = Folder(tmp_path / "disk" / "backups")
     with pytest.raises(Refused) as caught:
         latest(own, gone)
-    assert caught.value.hosts == {gone.url: f"{tmp_path / 'disk'} is not there"}
-    assert caught.value.hint == "is it a disk that is not mounted?"
+    assert caught.value.hosts == {gone.url: f"{tmp_path / 'disk'} does not exist"}
+    assert caught.value.hint == "if it is on a disk or a share, mount it"
 
 
 def test_by_its_name(stores: tuple[Folder, Folder], own: Path) -> None:
@@ -131,10 +131,10 @@ def test_by_its_name(stores: tuple[Folder, Folder], own: Path) -> None:
     one, two = stores
     known = put(two, manifest(drilled=None))
     assert Fetcher(cluster(), stores, own).take(known.name).manifest == known
-    with pytest.raises(UsageError, match=r"there is no other\.db"):
+    with pytest.raises(UsageError, match=r"other\.db was not found"):
         Fetcher(cluster(), stores, own).take("other.db")
     other = put(one, manifest(cluster="other"))
-    with pytest.raises(Refused, match="is a backup of other, and this is the inventory of demo"):
+    with pytest.raises(Refused, match="is a backup of other, but this is the inventory of demo"):
         Fetcher(cluster(), stores, own).take(other.name)
     (two.path / f"{known.name}.json").write_bytes(other.encode())
     with pytest.raises(Refused, match=f"is the manifest of {other.name}"):
@@ -168,7 +168,7 @@ def test_a_damaged_copy_is_passed_over(stores: tuple[Folder, Folder], own: Path,
     assert found.path.read_bytes() == content(known)
     (said,) = found.passed
     assert said.startswith(
-        f"{stores[0].url}: its copy of {known.name} was not taken: {known.name} is no whole snapshot"
+        f"{stores[0].url}: its copy of {known.name} was skipped: {known.name} is not a complete snapshot"
     )
     assert "nothing was changed" not in said
     assert list(own.iterdir()) == [found.path]
@@ -186,7 +186,7 @@ def test_what_was_drilled_well_comes_first(stores: tuple[Folder, Folder], own: P
     found = Fetcher(cluster(), stores, own).take("latest")
     assert found.manifest
     assert not found.manifest.drilled
-    assert found.passed[-1].startswith(f"{two.url}: its copy of {known.name} was not taken")
+    assert found.passed[-1].startswith(f"{two.url}: its copy of {known.name} was skipped")
 
 
 def test_no_copy_is_sound(stores: tuple[Folder, Folder], own: Path) -> None:
@@ -199,12 +199,12 @@ def test_no_copy_is_sound(stores: tuple[Folder, Folder], own: Path) -> None:
     silent = Folder(own / "file")
     silent.path.touch()
     with pytest.raises(
-        Refused, match=f"no store has a sound copy of {known.name}; nothing was changed"
+        Refused, match=f"no backup location has a usable copy of {known.name}; nothing was changed"
     ) as caught:
         Fetcher(cluster(), (*stores, silent), own).take(known.name)
     said = caught.value.hosts
-    assert "is no whole snapshot" in said[one.url]
-    assert "is no manifest of a backup" in said[two.url]
+    assert "is not a complete snapshot" in said[one.url]
+    assert "is not a backup manifest" in said[two.url]
     assert said[silent.url] == "cannot be listed: Not a directory"
     assert list(own.iterdir()) == [silent.path]
 
@@ -237,8 +237,8 @@ def test_damaged_certificates_are_passed_over(
     assert found.pki.read_bytes() == (third.path / known.pki).read_bytes()
     assert found.path.read_bytes() == plain.read_bytes()
     pki, snapshot = found.passed
-    assert f"{known.pki} does not open" in pki
-    assert snapshot.endswith(f"{known.name} is not what was stored")
+    assert f"cannot decrypt {known.pki}" in pki
+    assert snapshot.endswith(f"{known.name} has changed since it was stored")
 
 
 def test_where_the_newest_certificates_lie(stores: tuple[Folder, Folder], own: Path, tmp_path: Path) -> None:
@@ -298,7 +298,7 @@ def test_encrypted_and_damaged_or_not_for_us(
     damaged = file.read_bytes()
     file.write_bytes(damaged[:-1] + bytes([damaged[-1] ^ 1]))
     for identity in ("mine", "theirs"):
-        with pytest.raises(Damaged, match="is not what was stored"):
+        with pytest.raises(Damaged, match="has changed since it was stored"):
             take(identity)
 
 

@@ -87,8 +87,8 @@ def test_one_that_claims_to_be_taken_in_the_future(tmp_path: Path) -> None:
     report = look_at(folder)
     assert not report.well
     text = BackupsView(report).text(plain)
-    assert f"does not count: {ahead.name}: it says that it was taken at 2030-05-23 10:15 UTC" in text
-    assert "newest drilled backup is 25 h old, policy 24 h" in text
+    assert f"does not count: {ahead.name}: it is dated 2030-05-23 10:15 UTC" in text
+    assert "newest drilled backup is 25 h old (maximum age: 24 h)" in text
     write_metrics(tmp_path / "x.prom", report)
     taken = int((NOW - 25 * HOUR).timestamp())
     assert (tmp_path / "x.prom").read_text("utf-8").count(f"}} {taken}\n") == 2
@@ -250,7 +250,7 @@ def test_what_nobody_speaks_for_is_shown_and_does_not_count(tmp_path: Path) -> N
         store(folder, manifest(NOW - hours * HOUR))
     report = listed(spec, [folder], NOW)
     names = ", ".join(manifest(NOW - hours * HOUR).name for hours in range(3))
-    told = f"nothing proves who made {names} and 2 more"
+    told = f"cannot verify the origin of {names} and 2 more"
     assert report.well
     assert f"\n{told}\n" in BackupsView(report).text(plain)
 
@@ -259,13 +259,13 @@ def test_what_nobody_speaks_for_is_shown_and_does_not_count(tmp_path: Path) -> N
     text = BackupsView(report).text(plain)
     assert not report.well
     assert f"does not count: {told}" in text
-    assert "there is no drilled backup that our key has signed" in text
+    assert "there is no drilled backup signed with this cluster's key" in text
     assert json.dumps(document(report)).count('"doubt": "it is not signed"') == 5
 
     store(folder, signed(ours := manifest(NOW - 26 * HOUR), signer))
     report = listed(spec, [folder], NOW)
     assert "newest drilled backup is 26 h old" in BackupsView(report).text(plain)
-    assert ours.name not in BackupsView(report).text(plain).partition("nothing proves")[2]
+    assert ours.name not in BackupsView(report).text(plain).partition("cannot verify the origin")[2]
     done = prune(listed(spec, [folder], LATER), [folder], lambda: True, lambda event: None)
     assert ours.name not in {each.name for _, each in done.deleted}
     assert len(done.deleted) == 4

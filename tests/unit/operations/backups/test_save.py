@@ -84,10 +84,10 @@ def test_nobody_to_ask(tmp_path: Path) -> None:
     """Without a quorum a snapshot may lack what was acknowledged: another task takes that out."""
     world = deployed(wish(tmp_path))
     world.stop("n1")
-    with pytest.raises(Refused, match="n1 does not serve"):
+    with pytest.raises(Refused, match="n1 is unhealthy"):
         choose_member(world.observe(), "n1")
     world.stop("n2")
-    with pytest.raises(Refused, match="no member can be asked") as caught:
+    with pytest.raises(Refused, match="no member can provide a snapshot") as caught:
         choose_member(world.observe())
     assert "`recover`" in caught.value.hint
 
@@ -102,15 +102,17 @@ def test_auth_that_denies_us_a_snapshot(tmp_path: Path) -> None:
     told = said(stderr=f'{{"level":"warn","error":"{denial}"}}\nError: {denial}\n', exit=1)
     host = Canned("n2", {"save a snapshot": told})
     opened = replace(session(host), ui=UserInterface())
-    with pytest.raises(Refused, match="users with the role root only; nothing was saved") as caught:
+    with pytest.raises(
+        Refused, match="only users with the role root may take a snapshot; nothing was saved"
+    ) as caught:
         operation._save_snapshot(
             StageReporter(opened, 1), now.hosts["n2"], tmp_path / "x.db", datetime.now(UTC)
         )
-    assert caught.value.hosts == {"n2": "etcdctl-n2 has not that role (permission denied)"}
-    assert f"{GRANT.format('n2')}; the same for etcdctl-n1, etcdctl-n3" in caught.value.hint
+    assert caught.value.hosts == {"n2": "etcdctl-n2 does not have that role (permission denied)"}
+    assert f"{GRANT.format('n2')}. Do the same for etcdctl-n1, etcdctl-n3" in caught.value.hint
     silent = {name: replace(host, endpoint=None, endpoint_error=denial) for name, host in now.hosts.items()}
     for node, wants in (("", "n1"), ("n3", "n3")):
-        with pytest.raises(Refused, match="users with the role root only") as caught:
+        with pytest.raises(Refused, match="only users with the role root") as caught:
             choose_member(replace(now, hosts=silent), node)
         assert GRANT.format(wants) in caught.value.hint
     assert choose_member(replace(now, hosts={**silent, "n2": now.hosts["n2"]})) == "n2"
@@ -187,7 +189,7 @@ def test_a_store_that_fails_keeps_no_other_from_it(save: Back, tmp_path: Path) -
     found = save(broken, folder)
     assert found.stored == (folder.url,)
     assert found.problems == (
-        f"{broken.url} did not take it: {broken.url}: connection reset\n  → look there",
+        f"the backup could not be stored in {broken.url}: {broken.url}: connection reset\n  → look there",
     )
     assert look(folder, "demo").manifests == (found.manifest,)
     assert (folder.path / found.manifest.name).read_bytes() == BODY
@@ -200,7 +202,7 @@ def test_a_folder_that_was_not_there(save: Back, tmp_path: Path, monkeypatch: py
     monkeypatch.chdir(tmp_path)
     found = save(old, new, own)
     assert own.made, "beside the inventory nothing is mounted"
-    assert saved(found).splitlines()[-1].startswith(f"{new.url} is a new folder: if a disk")
+    assert saved(found).splitlines()[-1].startswith(f"created the folder {new.url}; if you expected a disk")
     assert saved_document(found)["new_folders"] == [new.url]
 
 
@@ -217,7 +219,7 @@ def test_who_made_it_can_be_told(save: Back, tmp_path: Path) -> None:
     assert (
         replace(by, noted=frozenset(), signer=Signer())
         .doubt(found)
-        .startswith("it is signed, and there is no")
+        .startswith("it is signed, but this computer has no")
     )
 
 
@@ -226,7 +228,10 @@ def test_what_cannot_be_signed_is_stored_all_the_same(save: Back, tmp_path: Path
     folder, told = Folder(tmp_path / "folder"), list[str]()
     found = save(folder, told=told)
     assert found.problems == ()
-    assert "is not signed, and others cannot tell who made it: certs/demo holds no certificates" in told[0]
+    assert (
+        "is not signed, so other computers cannot verify its origin: certs/demo contains no certificates"
+        in told[0]
+    )
     assert json.loads((folder.path / f"{found.manifest.name}.json").read_bytes())["format"] == 1
     assert look(folder, "demo", read_provenance(cluster())).doubts == {}
     assert look(folder, "demo").doubts == {found.manifest.name: "it is not signed"}
@@ -236,7 +241,7 @@ def test_what_is_not_what_the_member_holds(save: Back, tmp_path: Path) -> None:
     """It is stored, as it may be all there is; it is no good backup, and the task fails."""
     folder = Folder(tmp_path / "folder")
     found = save(folder, ok=False)
-    assert found.problems == ("it is stored, and is not what n3 holds: n2 has 57 keys",)
+    assert found.problems == ("the snapshot is stored, but does not match the data of n3: n2 has 57 keys",)
     assert [each.drilled for each in look(folder, "demo").manifests] == [False]
 
 
@@ -259,7 +264,7 @@ def test_whoever_is_to_open_it_can(tmp_path: Path) -> None:
     ask(mine, key)
     ask(other, None)
     ask(other, tmp_path / "on a stick")
-    with pytest.raises(UsageError, match="does not open what is encrypted"):
+    with pytest.raises(UsageError, match="cannot decrypt backups encrypted for"):
         ask(other, key)
 
 

@@ -173,7 +173,7 @@ def test_who_is_out_of_reach_keeps_its_turn_if_it_has_one(tmp_path: Path) -> Non
     world = deployed(want)
     todo = without_n3(world)
     assert (todo.left_out, todo.incomplete) == (("n3",), False)
-    assert todo.notes == ("n3 is left out: timed out",)
+    assert todo.notes == ("n3 is skipped: timed out",)
     run(todo, world)
     assert {each.nodes for each in had(want, world) if each} == {("n1", "n2")}
 
@@ -246,7 +246,7 @@ def test_flags_that_say_two_things_are_refused() -> None:
         {"show": True, "remove": False},
     ):
         wanted = ScheduleRequest() if all(given.values()) else asked("1h", 0, 0, "")
-        with pytest.raises(UsageError, match="one at a time"):
+        with pytest.raises(UsageError, match="cannot be combined"):
             refuse_mixed(wanted, **given)
     refuse_mixed(asked("1d", 1, 2, "3G"), show=False, remove=False)
     with pytest.raises(UsageError, match="--every"):

@@ -64,7 +64,7 @@ def test_they_are_taken_and_said_to_be_unproven(laptop: Path) -> None:
         assert (found.name, found.doubt, found.passed) == (wanted, "it is not signed", ())
         assert found.path.read_bytes() == SNAPSHOT
     done = run("backup.list", "--check", folder=laptop)
-    assert f"nothing proves who made {sealed}, {plain}\n" in done.stdout
+    assert f"cannot verify the origin of {sealed}, {plain}\n" in done.stdout
 
 
 @pytest.fixture(scope="module")

@@ -90,7 +90,7 @@ def test_what_is_wrong_with_it_is_noted(folder: Folder, drill: Drill) -> None:
         assert drill(known.content).problem == ""
         assert look(folder, "demo").manifests[0].drilled
     (folder.path / known.name).write_bytes(SNAPSHOT[:-1] + b"x")
-    assert "no whole snapshot" in drill(known.content).problem
+    assert "not a complete snapshot" in drill(known.content).problem
     assert not look(folder, "demo").manifests[0].drilled
 
 
@@ -113,9 +113,9 @@ def test_a_store_that_does_not_answer_hides_no_other(folder: Folder, drill: Dril
     silent = Folder(tmp_path / "not mounted" / "backups")
     found = verify(session(), [silent, folder], tmp_path)
     assert [each.problem for each in found.backups] == [""]
-    assert "not mounted is not there" in found.silent[0]
+    assert "not mounted does not exist" in found.silent[0]
     assert not found.well
-    with pytest.raises(Failed, match="not mounted is not there"):
+    with pytest.raises(Failed, match="not mounted does not exist"):
         verify(session(), [silent], tmp_path)
 
 
@@ -131,7 +131,7 @@ def test_nothing_to_verify(folder: Folder, tmp_path: Path) -> None:
     """A name that nobody has, or another cluster's backups only."""
     store(folder, manifest(NOW, cluster="demo-eu"))
     for name in ("", manifest(cluster="demo-eu").name):
-        with pytest.raises(UsageError, match="no store has"):
+        with pytest.raises(UsageError, match="no backup location has"):
             verify(session(), [folder], tmp_path, name)
 
 
@@ -157,7 +157,7 @@ def test_a_drill_makes_no_backup_ours(
     theirs = signed(known, keyed(laptop / "theirs"))
     note(folder, theirs)
     found = drill(Unrestorable("etcd does not take it"))
-    assert found.doubt == "it is signed with another key than ours"
+    assert found.doubt == "it is not signed with this cluster's key"
     assert look(folder, "demo").manifests == (theirs,)
 
     note(folder, signed(known, signer))
@@ -184,5 +184,5 @@ def test_what_changes_meanwhile_is_not_noted(folder: Folder, drill: Drill, tmp_p
     assert known.content
     drill(known.content)
     (found,) = verify(session(), [TwoFaced(folder.path)], tmp_path).backups
-    assert found.problem == "its manifest was changed meanwhile; run it again"
+    assert found.problem == "its manifest changed during the check; run the task again"
     assert len(look(folder, "demo").manifests[0].drills) == 2

@@ -58,7 +58,7 @@ def test_it_is_named_and_passed_over(damaged: tuple[Folder, Manifest], tmp_path:
     folder, bad = damaged
     report = listed(keeping(ONE), [folder], NOW)
     (place,) = report.places
-    assert f"{bad.name}.json: is no manifest" in place.listing.unknown[bad.name]
+    assert f"{bad.name}.json is not a backup manifest" in place.listing.unknown[bad.name]
     assert len(place.verdicts) == 2
 
     found = latest([folder], "demo", datetime.now(UTC), Provenance())
@@ -68,11 +68,11 @@ def test_it_is_named_and_passed_over(damaged: tuple[Folder, Manifest], tmp_path:
     said: list[str] = []
     verified = verify(replace(session(), ui=UserInterface(tell=said.append)), [folder], tmp_path)
     assert [each.manifest.taken_at for each in verified.backups] == [NOW - timedelta(hours=1)]
-    assert any(f"{bad.name} was passed over" in line for line in said)
-    with pytest.raises(Refused, match=f"{bad.name} is no backup: {bad.name}.json"):
+    assert any(f"{bad.name} was skipped" in line for line in said)
+    with pytest.raises(Refused, match=f"{bad.name} is not a valid backup: {bad.name}.json"):
         verify(session(), [folder], tmp_path, bad.name)
 
-    assert [f"{bad.name} stays" in line for line in staying(report)] == [True]
+    assert [f"keeping {bad.name}:" in line for line in staying(report)] == [True]
     prune(report, [folder], lambda: True, lambda event: None)
     assert {bad.name, f"{bad.name}.json"} <= folder.sizes().keys()
     assert manifest(NOW - timedelta(hours=2)).name not in folder.sizes()
@@ -88,7 +88,7 @@ def test_the_latest_is_the_one_that_was_made_last(tmp_path: Path) -> None:
     found = latest([folder], "demo", datetime.now(UTC), Provenance(made=(older.name, newer.name)))
     assert found.found[0].name == newer.name
     with pytest.raises(
-        Refused, match=f"{older.name} has the later date, and {newer.name} the higher"
+        Refused, match=f"{older.name} has the later date, but {newer.name} has the higher"
     ) as caught:
         latest([folder], "demo", datetime.now(UTC), Provenance())
     assert caught.value.hosts == {older.name: "revision 1234", newer.name: "revision 5000"}
@@ -100,7 +100,7 @@ def test_by_its_name_there_is_a_way_to_the_file(tmp_path: Path) -> None:
     own.mkdir()
     found = put(folder, manifest(NOW))
     (folder.path / f"{found.name}.json").write_text("[]")
-    with pytest.raises(Refused, match="it is no JSON object") as caught:
+    with pytest.raises(Refused, match="it is not a JSON object") as caught:
         Fetcher(keeping(ONE), (folder,), own).take(found.name)
     assert f"`cp {folder.path}/{found.name} .`, then `restore --from ./{found.name}`" in caught.value.hint
     away = Folder(tmp_path)

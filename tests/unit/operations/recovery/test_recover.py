@@ -86,12 +86,12 @@ def test_a_cluster_out_of_one_member(tmp_path: Path) -> None:
     world = struck(want)
     todo = recovering(want, world)
     assert [stage.title for stage in todo.stages][:4] == [
-        "Note what is kept",
+        "Record where the current data will be kept",
         "Stop all members",
-        "Take out what n1 holds",
-        "Restore on all hosts, beside what is there",
+        "Copy the data of n1",
+        "Prepare the new data on all hosts, next to the current data",
     ]
-    assert any(note.startswith("n1: term 2, entry 9") and note.endswith(", taken") for note in todo.notes)
+    assert any(note.startswith("n1: term 2, entry 9") and note.endswith(", chosen") for note in todo.notes)
     assert "n2: no data (absent)" in todo.notes
     run(todo, world)
     assert world.holds() == [["first"]] * 3
@@ -126,7 +126,9 @@ def test_killed_after_any_step(tmp_path: Path) -> None:
             run(recovering(want, world, AT + timedelta(minutes=1)), world)
         assert world.holds() == [["first"]] * 3, f"killed at step {cut}"
         at = AT + timedelta(minutes=2)
-        with pytest.raises(Refused, match="only n1 had data of demo: an undo would only stop what serves"):
+        with pytest.raises(
+            Refused, match="only n1 had data of demo: an undo would leave the cluster without a quorum"
+        ):
             undo_renames.plan(want.cluster, seen(want, world), world.observe, at)
         world.stop_all()
         run(undo_renames.plan(want.cluster, seen(want, world), world.observe, at), world)
@@ -158,9 +160,9 @@ def test_a_quorum_is_not_recovered(tmp_path: Path) -> None:
     """Whether it serves, may serve, or could: each is another task; nothing at all is a restore."""
     want = wish(tmp_path)
     for name, world, said, way in (
-        ("serves", struck(want, gone=1), "has its quorum: nothing is lost", "replace-node"),
-        ("could", struck(want, gone=0), "3 of 3 members of demo have their data", "`start`"),
-        ("nothing", struck(want, gone=3), "no host has data of demo any more", "restore --from latest"),
+        ("serves", struck(want, gone=1), "has a quorum, so there is nothing to recover", "replace-node"),
+        ("could", struck(want, gone=0), "3 of 3 members of demo still have their data", "`start`"),
+        ("nothing", struck(want, gone=3), "no host has any data of demo", "restore --from latest"),
     ):
         if name == "could":
             world.stop_all()
@@ -172,7 +174,7 @@ def test_a_quorum_is_not_recovered(tmp_path: Path) -> None:
     refuse_alive(want, seen(want, stopped), "n1")
     now = struck(want).observe()
     silent = replace(now.hosts["n1"], endpoint=None, members=None)
-    with pytest.raises(Refused, match="n1 runs, and does not tell whether demo has a quorum"):
+    with pytest.raises(Refused, match="etcd runs on n1, but does not report whether demo has a quorum"):
         refuse_alive(want, replace(now, hosts={**now.hosts, "n1": silent}), "")
 
 
@@ -190,7 +192,7 @@ def test_one_that_was_cut_off_while_its_members_started(tmp_path: Path) -> None:
     assert all(
         (machine.paths[path].text or "").endswith(" done\n") for machine in cluster.world.machines.values()
     )
-    with pytest.raises(Refused, match="has its quorum: nothing is lost"):
+    with pytest.raises(Refused, match="has a quorum, so there is nothing to recover"):
         module.recover(cluster.session(), consent([], confirm="demo"), tmp_path)
 
 
@@ -230,7 +232,9 @@ def test_a_way_back_is_told_once_there_is_one(
     monkeypatch.setattr(apply, "archives", lambda *given: {})
     with pytest.raises(Exit), reported("text", changes=True):
         module.recover(cluster.session(), consent([], confirm="demo"), tmp_path)
-    assert ("`restore --undo --confirm demo` puts back" in capsys.readouterr().err) == told
+    assert (
+        "`restore --undo --confirm demo` to get the previous data back" in capsys.readouterr().err
+    ) == told
 
 
 def test_a_survivor_that_fills_the_quota(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -242,7 +246,7 @@ def test_a_survivor_that_fills_the_quota(tmp_path: Path, monkeypatch: pytest.Mon
     large = replace(left("n1", 9), size=2 << 30)
     monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": large})
     with pytest.raises(
-        Refused, match=r"n1 has a database of 2 GiB, .* of 2 GiB would take no write"
+        Refused, match=r"the database of n1 is 2 GiB, .* of 2 GiB would reject all writes"
     ) as caught:
         module.recover(cluster.session(), consent([], confirm="demo"), tmp_path)
     assert "more than 2149056512" in caught.value.hint
@@ -255,9 +259,9 @@ def test_the_furthest_is_taken() -> None:
     now = ClusterState({})
     assert choose(cluster(), now, found, "").node == "n2"
     assert choose(cluster(), now, found, "n1").node == "n1"
-    with pytest.raises(Refused, match="n4 has no data that could be read"):
+    with pytest.raises(Refused, match="n4 has no readable data"):
         choose(cluster(), now, found, "n4")
-    with pytest.raises(Refused, match="no log could be read") as caught:
+    with pytest.raises(Refused, match="no member's log could be read") as caught:
         choose(cluster(), now, {}, "")
     assert "restore --from latest" in caught.value.hint
 
@@ -292,12 +296,12 @@ def test_whose_data_to_take_instead(tmp_path: Path) -> None:
     ):
         raise Unreadable("n1: its data is damaged")
     assert caught.value.hint.startswith(
-        "`recover --node n2 --confirm demo` takes what n2 has, up to entry 7;"
+        "run `recover --node n2 --confirm demo` to use the data of n2, up to entry 7;"
     )
-    assert caught.value.hint.endswith("or `restore --from latest --confirm demo`")
+    assert caught.value.hint.endswith("or restore a backup with `restore --from latest --confirm demo`")
     with pytest.raises(Unreadable) as caught, hint_next_best(cluster, {"n1": found["n1"]}, found["n1"]):
         raise Unreadable("n1: its data is damaged")
-    assert caught.value.hint == "`restore --from latest --confirm demo`"
+    assert caught.value.hint == "restore a backup with `restore --from latest --confirm demo`"
 
 
 def test_what_may_be_lost_is_said(tmp_path: Path) -> None:
@@ -305,7 +309,7 @@ def test_what_may_be_lost_is_said(tmp_path: Path) -> None:
     want = wish(tmp_path)
     now = seen(want, struck(want))
     assert loss_note(want.cluster, now, {"n1": left("n1", 9)}, left("n1", 9)) == (
-        "what the other 2 members acknowledged after entry 9 of n1 (2026-11-21 05:00:00 UTC) is lost, if there was anything"
+        "any writes that the other 2 members acknowledged after entry 9 of n1 (2026-11-21 05:00:00 UTC) will be lost"
     )
     fewer = replace(want, cluster=replace(want.cluster, nodes=want.cluster.nodes[:1]))
     alone = replace(now, hosts={"n1": now.hosts["n1"]})
@@ -320,12 +324,14 @@ def test_what_others_still_have_is_lost_for_certain(tmp_path: Path) -> None:
     now = seen(want, struck(want))
     found = {one.node: one for one in (left("n1", 9), left("n2", 30), left("n3", 30))}
     assert loss_note(want.cluster, now, found, found["n1"]) == (
-        "what n2 or n3 still has after entry 9 of n1 (2026-11-21 05:00:00 UTC) is lost (log entries: 21); "
-        "`recover --node n3` keeps it"
+        "writes after entry 9 of n1 (2026-11-21 05:00:00 UTC) will be lost, although n2 or n3 still has them "
+        "(log entries: 21); to keep them, run `recover --node n3`"
     )
-    assert "if there was anything" in loss_note(want.cluster, now, found, found["n2"])
+    assert "any writes that the other" in loss_note(want.cluster, now, found, found["n2"])
     found["n3"] = left("n3", 8, term=3)
-    assert "is lost (log entries of the later term 3)" in loss_note(want.cluster, now, found, found["n1"])
+    assert "still has them (log entries of the later term 3)" in loss_note(
+        want.cluster, now, found, found["n1"]
+    )
 
 
 def test_the_plan_says_what_is_lost(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -334,7 +340,10 @@ def test_the_plan_says_what_is_lost(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     cluster.world.stop_all()
     monkeypatch.setattr(module, "read_logs", lambda *given: {"n1": left("n1", 9), "n2": left("n2", 30)})
     todo = module.recover(cluster.session(), consent([], dry_run=True), tmp_path, "n1")
-    assert any(note.startswith("what n2 still has after entry 9 of n1") for note in todo.notes)
+    assert any(
+        note.startswith("writes after entry 9 of n1") and "although n2 still has them" in note
+        for note in todo.notes
+    )
 
 
 def test_others_in_place_of_the_lost(tmp_path: Path) -> None:
@@ -370,7 +379,9 @@ def test_who_serves_on_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
         return Served(), theirs if address == "10.0.0.3" else ""
 
     monkeypatch.setattr(other_members, "shown", shown)
-    with pytest.raises(Refused, match=r"^n3 would serve on beside the new demo"):
+    with pytest.raises(
+        Refused, match=r"^n3 is not in the inventory, and would keep running as a second demo"
+    ):
         other_members.refuse_running(found.session(), alone, now)
     assert sorted(asked) == [("10.0.0.2", 2380), ("10.0.0.3", 2380)]
 
@@ -433,7 +444,9 @@ def test_a_log_that_cannot_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPat
         cluster.world.machines[name].log = None
     monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": left("n1", 9)})
     monkeypatch.setattr(apply, "archives", lambda *given: {})
-    with pytest.raises(Refused, match=r"^n2: where the log ends could not be read, and it may go") as caught:
+    with pytest.raises(
+        Refused, match=r"^the log of n2 could not be read, and it may have the newest"
+    ) as caught:
         module.recover(cluster.session(), consent([], dry_run=True), tmp_path)
     assert "`sudo chown -R --reference=/var/lib/etcd /var/lib/etcd/member`" in caught.value.hint
     todo = module.recover(cluster.session(), consent([], dry_run=True), tmp_path, "n1")
@@ -478,7 +491,7 @@ def test_two_recoveries_are_cut_off(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         world.budget = None
 
     monkeypatch.setattr(module, "datetime", Clock)
-    cut_before("Note that it is done")
+    cut_before("Record that the task has finished")
     world.write("second")
     cut_before("Start all members together")
     module.recover(opened(found), consent([], confirm="demo"), tmp_path)

@@ -76,7 +76,9 @@ def test_a_restore_and_back(tmp_path: Path, live: bool) -> None:
     assert not before & set(world.observe().cluster_ids)
     world.write("third")
     if not live:
-        with pytest.raises(Refused, match="nobody had data of demo: an undo would only stop what serves"):
+        with pytest.raises(
+            Refused, match="no host had data of demo: an undo would leave the cluster without a quorum"
+        ):
             undoing(want, world, AT + timedelta(hours=1))
         return
     undo(want, world, AT + timedelta(hours=1))
@@ -177,7 +179,7 @@ def test_an_undo_raises_revisions(tmp_path: Path) -> None:
     world = restored(want)
     before = world.raised[world.machines["n1"].token]
     notes = undoing(want, world, LATER).notes
-    assert any(note.startswith("all that was written to demo since the restore that began") for note in notes)
+    assert any(note.startswith("all data written to demo since the restore that started") for note in notes)
     undo(want, world, LATER)
     assert world.raised[world.machines["n1"].token] >= before + JUMP
 
@@ -193,7 +195,7 @@ def test_an_undo_where_revisions_cannot_be_raised(tmp_path: Path) -> None:
     assert old_members(want.cluster, now, past, kept)
     assert old_members(old.cluster, now, past, kept) is None
     notes = undo_renames.plan(old.cluster, now, restored(want).observe, LATER).notes
-    assert any("cannot raise revisions: restart everything that watches" in note for note in notes)
+    assert any("cannot raise revisions: restart every client that watches keys" in note for note in notes)
 
 
 def test_an_undo_that_serves_already(tmp_path: Path) -> None:
@@ -208,7 +210,7 @@ def test_an_undo_that_serves_already(tmp_path: Path) -> None:
     )
     undo(want, world, LAST)
     assert world.holds() == [["first", "second", "fourth"]] * 3
-    with pytest.raises(Refused, match="no host of demo keeps anything from before a restore"):
+    with pytest.raises(Refused, match="no host of demo has a record of a restore to undo"):
         undoing(want, world, LAST)
 
 
@@ -219,8 +221,8 @@ def test_half_an_undo_is_told(tmp_path: Path) -> None:
         now = seen(want, world)
         past = unfinished(want.cluster, now)
         if past and past.undone and not now.has_quorum:
-            assert str(past).startswith("the undo of the restore that began on")
-            assert "`restore --undo --confirm demo` finishes it" in advice(want.cluster, past)
+            assert str(past).startswith("the undo of the restore that started on")
+            assert "run `restore --undo --confirm demo` to finish it" in advice(want.cluster, past)
             assert "`restore` again" not in advice(want.cluster, past)
             told += 1
     assert told
@@ -280,15 +282,13 @@ def test_who_cannot_go_back(tmp_path: Path, noted: bool) -> None:
     world = without(used(), "n3")
     del world.machines["n3"].paths[restore_note_path(want.cluster)]
     for each in (world, without(used(), "n3")):
-        with pytest.raises(
-            Refused, match="nothing from before the last restore of demo is left on n3"
-        ) as caught:
+        with pytest.raises(Refused, match="no data from before the last restore of demo on n3") as caught:
             undo_renames.plan(want.cluster, seen(want, each), each.observe, LATER)
         assert "take n3 out of the inventory" in caught.value.hint
-    with pytest.raises(Refused, match="is left on n2, n3") as caught:
+    with pytest.raises(Refused, match="last restore of demo on n2, n3") as caught:
         undoing(want, without(used(), "n2", "n3"), LATER)
     assert "backup.list" in caught.value.hint
-    with pytest.raises(Refused, match="no host of demo keeps anything"):
+    with pytest.raises(Refused, match="no host of demo has a record of a restore"):
         undoing(want, archive(want), LATER)
 
 
@@ -297,12 +297,12 @@ def test_who_serves_stops_last(tmp_path: Path) -> None:
     want = wish(tmp_path)
     stages = [stage.title for stage in restoring(want, archive(want)).stages]
     assert stages == [
-        "Restore on all hosts, beside what is there",
-        "Note what is kept",
+        "Prepare the new data on all hosts, next to the current data",
+        "Record where the current data will be kept",
         "Stop all members",
-        "Put it in place",
+        "Switch to the new data",
         "Start all members together",
-        "Note that it is done",
+        "Record that the task has finished",
     ]
 
 
@@ -314,8 +314,8 @@ def test_hosts_of_others_are_left_alone(tmp_path: Path) -> None:
     assert host.marker
     for strange, said in (
         (replace(host, marker=replace(host.marker, cluster="theirs")), "is a member of the cluster theirs"),
-        (replace(host, marker=None, told=None), "is another's, or an older one's: keep it aside"),
-        (replace(host, marker=None, told=None, data=Data.UNKNOWN), "did not tell"),
+        (replace(host, marker=None, told=None), "belongs to another or an older member. Move it aside"),
+        (replace(host, marker=None, told=None, data=Data.UNKNOWN), "did not report"),
     ):
         with pytest.raises(Refused) as caught:
             refuse_unrestorable(want, replace(now, hosts={**now.hosts, "n2": strange}))
@@ -361,7 +361,9 @@ def test_one_claim_that_nobody_believes(tmp_path: Path) -> None:
     assert raised(want, claimed, 1000, AT) == raised(want, now, 1000, AT)
     assert raised(want, claimed, None, AT) == raised(want, now, None, AT)
     todo = plan_restore(want, claimed, BACKUP)
-    assert any(note.startswith("n1 claims revision 9223372036854775800, which no") for note in todo.notes)
+    assert any(
+        note.startswith("n1 reports revision 9223372036854775800, which is impossibly") for note in todo.notes
+    )
 
 
 @pytest.mark.parametrize(
@@ -384,7 +386,8 @@ def test_where_a_release_cannot_raise_them_it_is_said(
     assert ("--mark-compacted" in words) == can
     todo = plan_restore(old, archive(want).observe(), BACKUP)
     assert (
-        any("cannot raise revisions: restart everything that watches" in note for note in todo.notes) != can
+        any("cannot raise revisions: restart every client that watches keys" in note for note in todo.notes)
+        != can
     )
 
 
@@ -400,7 +403,7 @@ def test_auth_that_came_along_denies_the_comparison(tmp_path: Path) -> None:
     verify_members(
         replace(session(), ui=UserInterface(tell=said.append)), replace(now, hosts=denied), None, ()
     )
-    assert said == ["etcd's auth denies us what the members hold: it was not compared"]
+    assert said == ["the members' data was not compared: etcd auth denies access to it"]
 
 
 def test_what_a_later_etcd_has_saved(tmp_path: Path) -> None:
@@ -409,7 +412,7 @@ def test_what_a_later_etcd_has_saved(tmp_path: Path) -> None:
     for version in ("3.5.33", "3.6.0", "3.6.15"):
         refuse_newer(cluster, replace(BACKUP, manifest=replace(manifest(), version=version)))
     refuse_newer(cluster, BACKUP)
-    with pytest.raises(UsageError, match=r"saved by etcd 3\.7\.0, and the inventory wants 3\.6\.14"):
+    with pytest.raises(UsageError, match=r"saved by etcd 3\.7\.0, but the inventory asks for 3\.6\.14"):
         refuse_newer(cluster, replace(BACKUP, manifest=replace(manifest(), version="3.7.0")))
 
 
@@ -421,7 +424,7 @@ def test_a_file_that_lists_strangers_only(tmp_path: Path, monkeypatch: pytest.Mo
     with pytest.raises(Refused, match="is a backup of another cluster") as caught:
         restore(town_.session(), consent([]), replace(BACKUP, members=strangers))
     assert caught.value.hosts == strangers
-    assert "add `--foreign`" in caught.value.hint
+    assert "Add `--foreign`" in caught.value.hint
     with pytest.raises(pytest.fail.Exception, match="it goes on"):
         restore(town_.session(), consent([]), replace(BACKUP, members=strangers, foreign=True))
     for known in (
@@ -442,10 +445,10 @@ def test_the_plan_says_whose_backup_it_is(tmp_path: Path) -> None:
 
     told = notes(replace(BACKUP, manifest=manifest(cluster="other")))
     assert "demo.db is a backup of another cluster, other: demo gets its data" in told
-    assert "it was saved before a restore" not in told
+    assert "was saved before a restore" not in told
     assert "another cluster" not in notes(replace(BACKUP, manifest=manifest()))
     strangers = {"a": "https://10.9.0.1:2380"}
-    assert "it is a backup of another cluster, and demo gets its data" in notes(
+    assert "this is a backup of another cluster, and demo gets its data" in notes(
         replace(BACKUP, members=strangers)
     )
     assert "another cluster" not in notes(
@@ -473,13 +476,13 @@ def test_clients_that_compact_at_once(tmp_path: Path) -> None:
     """By then nobody has the revision that was restored: said, and no failure of a restore that is good."""
     now = restored(wish(tmp_path)).observe()
     gone = ended(stderr="Error: etcdserver: mvcc: required revision has been compacted", exit=1)
-    hosts = [Canned(name, {"ask what it holds": gone}) for name in now.hosts]
+    hosts = [Canned(name, {"count the keys": gone}) for name in now.hosts]
     said: list[str] = []
     verify_members(replace(session(*hosts), ui=UserInterface(tell=said.append)), now, None, ())
-    assert said == ["revision 1 is compacted by now: what the members hold was not compared"]
+    assert said == ["the members' data was not compared: revision 1 is already compacted"]
     for host in hosts:
-        host.answers = {"ask what it holds": ended(stderr="context deadline exceeded", exit=1)}
-    with pytest.raises(Failed, match="ask what it holds"):
+        host.answers = {"count the keys": ended(stderr="context deadline exceeded", exit=1)}
+    with pytest.raises(Failed, match="count the keys"):
         verify_members(session(*hosts), now, None, ())
 
 
@@ -502,7 +505,7 @@ def test_whoever_made_it(tmp_path: Path) -> None:
     """Where nothing proves that, the plan says so, and what is agreed to; a member that nobody can be is nobody of ours."""
     want = wish(tmp_path)
     now = archive(want).observe()
-    said = "nothing proves who made demo.db (it is not signed)"
+    said = "the origin of demo.db is not verified (it is not signed)"
     for doubt, times in (("it is not signed", 1), ("", 0)):
         source = replace(BACKUP, manifest=manifest(), doubt=doubt)
         notes = plan_restore(want, now, source).notes

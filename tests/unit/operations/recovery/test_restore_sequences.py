@@ -77,7 +77,7 @@ class Story:
         earlier = to_continue(self.want.cluster, now, self.world.logs(), at)
         todo = plan(replace(job(self.want, now, BACKUP.path, at), earlier=earlier), BACKUP, None)
         before = list(self.world.acknowledged) if now.has_quorum else None
-        goes_on = any("was cut off" in note for note in todo.notes)
+        goes_on = any("was interrupted" in note for note in todo.notes)
         ended = self.ends(todo, cut)
         self.promised = (self.promised if goes_on else before) if ended else None
 

@@ -62,7 +62,9 @@ def test_what_its_manifest_says(trial: Try) -> None:
         replace(known.content, revision=1),
         replace(known.content, hash=1),
     ):
-        with pytest.raises(Refused, match=r"x\.db is not what its manifest says: 56 keys at revision 1234"):
+        with pytest.raises(
+            Refused, match=r"x\.db does not match its manifest: it has 56 keys at revision 1234"
+        ):
             trial(known, replace(known, content=lie))
 
 

@@ -75,7 +75,7 @@ def test_data_that_is_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
     found, world = restored(tmp_path, monkeypatch, "n3")
     module.undo(found.session(), consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first"]] * 3
-    assert any("n3: its data is damaged; that of n2 is taken" in line for line in found.told)
+    assert any("n3: its data is damaged; using the data of n2 instead" in line for line in found.told)
 
 
 def test_too_much_is_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -92,7 +92,7 @@ def test_twice(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The second does not take away what the first has brought; it says where the rest lies."""
     found, world = restored(tmp_path, monkeypatch)
     module.undo(found.session(), consent([], confirm="demo"), tmp_path)
-    with pytest.raises(Refused, match="no host of demo keeps anything") as caught:
+    with pytest.raises(Refused, match="no host of demo has a record of a restore") as caught:
         module.undo(found.session(), consent([], confirm="demo"), tmp_path)
     assert "moved-aside.*-undone/member/snap/db" in caught.value.hint
     assert world.holds() == [["first"]] * 3
@@ -164,7 +164,7 @@ def test_killed_before_anything_was_swapped(tmp_path: Path, monkeypatch: pytest.
     past = read_note(found.cluster, now())
     assert past
     start = ended_by(session, now(), Plan("start demo", ()))
-    assert start.notes[0].startswith("the data on n1, n2, n3 is from the restore that began on")
+    assert start.notes[0].startswith("the data on n1, n2, n3 is from the restore that started on")
     run(start, world)
     assert read_note(found.cluster, now()) == replace(past, undone=0, done=True)
 
@@ -191,7 +191,7 @@ def test_what_cannot_be_made_anew(
     assert world.holds() == [["first"]] * 3
     assert world.has_quorum()
     first, second = ("\n".join(todo.notes) for todo in shown)
-    assert "restart everything that watches" not in first
-    assert "restart everything that watches" in second
+    assert "restart every client that watches keys" not in first
+    assert "restart every client that watches keys" in second
     assert problem.message.partition(": ")[2] in second
-    assert "restart everything that watches" in found.told[-1]
+    assert "restart every client that watches keys" in found.told[-1]
