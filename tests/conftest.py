@@ -123,7 +123,8 @@ def programs(tmp_path_factory: pytest.TempPathFactory) -> Release:
         place = tmp_path_factory.mktemp("release")
         with tarfile.open(archive_or_skip(version)) as tar:
             wanted = (entry for entry in tar if Path(entry.name).name in releases.PROGRAMS)
-            tar.extractall(place, wanted, filter="data")
+            tar.extraction_filter = getattr(tarfile, "data_filter", None)  # from Python 3.11.4
+            tar.extractall(place, wanted)  # noqa: S202
         return next(place.glob("etcd-v*"))
 
     return unpacked

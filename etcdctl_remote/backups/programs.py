@@ -49,9 +49,12 @@ def _unpack(archive: Path, names: tuple[str, ...], folder: Path) -> None:
         with tarfile.open(archive) as tar:
             for member in tar:
                 name = Path(member.name).name
-                if member.isfile() and member.name.count("/") == 1 and name in names:
-                    member.name, member.mode = name, 0o755
-                    tar.extract(member, partial, filter="data")
+                wanted = member.isfile() and member.name.count("/") == 1 and name in names
+                # Only the content is taken. `extract` has no `filter` before Python 3.11.4, and Debian 12 has 3.11.2.
+                if wanted and (content := tar.extractfile(member)):
+                    with (partial / name).open("wb") as file:
+                        shutil.copyfileobj(content, file)
+                    (partial / name).chmod(0o755)
         if not folder.is_dir():
             partial.rename(folder)
     finally:

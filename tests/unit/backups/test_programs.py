@@ -46,6 +46,14 @@ def test_unpacked_once(tmp_path: Path, version: Version, names: str) -> None:
     assert [path.name for path in folder.parent.iterdir()] == [folder.name]
 
 
+def test_unpacked_without_extraction_filters(tmp_path, monkeypatch):
+    """Debian 12's Python 3.11.2 has none, and every backup and restore unpacks."""
+    extract = tarfile.TarFile.extract
+    monkeypatch.setattr(tarfile.TarFile, "extract", lambda tar, member, path="": extract(tar, member, path))
+    folder = local(release(tmp_path / "etcd.tar.gz"), NEW, tmp_path / "cache")
+    assert (folder / "etcdutl").read_text() == "etcdutl"
+
+
 def test_nothing_at_hand(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """No archive; or one for another machine than this."""
     assert local(ReleaseSpec(archive=str(tmp_path / "none")), NEW, tmp_path) is None
