@@ -318,6 +318,9 @@ class World:
             unit=machine.unit_state(),
             data=machine.data(),
             marker=machine.marker,
+            written_by=(cluster_id(list(ids.values())), ids[machine.name])
+            if machine.log is not None
+            else None,
             endpoint=self._endpoint(machine, ids, led) if answers else None,
             members=self._members(ids) if answers and led else None,
             wire=self._wire(machine, ids) if dialled else None,

@@ -8,7 +8,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from etcdctl_remote.errors import Refused
@@ -130,6 +130,9 @@ def want(tmp_path_factory: pytest.TempPathFactory) -> DesiredState:
 
 @pytest.mark.long
 @settings(max_examples=600)
+@example(
+    deeds=[("restore", 1, 21), ("restore", 1, 7), ("boot", 1, None), ("restore", 1, 7), ("start", 1, None)]
+)
 @given(deeds=st.lists(st.tuples(DEEDS, MINUTES, st.none() | st.integers(0, 24)), min_size=3, max_size=10))
 def test_any_order(want: DesiredState, deeds: list[tuple[str, int, int | None]]) -> None:
     """Every write lies somewhere; one cluster runs; an undo gives back what served when it was promised."""
