@@ -46,7 +46,12 @@ def print_task(program: Program, name: str) -> None:
     print(f"Usage: {program.binary} {name} [FLAGS]\n")
     print(f"{inspect.getdoc(namespace[name])}\n")
     print("Flags:")
-    program.print_columns(program.parser.contexts[name].help_tuples())
+    context = program.parser.contexts[name]
+    # Invoke shows a repeatable flag without its value, as if it were a switch.
+    repeatable = {flag for flag, argument in context.flags.items() if argument.kind is list}
+    program.print_columns(
+        [(f"{flag}=STRING" if flag in repeatable else flag, text) for flag, text in context.help_tuples()]
+    )
 
 
 def _summaries(names: Iterable[str]) -> list[str]:

@@ -19,9 +19,10 @@ def explained(error: ParseError, program: str = "etcdctl-remote") -> str:
     """Return Invoke's message, with the closest valid word and where to find the flags."""
     said = _FLAG.sub(lambda found: f"--{found[1].strip('_').replace('_', '-')}", Exception.__str__(error))
     task = (error.context.name if error.context else None) or ""
-    lines = [said]
-    if (unknown := _UNKNOWN.search(said)) and (meant := _meant(unknown[1], task)):
-        lines.append(f"did you mean `{meant}`?")
+    unknown = _UNKNOWN.search(said)
+    lines = [f"error: unknown task or flag: {unknown[1]}" if unknown else f"error: {said}"]
+    if unknown and (advice := _advice(unknown[1], task)):
+        lines.append(advice)
     if task:
         lines.append(f"`{program} {task} --help` lists its flags")
     else:
@@ -29,13 +30,30 @@ def explained(error: ParseError, program: str = "etcdctl-remote") -> str:
     return "\n".join(lines)
 
 
+def _advice(word: str, task: str) -> str | None:
+    """Say where a word belongs, or which word was meant."""
+    if not task and word in _flags(None):
+        return f"put {word} after the task"
+    if meant := _meant(word, task):
+        return f"did you mean `{meant}`?"
+    if task == "etcdctl":
+        return "put all arguments for etcdctl in quotes after -c, for example `etcdctl -c 'get KEY'`"
+    flag = next((flag for flag in ("--node", "--name") if flag in _flags(task)), None)
+    return f"a name needs its flag: `{flag} {word}`" if flag and not word.startswith("-") else None
+
+
+def _flags(task: str | None) -> list[str]:
+    """List the flags of one task, or with None those of all tasks."""
+    contexts = (context for context in namespace.to_contexts() if task in (None, context.name))
+    return [flag for context in contexts for flag in (*context.flags, *context.flags.aliases)]
+
+
 def _meant(word: str, task: str) -> str | None:
     """Find the task or the flag that a mistyped word is near to; `backup list` is `backup.list`."""
     if word.startswith("--"):
-        flags = [
-            flag for context in namespace.to_contexts() if context.name == task for flag in context.flags
-        ]
-        return nearest(word, flags or _CORE)
+        return nearest(word, _flags(task) or _CORE)
+    if word == "help":
+        return "--help"
     names = [name for own, others in namespace.task_names.items() for name in (own, *others)]
     if not task:
         return nearest(word, names)

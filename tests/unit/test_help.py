@@ -45,6 +45,11 @@ def test_a_task_shows_its_flags(program, tmp_path):
     assert "--to=" in flags
 
 
+def test_a_repeatable_flag_shows_that_it_takes_a_value(tmp_path):
+    """Otherwise it looks like a switch."""
+    assert "--node=STRING" in run("restart", "--help", folder=tmp_path).stdout
+
+
 def test_a_checkout_still_lists_one_family(tmp_path):
     """`invoke --list lab` is left to Invoke."""
     shown = run("--list", "lab", folder=tmp_path, program=CHECKOUT).stdout

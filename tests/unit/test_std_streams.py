@@ -65,7 +65,7 @@ def test_a_mistyped_word_in_a_checkout() -> None:
     done = subprocess.run([*CHECKOUT, "deply"], cwd=ROOT, capture_output=True, text=True, env=environment())
     assert done.returncode == 1
     assert done.stderr.splitlines() == [
-        "No idea what 'deply' is!",
+        "error: unknown task or flag: deply",
         "did you mean `deploy`?",
         "usage: `invoke TASK FLAGS`; `invoke --list` lists the tasks",
     ]
