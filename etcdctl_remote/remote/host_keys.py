@@ -212,7 +212,7 @@ def unknown(offered: OfferedKey, server: Endpoint, host: str) -> HostKeyRefused:
     return HostKeyRefused(
         f"{host}: the host key of {server} is unknown. The host offers {offered.kind} {offered.fingerprint}, and "
         f"{server.key_name} is not in {files}",
-        "run `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the host's console. If the fingerprint matches, "
+        f"{_compare(offered)}. If the fingerprint matches, "
         f"log in once with `{server.by_hand}`{'' if elsewhere else f', or (without a jump host) run `{scan}`'}. "
         "To trust new hosts automatically, set `ssh: {host_keys: accept-new}`",
     )
@@ -224,6 +224,13 @@ def changed(known: list[KnownKey], offered: OfferedKey, server: Endpoint, host: 
     return HostKeyRefused(
         f"{host}: the host key of {server} has changed: the known key is {old.kind} {fingerprint(old.blob)} "
         f"({old.file}:{old.line}), but the host offers {offered.kind} {offered.fingerprint}",
-        "an attacker may be intercepting the connection. If the host was reinstalled, check the new fingerprint on its "
-        f"console, run `ssh-keygen -R '{server.key_name}' -f {old.file}`, then run the task again",
+        f"an attacker may be intercepting the connection. First {_compare(offered)}. Only if that shows the offered "
+        f"fingerprint, run `ssh-keygen -R '{server.key_name}' -f {old.file}`, log in once with `{server.by_hand}`, "
+        "then run the task again",
     )
+
+
+def _compare(offered: OfferedKey) -> str:
+    """Give the command that prints the host's own fingerprint of the offered type; other types would not match."""
+    kind = next((kind for kind in ("ecdsa", "rsa") if kind in offered.kind), "ed25519")
+    return f"run `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` on the host's console"
