@@ -16,15 +16,15 @@ ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
 
 .PHONY: help demo test ready lint unit contract journeys matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench lock clean
 help:
-	@echo "make demo      three local nodes with an etcd cluster, to play with"
-	@echo "make test      what every change has to pass: lint and tests, a quarter of an hour"
-	@echo "make lint      ruff, shellcheck, mypy --strict, the floors"
-	@echo "make unit      the tests that need neither sshd nor containers"
-	@echo "make contract  the tests against a real sshd on loopback"
-	@echo "make journeys  what operators live through, on real nodes"
-	@echo "make matrix    PART=certificates: more tests, for the code you changed (see CONTRIBUTING.md); all parts take hours"
-	@echo "make bench     how fast, as ratios to plain ssh, on lab nodes"
-	@echo "make lock      write requirements.lock anew"
+	@echo "make demo      start three local nodes with an etcd cluster"
+	@echo "make test      run what every change must pass: lint and tests, about a quarter of an hour"
+	@echo "make lint      run ruff, shellcheck, mypy --strict and the import rules"
+	@echo "make unit      run the tests that need neither sshd nor containers"
+	@echo "make contract  run the tests against a real sshd on loopback"
+	@echo "make journeys  run the common tasks on lab nodes"
+	@echo "make matrix    run more tests: PART=certificates for one part (see CONTRIBUTING.md); all parts take hours"
+	@echo "make bench     measure the speed on lab nodes, compared with plain ssh"
+	@echo "make lock      regenerate requirements.lock"
 	@echo "make clean     remove the demo, the environment and all caches of this checkout"
 
 demo:

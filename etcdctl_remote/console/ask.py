@@ -41,8 +41,9 @@ class Asker:
         """Ask for the cluster's name before a risky plan; --yes is never enough."""
         if not self.present:
             raise UsageError(
-                f"cannot ask without a terminal; nothing was changed. You would confirm this: {one_line(cost)}",
-                f"to confirm, give --confirm {cluster}",
+                "this plan needs your confirmation, and there is no terminal; nothing was changed. "
+                f"The risk: {one_line(cost)}",
+                f"to confirm, give --confirm {cluster} (--yes is not enough)",
             )
         self._leave()
         self.output.warn(cost)

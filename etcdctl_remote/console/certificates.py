@@ -82,7 +82,7 @@ def _authority_rows(rows: tuple[Row, ...], everywhere: frozenset[str]) -> tuple[
         roles = dict.fromkeys(_CA_ROLES[row.role] for row in same)
         subject = first.leaf.subject if first.leaf else "-"
         shown.append(
-            (subject, " ".join(roles), ", ".join(where), *_facts(first, "ok, signs" if signs else "ok"))
+            (subject, " ".join(roles), ", ".join(where), *_facts(first, "ok, active CA" if signs else "ok"))
         )
     return tuple(shown)
 
@@ -187,8 +187,9 @@ def _first(row: Row) -> str:
         return ""
     whose = "" if row.node == "-" else f" of {row.node}"
     what = f"the {row.role} {row.leaf.subject}" if row.authority else f"the {row.role} certificate{whose}"
-    when = f"in {row.days} days" if row.days >= 0 else "and has expired"
-    return f"first to expire: {what}, on {row.leaf.not_after:%Y-%m-%d}, {when}"
+    if row.days < 0:
+        return f"{what} expired on {row.leaf.not_after:%Y-%m-%d}"
+    return f"first to expire: {what}, on {row.leaf.not_after:%Y-%m-%d}, in {row.days} days"
 
 
 def document(report: Report, limit: timedelta | None = None) -> dict[str, object]:

@@ -78,7 +78,10 @@ def _tolerance(status: Status) -> Cell:
         why = f"{', '.join(unseen)} cannot be reached" if unseen else "etcd's auth denies the request"
         return Cell(f"cannot tell whether there is a quorum: {why}", "yellow")
     if tolerates < 0:
-        return Cell("there is no quorum: the cluster accepts no writes until lost members are back", "red")
+        return Cell(
+            "there is no quorum: the cluster accepts no writes until a majority of the members is healthy",
+            "red",
+        )
     if tolerates == 0:
         return Cell("no spare member: one more failure stops the cluster", "yellow")
     return Cell(f"tolerates the loss of {tolerates} more member{'s' if tolerates > 1 else ''}", "green")

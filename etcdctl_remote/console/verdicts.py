@@ -8,7 +8,7 @@ from ..operations.status.gate import GateAnswer
 from ..plan.quorum_view import MemberView
 from .tables import Cell, Table
 
-HEADINGS = ("MEMBER", "KIND", "COUNTS", "WHY NOT")
+HEADINGS = ("MEMBER", "KIND", "COUNTS FOR QUORUM", "WHY NOT")
 
 
 def verdict_table(asked: GateAnswer) -> Table:

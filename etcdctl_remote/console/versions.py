@@ -29,7 +29,7 @@ def versions_table(found: Versions) -> Table:
         for hit in found.hits
     ]
     if not found.hits and not any(node.odd for node in found.nodes):
-        after.append(Cell("no known advisory affects this cluster", "green"))
+        after.append(Cell("no advisory in the built-in list affects this cluster", "green"))
     return Table(
         ("NODE", "RUNNING", "INVENTORY", "ERROR"),
         tuple(rows),

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ..desired.inventory.model import ClusterSpec, Version
 from . import auth
-from .alarms import standing
+from .alarms import NOSPACE, standing
 from .clusters import others
 from .data_loss import (
     BLANK,
@@ -21,7 +21,7 @@ from .data_loss import (
 from .diagnosis import Diagnosis, Fault, diagnose
 from .quota import NEARLY, quota_of
 from .rows import StatusRow, endpoints
-from .state import ClusterState, quorum
+from .state import ClusterState
 
 LAG = 1000
 """How many raft entries a member must be behind to be reported. A cluster under load is always a few hundred
@@ -54,7 +54,7 @@ def advise(
         *_denied(cluster, now),
         *_told([each for each in found if each.row.node not in mute], Fault.DOWN),
         *(_upkeep(cluster, now, rows, found) if now.has_quorum or now.denied else ()),
-        *(_even(now) if (now.has_quorum or now.denied) and not pending else ()),
+        *(_even(cluster, now) if (now.has_quorum or now.denied) and not pending else ()),
         *_certificates([row for row in rows if row not in expired]),
     )
 
@@ -75,15 +75,17 @@ def _upkeep(
         )
     yield from _told(found, Fault.MEMBERSHIP)
     yield from _versions(cluster, now)
-    yield from _room(cluster, now)
+    if not any(NOSPACE in row.alarms for row in rows):  # the alarm has its own advice
+        yield from _room(cluster, now)
     yield from _lag(rows)
 
 
-def _even(now: ClusterState) -> Iterator[str]:
+def _even(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
+    """Advise an odd number of voters, unless the inventory already has the next node."""
     voters = len(now.voters)
-    if voters and voters % 2 == 0:
+    if voters and voters % 2 == 0 and len(cluster.nodes) <= voters:
         yield (
-            f"with {voters} voters the cluster can lose {voters - quorum(voters)}, the same as with {voters - 1}: "
+            f"{voters} voters tolerate no more failures than {voters - 1}: "
             "add another node to the inventory, then run `add-node`"
         )
 
@@ -169,7 +171,7 @@ def _room(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
             cure = (
                 "run `defrag`"
                 if host.endpoint.db_in_use < NEARLY * limit
-                else "delete keys and run `compact`, or raise the quota"
+                else "run `compact` and `defrag`; if it stays that full, delete keys or raise the quota"
             )
             yield f"the database of {node.name} fills {share} % of its quota ({inside} % in use): {cure}"
 

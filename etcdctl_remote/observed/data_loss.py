@@ -12,6 +12,8 @@ from .rows import StatusRow
 from .state import ClusterState, Data, HostState, quorum
 
 _PAGE = page("docs/troubleshooting.md")
+NEVER_START = "Never start it without its data. If its disk is just not mounted, mount it. Otherwise"
+"""The harmless cause comes first, because operators follow advice in its order."""
 GUIDE = f'{_PAGE}, "A member lost its data"'
 BLANK = (
     "The cluster's data is lost or not mounted. Do not create a new cluster: "
@@ -130,7 +132,7 @@ def silent(now: ClusterState) -> tuple[str, ...]:
 
 
 def silence(now: ClusterState, node: str) -> str:
-    """Describe a running but unhealthy member, and what to do. No task restarts a member that needs no change.
+    """Describe a running but unhealthy member, and what to do.
 
     If the others have a quorum, restarting it by hand is harmless.
     """
@@ -154,9 +156,8 @@ def silence(now: ClusterState, node: str) -> str:
     spare = now.has_quorum and (now.tolerates or 0) >= 0
     way = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
     return (
-        f"is running but unhealthy: {why}. See `logs --node {node}` and `check`, then run "
-        f"`sudo systemctl restart --no-block etcd` on {node} ({way}). No task restarts an unhealthy "
-        "member that needs no change"
+        f"is running but unhealthy: {why}. See `logs --node {node}`, and fix what `check` finds. If it stays "
+        f"unhealthy, run `sudo systemctl restart --no-block etcd` on {node} ({way})"
     )
 
 

@@ -87,14 +87,10 @@ def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
         if way := unmounted(host):
             yield row, f"{host.node} is down: {way}"
         elif not host.unit.running:
-            way = f"Replace it with `replace-node --name {host.node}`"
+            way = f"replace it with `replace-node --name {host.node}`"
             if not (now.has_quorum or now.denied):
-                way = f"Get the quorum back first: {data_loss.advise_start(cluster, now)}"
-            mount = "If its disk is just not mounted, mount it and run `start` instead"
-            yield (
-                row,
-                f"{host.node} has lost its data: {what}. Never start it without its data. {way}. {mount}",
-            )
+                way = f"get the quorum back first: {data_loss.advise_start(cluster, now)}"
+            yield row, f"{host.node} has no data: {what}. {data_loss.NEVER_START} {way}"
 
 
 def _membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:

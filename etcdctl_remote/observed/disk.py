@@ -58,6 +58,6 @@ def full(host: HostState) -> str:
     way = "Free some space" if host.serving else "Its data is not lost. Free some space, then run `start`"
     return (
         f"the disk {seen.mount} on {host.node} is full ({share} %, {size(seen.free)} of {size(seen.size)} free), and "
-        f"etcd exits when it cannot write. {way} (`sudo du -xh -d 2 {shlex.quote(seen.mount)}` shows what uses the "
-        "space)"
+        f"etcd exits when it cannot write. {way} (`sudo du -axh -d 2 {shlex.quote(seen.mount)} | sort -h | tail` "
+        "shows what uses the space)"
     )

@@ -75,7 +75,8 @@ def why_down(node: str, now: ClusterState) -> str:
         return now.unreachable.get(node, "not observed")
     if not host.unit.running:
         result = host.unit.result if host.unit.result not in ("", "success") else host.unit.sub
-        return f"etcd is {host.unit.active} ({result})"
+        state = "crashing" if host.unit.sub == "auto-restart" else host.unit.active
+        return f"etcd is {state} ({result})"
     if host.denied:
         return denial(node, host)
     return host.endpoint_error or "etcd does not respond"

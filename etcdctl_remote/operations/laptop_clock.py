@@ -14,7 +14,7 @@ from ..observed.state import ClusterState, HostState
 from ..pki.authority import BACKDATE
 from ..pki.generation import Generation
 
-CERTIFICATES = "this clock decides which certificates have expired and dates new ones; nothing was issued"
+CERTIFICATES = "this clock decides which certificates have expired and dates new ones, so nothing was issued"
 
 
 def refuse_wrong_clock(now: ClusterState, why: str = CERTIFICATES) -> None:
@@ -49,7 +49,7 @@ def refuse_undated(made: Generation, hosts: Mapping[str, HostState]) -> None:
 def _wrong(others: Mapping[str, timedelta], why: str) -> Refused:
     here, others = datetime.now(UTC), dict(sorted(others.items()))
     return Refused(
-        f"this computer's clock ({here:%Y-%m-%d %H:%M} UTC) disagrees with {', '.join(others)}: {why}, nothing "
+        f"this computer's clock ({here:%Y-%m-%d %H:%M} UTC) disagrees with {', '.join(others)}: {why}; nothing "
         "was changed",
         "set this computer's clock (`sudo timedatectl set-ntp true`), or the hosts' clocks if this one is right; "
         "then run the task again",

@@ -115,7 +115,10 @@ def application(cluster: ClusterSpec, asked: IssueOptions) -> Application:
     if "server" in usages and not names:
         wrong.append("--usage server: needs --names, the names and addresses that clients connect to")
     if wrong:
-        raise UsageError("no certificate was issued: " + "; ".join(wrong), "correct the flags")
+        raise UsageError(
+            "no certificate was issued: " + "; ".join(wrong),
+            "for example: `certs.issue --name billing --out billing`",
+        )
     dns, addresses = split_names(names)
     uris = () if names else (f"urn:etcdctl-remote:{quote(cluster.name, safe='')}:application:{quote(name)}",)
     common = "" if KINDS[kind].nameless else KINDS[kind].common_name or name

@@ -52,7 +52,7 @@ class Bundle:
 
     def write(self, files: Mapping[str, bytes]) -> Mapping[str, ExistingFile]:
         """Write all files with the permissions of those that they replace; return the replaced files."""
-        hint = "the certificate is in the certificate store; free some disk space, then write the files with `certs.export`"
+        hint = "the certificate is in the certificate store; fix the disk problem, then write the files with `certs.export`"
         with writing("the files", self.folder, hint), self._opened(make=True) as folder:
             before = self._present(folder)
             safe_write.put(folder, files, before)

@@ -182,7 +182,7 @@ KNOWN: tuple[Cause, ...] = (
     _cause(
         DAMAGED,
         "its data directory is damaged",
-        "do not repair it by hand; if the other members are healthy, replace this member, and keep the directory until then",
+        "do not repair or delete it by hand; if the other members are healthy, run `replace-node --name {node}`",
     ),
     _cause(
         r"mvcc: database space exceeded|alarm:NOSPACE",
@@ -215,7 +215,7 @@ KNOWN: tuple[Cause, ...] = (
         r"listen tcp (?P<address>\S+): bind: cannot assign requested address",
         "{address} is not an address of this host",
         "run `readdress` if the inventory already has an address that `ip addr` shows on {node}; otherwise fix "
-        "`nodes.{node}` (etcd listens on its address, and others connect to its advertise)",
+        "`nodes.{node}` (etcd listens on `address`, and other members connect to `advertise`)",
     ),
     # -- certificates -------------------------------------------------------------------------------
     _cause(

@@ -146,7 +146,7 @@ def not_shown(now: ClusterState, node: str, client: str, peer: str) -> str:
         if served.fingerprint != wanted:
             return f"its {port} port still serves a different certificate"
         if not served.accepted:
-            return f"its {port} port rejects the certificate of etcdctl-remote: {served.error}"
+            return f"its {port} port rejects this node's own certificate: {served.error}"
     return _unlinked(now, node)
 
 

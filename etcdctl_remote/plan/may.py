@@ -39,7 +39,9 @@ ABSENT = PASSING | {Act.STOP}
 class Risk(Enum):
     """What an allowed act may cost. The operator has to accept each risk."""
 
-    SPARE = "no spare member while one is unavailable: one more failure in that time stops the cluster"
+    SPARE = (
+        "while one member is unavailable, the others must keep running: one more failure stops the cluster"
+    )
     THIN = "no spare member left: one more failure stops the cluster"
     OUTAGE = "the cluster will be unavailable: too few members remain for a quorum"
 
@@ -139,9 +141,7 @@ def _short(taken: Collection[MemberView], others: Collection[MemberView], said: 
     names = ", ".join(sorted(member.name for member in taken))
     why = [voter.why for voter in others if not voter.steady]
     why += [f"{voter.name} has no link to {', '.join(sorted(voter.cut))}" for voter in others if voter.cut]
-    return (
-        f"without {names}, {said} ({'; '.join(why)}: fix that first)" if why else f"without {names}, {said}"
-    )
+    return f"without {names}, {said} ({'; '.join(why)})" if why else f"without {names}, {said}"
 
 
 def _without_quorum(act: Act, on: QuorumView) -> Verdict:

@@ -220,7 +220,9 @@ def _unprobed(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: Probe) ->
             text = "cannot be tested: the host could not be inspected"
             yield Finding(absent.name, CHECK, Result.WARN, text)
     yield from _half(
-        probe, "waiting", "etcd has the port open but does not respond yet (it is waiting for a quorum)"
+        probe,
+        "waiting",
+        "etcd has the port open but does not respond yet (it waits for a quorum, or it hangs)",
     )
     yield from _half(probe, "tcp", "connected, but TLS cannot be tested: sshd forbids forwarding")
     for trial in probe.trials:

@@ -35,7 +35,8 @@ def data(host: CheckedHost) -> Iterator[Finding]:
         if path is None:
             continue
         if holds == "other":
-            text = f"{path} contains files that are not etcd's: choose another `paths.data`"
+            key = "paths.data" if path == paths.data else "paths.wal"
+            text = f"{path} contains files that are not etcd's: choose another `{key}`"
             yield host.says("data", Result.FAIL, text)
         elif holds is Data.NO_LOG and not host.deployed:
             yield host.says("data", Result.FAIL, f"{path} {HOLDS[holds]}, {NOT_OURS}")
@@ -78,7 +79,7 @@ def _sent_away(host: CheckedHost, away: DataDirOverride) -> Finding:
     return host.says(
         "data",
         Result.FAIL,
-        f"{text}: change `paths.data` back. It cannot change until you `destroy` the cluster",
+        f"{text}: change `paths.data` back, because it is fixed for the life of a cluster",
     )
 
 

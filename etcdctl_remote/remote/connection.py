@@ -221,6 +221,7 @@ class Link:
         return ConnectionLost(
             f"{self.host}: lost the SSH connection to {self.server}: {reason}",
             "check that the host and the network are up, then run the task again to continue",
+            rerun=True,
         )
 
     def close(self) -> None:

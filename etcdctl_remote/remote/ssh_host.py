@@ -291,6 +291,7 @@ class SshHost:
             f"{self.name}: {running.command.about or 'a command'}: timed out after {running.command.timeout:g} s"
             + (f": {said[-500:]}" if said else ""),
             "check the host with `uptime` and `dmesg`, then run the task again",
+            rerun=True,
         )
 
 

@@ -16,7 +16,7 @@ from .schedule import backup_schedule
     node="take the snapshot from this node (default: the most up-to-date follower)",
     drill="run a drill: a test restore, compared with the member's data (default: on)",
     with_pki="also save all certificates and keys, encrypted for `backup.encrypt`; "
-    "you can then restore with only the backup and blank hosts",
+    "a restore on blank hosts then needs the backup, the inventory and the key in `backup.identity`",
 )
 def backup_save(
     context: Context,

@@ -106,7 +106,7 @@ def certs_backup(
     count = len(found.tree)
     how = f"for {len(to)} recipient{'s' if len(to) > 1 else ''}" if to else "with the passphrase"
     screened.result(
-        f"{path} written: {count} files, encrypted {how}. Keep a copy somewhere other than this computer.",
+        f"{path} written: {count} files, encrypted {how}. Now copy it to another computer.",
         {"backup": str(path), "files": count, "bytes": found.bytes},
     )
 

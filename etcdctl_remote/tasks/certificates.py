@@ -88,7 +88,8 @@ def _monitoring(
 
 @changing_without_question
 @helps(
-    name="the application's name; it is the common name, and the etcd user if auth is on (default: the kind)",
+    name="the application's name (default: the kind); without --kind it is also the common name, "
+    "which is the etcd user if auth is on",
     kind="use a preset: apiserver, prometheus, patroni or gateway",
     usage="what the certificate is for: client, server, or client,server (default: client)",
     names="host names and addresses to put in the certificate, separated by commas",

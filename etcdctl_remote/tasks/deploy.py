@@ -129,7 +129,7 @@ def start(
 ) -> None:
     """Start all stopped members.
 
-    A member that has lost its data is never started; the task then exits 1.
+    A member that has lost its data is never started, and the task then fails.
     Unreachable hosts are skipped if a majority of the hosts is reachable.
 
     Example: `etcdctl-remote start`

@@ -29,7 +29,8 @@ def inventory_path(given: str) -> Path:
         mode = path.stat().st_mode
     except (FileNotFoundError, NotADirectoryError):
         raise UsageError(
-            f"{path}: no such file", "create an inventory with `init`, or give its path with --inventory"
+            f"{path}: no such file",
+            "go to the folder of your inventory, or give its path with -i; for a new cluster, run `init`",
         ) from None
     except OSError as error:
         raise UsageError(f"{path}: cannot be read: {error.strerror}") from error

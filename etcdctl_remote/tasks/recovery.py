@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 @changing
 @helps(
     from_="the backup: latest, a name from `backup.list`, a file, or a URL such as sftp://…",
-    undo="undo the last restore: put the previous data back",
+    undo="undo the last restore: put the previous data back; writes since the restore are lost",
     foreign="allow a backup of another cluster",
 )
 def restore(
@@ -32,8 +32,9 @@ def restore(
 
     The cluster loses everything written after the backup. Works on the same
     hosts or on blank ones. The backup is checked and prepared before any member
-    stops. The current data is moved aside, and --undo puts it back. You must
-    type the cluster's name or give --confirm CLUSTER.
+    stops. The current data is moved aside; if a majority of the members had
+    data, --undo puts it back. You must type the cluster's name or give
+    --confirm CLUSTER.
 
     Example: `etcdctl-remote restore --from latest`
     """
@@ -109,8 +110,9 @@ def recover(context: Context, asked: ChangeFlags, node: str = "") -> None:
     Builds a new cluster from the data of one surviving member. Writes that
     this member never received are lost; the plan shows what may be lost. Make
     sure that the lost members are off and stay off, or you will have two live
-    clusters. Every host in the inventory must be reachable. You must type the
-    cluster's name or give --confirm CLUSTER.
+    clusters. Every host in the inventory must be reachable: put a blank host at
+    the address of a lost one, or remove it from the inventory. You must type
+    the cluster's name or give --confirm CLUSTER.
 
     Example: `etcdctl-remote recover --dry-run`
     """

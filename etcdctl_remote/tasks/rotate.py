@@ -30,7 +30,8 @@ if TYPE_CHECKING:
     ca_only="replace only one CA: client or peer",
     pause_before_leaves="with --ca: pause when members trust both CAs, so you can give clients the new CA bundle",
     pause_before_drop="with --ca: pause before the old CA is dropped, so you can give clients new certificates",
-    confirm="the cluster's name; confirms a plan that interrupts service, for example after a CA has expired",
+    confirm="the cluster's name; confirms a plan that interrupts service. With --ca, the task then also "
+    "continues when applications would be locked out",
 )
 def rotate_certs(
     context: Context,
@@ -52,9 +53,10 @@ def rotate_certs(
 
     --ca replaces the CAs in three steps: trust both CAs, switch to new node
     certificates, drop the old CA. This takes two rolling restarts. Clients
-    need the new CA and new certificates, or they can no longer connect. The
-    task waits for applications from `certs.issue`; for other clients, use the
-    two --pause flags. If a CA has expired, all members restart together.
+    need the new CA and new certificates, or they can no longer connect. Unless
+    you give --confirm, the task stops with exit 4 before it would lock out an
+    application from `certs.issue`. For other clients, use the two --pause
+    flags. If a CA has expired, all members restart together.
 
     Example: `etcdctl-remote rotate-certs --within 30d`
     """

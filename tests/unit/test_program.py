@@ -106,7 +106,12 @@ def test_the_checkout_has_the_same_tasks() -> None:
         (("logs", "--lines", "0", *MISSING), "--lines 0: must be a whole number, 1 or more"),
         (("lab.up", "--nodes", "1.5"), "--nodes 1.5"),
         (("defrag", "--free", "200", *MISSING), "--free 200: must be at most 100 per cent"),
-        (("no-such-task",), "no-such-task"),
+        (("no-such-task",), "error: unknown task or flag: no-such-task"),
+        (("--yes", "deploy"), "put --yes after the task"),
+        (("help",), "did you mean `--help`?"),
+        (("etcdctl", "get", "greeting"), "in quotes after -c"),
+        (("restart", "n1"), "a name needs its flag: `--node n1`"),
+        (("remove-node", "n1"), "a name needs its flag: `--name n1`"),
         (("bakup",), "did you mean `backup`?"),
         (("backup", "list"), "did you mean `backup.list`?"),
         (("deploy", "--yess"), "did you mean `--yes`?"),
@@ -170,7 +175,7 @@ def test_an_error_in_json_is_one_document(task: str, tmp_path: Path) -> None:
     assert done.returncode == 2
     assert json.loads(done.stdout) == {
         "error": "/nonexistent/inventory.yaml: no such file",
-        "hint": "create an inventory with `init`, or give its path with --inventory",
+        "hint": "go to the folder of your inventory, or give its path with -i; for a new cluster, run `init`",
         "hosts": {},
     }
     assert "error: /nonexistent" in done.stderr

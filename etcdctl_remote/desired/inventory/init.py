@@ -12,14 +12,14 @@ from . import words
 
 TEXT = """\
 # An etcd cluster of {count} {member}. `check` tests the hosts, and `deploy` creates the cluster.
-# For all keys, see docs/inventory.md in the manual of etcdctl-remote.
+# For all keys, see the page "Inventory" in the manual of etcdctl-remote.
 cluster: {cluster}
 version: "{version}"
 {ssh}
 nodes:
 {nodes}
 
-# settings:                         # etcd flags, checked against {version} before any host is changed
+# settings:                         # etcd flags, checked before any host is changed
 #   quota-backend-bytes: 8589934592
 # release:                          # without internet access, use a release archive on this computer
 #   archive: releases/etcd-v{{version}}-linux-{{arch}}.tar.gz

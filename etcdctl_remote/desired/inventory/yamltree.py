@@ -111,6 +111,7 @@ _NEIGHBOURS = "check the indentation: all keys of a map must start in the same c
 _WAYS = {
     "mapping values are not allowed": _NEIGHBOURS,
     "did not find expected key": _NEIGHBOURS,
+    "expected ',' or '}'": "inside {…}, put a value with braces or commas in quotes",
     "quoted scalar": "close the quotation mark that opens here",
     "could not find expected ':'": "expected `name: value`",
     "expected a single document": "`---` starts a second document; expected one inventory per file",

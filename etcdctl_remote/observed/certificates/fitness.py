@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from datetime import timedelta
+from enum import StrEnum
 
 from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
@@ -16,7 +17,6 @@ from ...pki.profiles import Kind, Profile, node_profiles
 from .verdicts import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Fault, Survey, Verdict
 
 ROTATE, ROTATE_CA = "`rotate-certs`", "`rotate-certs --ca`"
-DEPLOY = "`deploy` installs the files from the certificate store"
 BUNDLES = {CLIENT_CA: "ca.crt", PEER_CA: "peer-ca.crt"}
 SLACK = timedelta(seconds=2)
 """The tolerance for the clocks of two healthy hosts, including the round trip."""
@@ -29,6 +29,15 @@ _UNREADABLE = (
 )
 """Everything that parsing a certificate may raise: a host's file can contain anything."""
 _PEM = re.compile(rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?")
+
+
+class Advice(StrEnum):
+    """Advice that other code must recognise."""
+
+    DEPLOY = "`deploy` installs the files from the certificate store"
+
+
+DEPLOY = Advice.DEPLOY
 
 
 def held_bundle(survey: Survey, role: str) -> tuple[Leaf, ...]:

@@ -56,7 +56,7 @@ def _one_way_out(survey: Survey, rows: list[Row]) -> list[Row]:
         return rows
     return [
         replace(
-            row, faults=tuple(replace(each, do=newer) if each.do == DEPLOY else each for each in row.faults)
+            row, faults=tuple(replace(each, do=newer) if each.do is DEPLOY else each for each in row.faults)
         )
         for row in rows
     ]

@@ -74,6 +74,10 @@ def shown(
     seconds = seconds or DIAL_SECONDS
     try:
         tunnel = reached(host, address, port, seconds)
+    except TimeoutError:
+        return Served(
+            error=f"{host.name} cannot connect to {address} port {port}: timed out; check its firewall"
+        ), ""
     except OSError as failure:
         return Served(error=str(failure.strerror or failure) or type(failure).__name__), ""
     try:

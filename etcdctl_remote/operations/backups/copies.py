@@ -19,6 +19,7 @@ from ...backups.provenance import Provenance
 from ...backups.store import Store
 from ...desired.inventory.places import copying, is_address
 from ...errors import Failed, Problem, Refused, UsageError, bare, unchanged
+from ...installed import page
 
 CHANGED = "nothing was changed"
 SHOWN = 5
@@ -76,7 +77,11 @@ def named(stores: Sequence[Store], name: str, by: Provenance) -> Copies:
     if silent:
         raise next(iter(silent.values()))
     where = ", ".join(store.url for store in stores)
-    raise UsageError(f"{where}: {name} was not found; {CHANGED}", "`backup.list` shows the available backups")
+    raise UsageError(
+        f"{where}: {name} was not found; {CHANGED}",
+        "`backup.list` shows the available backups. A backup from `backup.schedule` is on its node: copy it to this "
+        f'computer first, as {page("docs/backups.md")}, "Schedule backups", shows',
+    )
 
 
 @dataclass

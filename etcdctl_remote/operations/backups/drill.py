@@ -46,8 +46,8 @@ class DrillSite:
         raise Refused(
             f"the test restore of {snapshot.name} needs etcd {self.version}, which is not on this computer or on any "
             "reachable node",
-            "set `release.archive` to a release archive of that version, or `deploy` it; as a last resort, skip the test "
-            "with `--no-drill`",
+            "set `release.archive` to a release archive of that version, or `deploy` it; as a last resort, "
+            "`backup --no-drill` takes a backup without the test",
         )
 
     def _places(self, snapshot: Path, sent: Sent) -> Iterator[Callable[[int], Restored]]:

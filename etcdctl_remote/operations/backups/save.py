@@ -94,7 +94,10 @@ def backup(
 
 
 def clock_offset_note(now: ClusterState, here: datetime) -> timedelta:
-    """Return how far the local clock is ahead of the hosts' (negative: behind); zero if the difference is small."""
+    """Return how far the local clock is ahead of the hosts' (negative: behind).
+
+    Zero if the difference is so small that the observation itself may have caused it.
+    """
     clocks = [host.clock for host in now.hosts.values() if host.clock]
     apart = timedelta(seconds=here.timestamp() - median(clocks)) if clocks else timedelta(0)
     return apart if abs(apart) > APART else timedelta(0)
@@ -192,7 +195,7 @@ def choose_member(now: ClusterState, node: str = "") -> str:
     if node or not able:
         raise Refused(
             f"{f'{node} is unhealthy and cannot' if node else 'no member can'} provide a snapshot; nothing was saved",
-            "see `health` and `status`; if the quorum is lost, use `recover`",
+            "`status` shows why, and what to do",
         )
     return max(able, key=lambda name: (name != now.leader, able[name], name))
 

@@ -43,9 +43,6 @@ def _unreadable(given: Bundle, before: Mapping[str, ExistingFile], one: Issued) 
         return
     reader = f"the user {user}" if user else "the application's user"
     yield (
-        f"only you can read {given.folder / key}, but {one.name} needs it. On each host where it runs, "
-        "copy the files to a "
-        f"folder owned by {reader}, and set that folder in its configuration. When a key is replaced, "
-        "it keeps its "
-        "owner, group and mode"
+        f"only you can read {given.folder / key}. Copy the files to each host where {one.name} runs, into a folder "
+        f"that belongs to {reader}"
     )

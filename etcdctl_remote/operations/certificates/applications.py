@@ -27,9 +27,6 @@ READS = {
 }
 """How each kind of application picks up replaced files."""
 OTHERS = "restart applications that read their files only at startup"
-WAITS = (
-    "this run then stops with exit code 4 to protect these applications: update them, then run the task again"
-)
 
 
 @dataclass(frozen=True)
@@ -41,7 +38,10 @@ class Lockout:
 
     def message(self, here: Generation) -> str:
         """Say that the replacement stays in the state `here` because of these applications."""
-        return f"paused after {rotation.reached(here)}: the next state would lock out {', '.join(self.applications)}"
+        return (
+            f"paused after {rotation.reached(here)}; the cluster keeps working. "
+            f"The next state would lock out {', '.join(self.applications)}"
+        )
 
 
 @dataclass(frozen=True)
@@ -71,7 +71,12 @@ class Applications:
         """Keep the states up to the first one that cannot be left without cutting off an application."""
         cutoffs = {number: found for number, here in enumerate(asked[:-1], 1) if (found := self.cutoff(here))}
         if cutoffs and not self.overruled:
-            return Route(asked[: min(cutoffs)], True, (), (*self._notes(asked[0]), WAITS))
+            states = asked[: min(cutoffs)]
+            stops = (
+                f"to protect your applications, this run stops with exit code 4 after {rotation.reached(states[-1])}. "
+                "It then shows how to update them"
+            )
+            return Route(states, True, (), (*self._notes(asked[0]), stops))
         names = dict.fromkeys(name for each in cutoffs.values() for name in each.applications)
         left_behind = tuple(f"will be locked out: {name}" for name in names)
         return Route(asked, False, left_behind, (*self._notes(asked[0]), *left_behind))

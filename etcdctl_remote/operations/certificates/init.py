@@ -163,7 +163,7 @@ def _resealed(cluster: ClusterSpec, store: Store, *, dry_run: bool) -> list[str]
     if found and not dry_run:
         reseal(store, found)
     how = PROTECTION[cluster.pki.ca_key.protect]
-    return [f"{path.relative_to(store.root)}: the key is now {how}, and was checked" for path in found]
+    return [f"{path.relative_to(store.root)}: the key is now {how}" for path in found]
 
 
 def _line(cluster: ClusterSpec, name: str, ca: Authority, *, taken: bool) -> str:

@@ -207,7 +207,7 @@ def _conclude(session: Session, applications: Applications, reached: Generation)
     """Record the end of the replacement, or say how to continue after a pause."""
     if rotation.of(reached).state is State.TRUST_NEW:
         session.save(rotation.advanced(reached))
-        session.ui.tell(f"back up certs/{session.cluster.name} again: older copies are of no use now")
+        session.ui.tell("run `certs.backup` now: older copies of the certificate store lack the new CA")
     elif cutoff := applications.cutoff(reached):
         session.ui.tell(f"{cutoff.message(reached)}. {cutoff.hint}")
     else:

@@ -44,7 +44,9 @@ def refuse_bad_input(source: Path, wanted: RevokeOptions) -> None:
 def found(root: Path, held: Generation, wanted: RevokeOptions, now: datetime) -> tuple[Target, ...]:
     """Find what is to be revoked; UsageError if there is no such certificate, Refused if a node needs it."""
     if bool(wanted.name) == bool(wanted.serial):
-        raise UsageError("give either --name or --serial", "`certs.list` shows names and serials")
+        raise UsageError(
+            "give either --name or --serial", "`certs.list` shows the names; add `-o json` for the serials"
+        )
     register = issued.issued(root)
     if wanted.serial:
         return (_by_serial(root, held, register, wanted, now),)

@@ -44,7 +44,7 @@ def destroy(session: Session, consent: Consent, *, confirm: str, delete_data: bo
         todo = replace(todo, notes=(_forgotten(cluster, held),))
     elif not todo:
         return todo
-    cost = f"this permanently stops {cluster.name} and removes it from {len(cluster.nodes)} hosts"
+    cost = f"this permanently stops {cluster.name} and removes it from all its hosts"
     if not consent.given_by_name(todo, confirm, cluster.name, cost):
         return todo
     if todo:

@@ -8,6 +8,7 @@ from ...installed import page
 from ...observed.clusters import another
 from ...observed.data_loss import (
     GUIDE,
+    HOLDS,
     INSTEAD,
     advise_start,
     gone,
@@ -75,7 +76,7 @@ def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Gene
 
 MAJORITY = (
     "follow the advice for each host above. If most members have lost their data permanently, see "
-    f'{page("docs/troubleshooting.md")}, "The cluster has no quorum"'
+    f'{page("docs/troubleshooting.md")}, "Most members lost their data"'
 )
 
 
@@ -169,9 +170,7 @@ def _unsafe(cluster: ClusterSpec, host: HostState, token: str | None, *, listed:
             return f"etcd {'was never ready' if host.told else 'is not installed'} there, and {what}: run `deploy`"
         return f"{what}: a member without its data must be replaced, never started ({GUIDE})"
     if host.data is not Data.MEMBER:
-        return (
-            f"the contents of its data directory are {host.data}: check the directory, then run `start` again"
-        )
+        return f"its data directory {HOLDS[host.data]}: check the directory, then run `start` again"
     if host.missing and not host.unit.running:
         return f"it would not start: {lacking(host)}"
     if host.told is None:

@@ -111,7 +111,7 @@ def plan(want: DesiredState, now: ClusterState, names: Sequence[str]) -> Plan:
 def _notes(voters: int) -> Iterator[str]:
     yield "a learner does not vote until it is promoted: if it never starts, the quorum is not affected"
     if voters % 2 == 0:
-        yield f"with {voters} voters, {(voters - 1) // 2} may fail, the same as with {voters - 1}: an odd number is better"
+        yield f"{voters} voters tolerate no more failures than {voters - 1}: an odd number is better"
 
 
 def with_unreachable(todo: Plan, cluster: ClusterSpec, now: ClusterState) -> Plan:

@@ -207,7 +207,7 @@ def _too_few(now: ClusterState) -> str | None:
     need = len(voters) if careful or len(voters) == 1 else quorum(len(voters) + 1)
     if len(voters) - len(away) >= need:
         return None
-    return f"{', '.join(away)} is unhealthy, and etcd adds a member only if {need} of {len(voters)} voters are healthy"
+    return f"etcd adds a member only if {need} of {len(voters)} voters are healthy (unhealthy: {', '.join(away)})"
 
 
 def _wants_all(version: str) -> bool:

@@ -73,5 +73,6 @@ def _refuse_minority(cluster: ClusterSpec, now: ClusterState, best: Survivor) ->
     if len(having) < quorum(size):
         raise Refused(
             f"only {len(having)} of {size} members of {cluster.name} have their data; nothing was changed",
-            f"run `recover --node {best.node} --confirm {cluster.name}`: {best.node} has the most recent data",
+            f"run `recover --node {best.node} --confirm {cluster.name}`: {best.node} has the newest data that is left, "
+            "and later writes may be lost",
         )

@@ -120,4 +120,4 @@ def _recording(target: Target, now: ClusterState) -> Iterator[Stage]:
 def _notes(left: Sequence[Member]) -> Iterator[str]:
     voters = sum(not member.learner for member in left)
     if voters % 2 == 0:
-        yield f"{voters} voters will be left: {(voters - 1) // 2} of them may fail, the same as with {voters - 1}"
+        yield f"{voters} voters will be left, and they tolerate no more failures than {voters - 1}: an odd number is better"

@@ -28,8 +28,8 @@ def notes(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
     """Name the old members that must stay off."""
     if left := [f"{name} ({url})" for url, name in _unlisted(cluster, now).items()]:
         yield (
-            f"{', '.join(left)} was a member, but is not in the inventory: keep it off for good, or you will have two "
-            "live clusters"
+            f"former members that are not in the inventory: {', '.join(left)}. Keep each one off for good, or you will "
+            "have two live clusters"
         )
 
 
@@ -39,8 +39,8 @@ def refuse_running(session: Session, cluster: ClusterSpec, now: ClusterState) ->
     left = {gate_name(now, m): " ".join(m.peer_urls) for m in now.members if m.id not in nodes}
     if left := left or _running(session, cluster, now):
         raise Refused(
-            f"{', '.join(left)} is not in the inventory, and would keep running as a second {cluster.name}; nothing was "
-            "changed",
+            f"members that are not in the inventory would keep running as a second {cluster.name}: {', '.join(left)}; "
+            "nothing was changed",
             "add each of these members to the inventory, or stop it for good: use `remove-node`, or run "
             "`systemctl disable --now etcd` on its host",
             left,

@@ -191,11 +191,11 @@ def loss_note(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Surviv
     logs = same_cluster(logs, best)
     last = furthest(logs)
     if last.rank > best.rank:
-        having = " or ".join(sorted(name for name, one in logs.items() if one.rank == last.rank))
+        having = " and ".join(sorted(name for name, one in logs.items() if one.rank == last.rank))
         more = last.tail.index - best.tail.index
         many = f"log entries: {more}" if more > 0 else f"log entries of the later term {last.rank[0]}"
         return (
-            f"writes {after} will be lost, although {having} still has them ({many}); to keep them, run "
+            f"writes {after} will be lost, although they are still on {having} ({many}); to keep them, run "
             f"`recover --node {last.node}`"
         )
     size = now.size(len(cluster.nodes))

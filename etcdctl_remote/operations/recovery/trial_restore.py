@@ -43,7 +43,7 @@ def trial_notes(source: FetchedBackup, trial: Restored | None) -> Iterator[str]:
     if trial is None:
         yield (
             f"{source.name} had no test restore: this computer has no etcd, or not enough free space. If members are "
-            "running, the real run tests the backup on a node before it changes anything"
+            "running, the backup is tested on a node before anything is changed"
         )
         return
     yield f"{source.name} passed a test restore: {describe(trial.content)}"

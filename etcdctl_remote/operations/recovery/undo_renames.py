@@ -65,7 +65,8 @@ def undo_by_renames(session: Session, consent: Consent, want: DesiredState, why:
         session.ui.tell(WATCHERS)
     if not serves:
         raise Failed(
-            f"the restore was undone, but no member was started: {_who_had(members)} data of {cluster.name} before it",
+            f"the restore was undone, but no member was started: before the restore, {_who_had(members)} data of "
+            f"{cluster.name}",
             "run `recover` to rebuild the cluster from the remaining data, or `restore` to use a backup",
         )
     return todo

@@ -54,8 +54,8 @@ def refuse_unreachable_peers(
     if found:
         raise unchanged(
             Refused(
-                f"members of {session.cluster.name} could not reconnect to each other after a restart: only their "
-                "existing connections still work",
+                f"members of {session.cluster.name} would not be able to reconnect to each other after a restart: only "
+                "their existing connections still work",
                 f"fix the problem shown for each host{RENEW if any(each.tls for each in found) else ''}, then run the "
                 "task again",
                 _told(found),

@@ -8,7 +8,14 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from ...observed.clusters import another, others
-from ...observed.data_loss import HOLDS, advise_start, gone, runs_without_data, runs_without_data_advice
+from ...observed.data_loss import (
+    HOLDS,
+    NEVER_START,
+    advise_start,
+    gone,
+    runs_without_data,
+    runs_without_data_advice,
+)
 from ...observed.disk import unmounted
 from ...observed.foreign import STAYS
 from ...observed.matching import advise_name, member_of
@@ -170,13 +177,10 @@ def wiped(want: DesiredState, now: ClusterState) -> dict[str, str]:
             seen[name] = f"was a member, but {way}"
         elif lost and id is not None:
             what = " and ".join(f"{path} {HOLDS[data]}" for path, data in lost)
-            way = f"Replace it with `replace-node --name {name}`"
+            way = f"replace it with `replace-node --name {name}`"
             if not (now.has_quorum or now.uncertain):
-                way = f"Get the quorum back first: {advise_start(want.cluster, now)}"
-            seen[name] = (
-                f"was member {id:x}, but {what}. Never start it without its data. {way}. If its disk is just not "
-                "mounted, mount it instead"
-            )
+                way = f"get the quorum back first: {advise_start(want.cluster, now)}"
+            seen[name] = f"was member {id:x}, but {what}. {NEVER_START} {way}"
     return seen
 
 

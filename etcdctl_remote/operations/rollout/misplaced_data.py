@@ -101,9 +101,7 @@ def at_home(cluster: ClusterSpec, host: HostState) -> bool:
 def moved(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str | None:
     """List the paths that differ between the installed etcd and the inventory; with `links`, `paths.bin` too."""
     found = list(_differences(cluster, host, links=links))
-    kept = (
-        "set the inventory back to match. This cannot be changed until the cluster is removed with `destroy`"
-    )
+    kept = "change the inventory back to match the host, because these are fixed for the life of a cluster"
     return f"{', '.join(found)}: {kept}" if found else None
 
 

@@ -15,7 +15,7 @@ from ...observed.report import status as report
 from ...observed.state import ClusterState
 from ...pki.generation import Generation, State
 from ...pki.profiles import Kind
-from ...pki.rotation import waits
+from ...pki.rotation import title, waits
 from ...plan import fault_tolerance
 from ...preflight import checks
 from ...remote.host import Host
@@ -52,8 +52,13 @@ def status(session: Session) -> Status:
 
 
 def _waiting(held: Generation | None) -> tuple[str, ...]:
-    """Remind the user that the new CAs do not sign yet. Once they do, the old ones may be kept on purpose."""
-    return waits(held) if held and held.rotation and held.rotation.state is State.TRUST_BOTH else ()
+    """Name an unfinished CA replacement. Its last step locks out old clients, so that advice has a condition."""
+    if held and held.rotation and held.rotation.state is State.NEW_LEAVES:
+        return (
+            f"a CA is being replaced ({title(State.NEW_LEAVES)}), and the old CA is still trusted. When every client "
+            "has a certificate from the new CA, run `rotate-certs --ca`",
+        )
+    return waits(held) if held else ()
 
 
 def _apart(session: Session, now: ClusterState) -> Iterator[str]:

@@ -108,7 +108,7 @@ def _way(running: dict[str, Version], wanted: Version) -> tuple[str, ...]:
             f"to fix known security holes: {_to(running, same if alive else versions.newest('3.5'))}"
         )
     if clean := _clean(found[0], found[-1]):
-        lines.append(f"to fix all known advisories: {_to(running, clean)}")
+        lines.append(f"to fix all advisories in the built-in list: {_to(running, clean)}")
     return tuple(dict.fromkeys(lines))
 
 

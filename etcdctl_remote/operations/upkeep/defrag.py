@@ -5,6 +5,8 @@ Deleted and compacted keys leave free pages; the file never shrinks by itself. D
 - A member is unavailable while its database is copied: the time is estimated, and refused above a budget.
 - Another member fails meanwhile: the gate is asked before each member, and counts the remaining ones.
 - A full disk: there must be free space for the copy. Copies left by interrupted runs are removed.
+- Before 3.5.23 and 3.6.5, a snapshot that arrives meanwhile corrupts data. Only a lagging member gets one, and a
+  lagging member is not defragmented.
 - An interrupted run: etcd finishes its copy. The next run checks each member again.
 """
 

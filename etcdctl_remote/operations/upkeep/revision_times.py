@@ -82,6 +82,6 @@ def before(marks: Iterable[Mark], age: timedelta, now: datetime) -> Mark:
     raise Refused(
         f"there is no record of which revision was current {duration(age)} ago, and etcd does not keep one; "
         "nothing was discarded",
-        f"run the task again after {ready}. Every backup, and every run of this task except a dry run, records the "
-        "current revision. To compact now, use `--revision N`",
+        f"run the task again after {ready}. Every run of this task except a dry run records the current revision, and "
+        "so does a drilled backup in a folder on this computer. To compact now, use `--revision N`",
     )

@@ -49,7 +49,7 @@ class MoveLeader:
         except CommandFailed as error:
             said = untrusted.line((error.stderr.strip() or "no message").split("\n")[-1])
             if error.exit_status == LEADERLESS and self.stops:
-                return f"{said}; the safety check runs again before it stops"
+                return f"{said}; the safety check runs again before {self.host} is stopped"
             if error.exit_status != LEADS_STILL:
                 raise
             if DENIAL.search(said) and not self.stops:

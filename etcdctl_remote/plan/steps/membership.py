@@ -88,7 +88,7 @@ class JoinAsLearner:
 _WHY_NOT_ADDED = {
     UNHEALTHY: "etcd refuses to add a member while too many voters are disconnected (before 3.5.30 and 3.6.11, even one). "
     "See `members` and `status`. Replace a dead voter with `replace-node`, which removes it first. "
-    "If all members are healthy, etcd still counts a connection failure that is over: run `restart`",
+    "If all members are healthy, etcd's record of its connections is out of date: run `restart`",
     "too many learner": "etcd allows one learner at a time: `promote` the existing learner, or remove it",
     "Peer URLs already exists": "another member has this address: see `members`",
     "not enough started members": "a member was added and never started: see `members`",
@@ -160,7 +160,7 @@ class RemoveMember:
 _WHY_NOT_REMOVED = {
     UNHEALTHY: "etcd refuses to remove a live member until enough of the others have been connected for five seconds. "
     "See `members` and `status`, then run the task again. "
-    "If all members are healthy, etcd still counts a connection failure that is over: run `restart`",
+    "If all members are healthy, etcd's record of its connections is out of date: run `restart`",
     "not enough started members": "too few started members would remain: see `members`",
 }
 

@@ -23,7 +23,9 @@ if TYPE_CHECKING:
     from ...pki.authority import Credential
 
 HEAD_START = 3.0
-"""Seconds to wait for a member before the next one starts anyway: a large database takes longer to load."""
+"""Seconds to wait for a member before the next one starts anyway: a large database takes longer to load.
+
+Members that start at the same moment wait 7 s for each other's hash (`InitialCorruptCheck`)."""
 
 
 BAD_ARCHIVE = 65

@@ -65,7 +65,7 @@ def test_a_forged_backup_in_the_store(lab3: Lab, tmp_path: Path) -> None:
     with drive.untouched(lab3, "/var/lib/etcd/member"):
         done = drive.run(lab3, "restore", "--from", other, "-y")
         assert done.code == 2, done
-        drive.tells(done, unproven, "cannot ask without a terminal")
+        drive.tells(done, unproven, "there is no terminal")
         drive.tells(done, f"to confirm, give --confirm {lab3.name}")
         done = terminal.run(lab3, "restore", "--from", other, answers=[("Type the name", "no")])
         assert done.code == 4, done

@@ -120,7 +120,7 @@ def test_all_fire_and_one_acts(lab: Lab) -> None:
         execute(lab.node(actor), "systemctl start etcd")
     assert len(saved(second)) == 1
     assert second[actor][0] == "exit-code"
-    assert second[actor][1].startswith("the member here gives no answer: ")
+    assert second[actor][1].startswith("this member does not respond: ")
     shown = drive.document(lab, "backup.schedule", "--show")
     assert sum(len(row["backups"]) for row in shown["nodes"]) == 3
     assert {row["node"]: row["last"]["result"] for row in shown["nodes"]}[actor] == "exit-code"
@@ -174,7 +174,7 @@ def test_a_full_disk_gets_no_backup(lab: Lab) -> None:
         fired = fire(lab)
         assert list(backups(lab).values()) == [[faults.BALLAST]] * 3
     (failed,) = [said for result, said in fired.values() if result != "success"]
-    assert re.search(rf"^{folder(lab)} has room for -\d+ bytes, and \d+ are needed: ", failed)
+    assert re.search(rf"^{folder(lab)} has -\d+ bytes free for backups, but \d+ are needed: ", failed)
     assert drive.pids(lab) == pids
 
 

@@ -77,7 +77,7 @@ def test_who_is_not_in_the_inventory_and_serves_on(lab: Lab, tmp_path: Path) -> 
         with drive.untouched(lab, DATA):
             done = drive.run(lab, "recover", "--confirm", lab.name, inventory=alone)
         assert done.code == 4, done
-        drive.tells(done, "n2, n3 is not in the inventory, and would keep running as a second")
+        drive.tells(done, f"would keep running as a second {lab.name}: n2, n3;")
         drive.tells(done, "n3: ", "responds to n1, and has n1 in its member list")
     finally:
         execute(lab.nodes[0], "systemctl start etcd")
@@ -111,6 +111,8 @@ def test_a_changed_host_key(lab: Lab) -> None:
     try:
         done = drive.fails(lab, 3, "has changed", "ssh-keygen -R")
         drive.tells(done, "n2", before, _fingerprint(node, "ecdsa"), f"{lab.known_hosts}:")
+        (command,) = re.findall(r"`(ssh-keygen -lf \S+)` on the host's console", done.err)
+        assert _fingerprint(node, "ecdsa") in execute(node, command)
         assert lab.known_hosts.read_text() == known
     finally:
         execute(node, "mv -f /root/kept/* /etc/ssh/ && rmdir /root/kept && systemctl restart ssh")

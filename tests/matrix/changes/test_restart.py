@@ -79,7 +79,7 @@ def _behind_a_closed_port(lab: Lab, node: Node) -> None:
         drive.fails(
             lab,
             4,
-            "could not reconnect to each other after a restart",
+            "would not be able to reconnect to each other after a restart",
             "port 2380 of n2",
             "from n1",
             task=task,

@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 NEWER = "3.7.1"
 BIN = "/usr/local/bin/etcd"
 
-# As docs/operations.md says it: from a snapshot, under a new token.
+# A restore by hand: from a snapshot, under a new token.
 RESTORE = r"""set -e
 flag() { systemctl cat etcd.service | sed -n "s/^ *--$1=\([^ ]*\).*/\1/p"; }
 etcdctl.sh snapshot save /var/tmp/s.db

@@ -1,4 +1,4 @@
-"""A destroy undone as docs/operations.md says, also where one member's data is lost."""
+"""A destroy undone as docs/backups.md says, also where one member's data is lost."""
 
 from __future__ import annotations
 
@@ -37,4 +37,4 @@ def test_a_destroy_is_undone_without_one_member(lab3: Lab) -> None:
     lab3.inventory.write_text(whole, encoding="utf-8")
     assert drive.get(lab3.nodes[1], "kept") == "yes"
     assert drive.document(lab3, "status")["tolerates"] == 0
-    drive.fails(lab3, 4, "n3: was member", "Never start it without its data. Replace it")
+    drive.fails(lab3, 4, "n3: was member", "mount it. Otherwise replace it with `replace-node")

@@ -85,7 +85,7 @@ def test_without_a_terminal_the_flag_is_named(blind: str) -> None:
     assert "--yes" in yes.value.hint
     assert yes.value.message == "Run these 14 steps? Cannot ask without a terminal"
     assert name.value.message == (
-        "cannot ask without a terminal; nothing was changed. You would confirm this: data is lost"
+        "this plan needs your confirmation, and there is no terminal; nothing was changed. The risk: data is lost"
     )
     assert "--confirm demo" in name.value.hint
     assert password.value.hint == "run the task from a terminal"

@@ -97,7 +97,7 @@ def test_what_has_expired_is_said_so() -> None:
     """No "in -3 days"."""
     old = Row("n1", "server", "disk", leaf("x", "11112222", 1), -3 * DAY)
     text = CertificatesView(Report("demo", BORN, (old,))).text(plain)
-    assert text.endswith("on 2030-05-18, and has expired")
+    assert text.endswith("expired on 2030-05-18")
 
 
 def test_what_fails_by_its_date_alone_is_said_so() -> None:

@@ -57,7 +57,7 @@ def test_a_lost_quorum_is_said_plainly() -> None:
     text = reports.status_table(Status("demo", None, None, None, -1, STATUS.members[2:3])).text(plain)
     assert text.splitlines()[0] == "demo, no cluster id seen, no version seen, no leader"
     assert text.splitlines()[-1] == (
-        "there is no quorum: the cluster accepts no writes until lost members are back"
+        "there is no quorum: the cluster accepts no writes until a majority of the members is healthy"
     )
 
 

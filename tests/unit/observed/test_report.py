@@ -129,9 +129,8 @@ def test_a_member_that_hangs_is_no_tasks_business() -> None:
     report = seen({**healthy(), "n3": HANGS})
     assert (report.tolerates, report.members[2].error) == (0, "context deadline exceeded")
     assert report.advice == (
-        "n3 is running but unhealthy: context deadline exceeded. See `logs --node n3` and `check`, then run "
-        "`sudo systemctl restart --no-block etcd` on n3 (the others keep the quorum). No task restarts an unhealthy "
-        "member that needs no change",
+        "n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`, and fix what `check` finds. "
+        "If it stays unhealthy, run `sudo systemctl restart --no-block etcd` on n3 (the others keep the quorum)",
     )
     alone = replace(host("n3", None, leader=0), members_error="no leader")
     assert (
@@ -217,8 +216,8 @@ def test_a_member_without_its_data_is_replaced(changes: dict[str, object], what:
     """By its marker, or, reinstalled, by the list: neither `deploy` nor `start` would help."""
     report = seen({**healthy(), "n2": installed("n2", **changes)})
     assert report.advice == (
-        f"n2 has lost its data: {what}. Never start it without its data. Replace it with "
-        "`replace-node --name n2`. If its disk is just not mounted, mount it and run `start` instead",
+        f"n2 has no data: {what}. Never start it without its data. If its disk is just not mounted, mount it. "
+        "Otherwise replace it with `replace-node --name n2`",
     )
 
 
@@ -257,7 +256,7 @@ def test_a_running_member_whose_data_was_removed(data: Data) -> None:
     assert report.advice[0].startswith("n1 is running, but /data ")
     assert "Do not restart it: it will not come back" in report.advice[0]
     assert "replace it now" in report.advice[0]
-    assert report.advice[1].startswith("n2 has lost its data")
+    assert report.advice[1].startswith("n2 has no data")
 
 
 def test_a_host_that_does_not_tell_has_not_lost_its_data() -> None:
@@ -352,7 +351,7 @@ def test_members_without_a_node_are_shown() -> None:
     assert report.advice == (
         "member a4: n4 at https://10.0.0.14:2380 is not in the inventory. Add it to the inventory, or run "
         "`remove-node --name n4`",
-        "with 4 voters the cluster can lose 1, the same as with 3: add another node to the inventory, then run `add-node`",
+        "4 voters tolerate no more failures than 3: add another node to the inventory, then run `add-node`",
     )
 
 
@@ -452,7 +451,8 @@ def test_a_laggard_is_measured_against_the_furthest() -> None:
 
 
 @pytest.mark.parametrize(
-    ("in_use", "cure"), [(10 * 1024**2, "`defrag`"), (1900 * 1024**2, "delete keys and run `compact`")]
+    ("in_use", "cure"),
+    [(10 * 1024**2, "`defrag`"), (1900 * 1024**2, "run `compact` and `defrag`; if it stays")],
 )
 def test_a_nearly_full_database(in_use: int, cure: str) -> None:
     """The quota is compared with the file: free pages inside it come back by defragmenting."""
@@ -500,3 +500,26 @@ def test_health_needs_every_endpoint() -> None:
     assert Health("demo", (well, well)).healthy
     assert not Health("demo", (well, sick)).healthy
     assert not Health("demo", ()).healthy
+
+
+def test_a_full_database_gets_only_the_advice_of_its_alarm():
+    """`alarms.resolve` compacts first; advice to delete keys beside it would cost data for nothing."""
+    full = {"db_size": 2 * 1024**3, "db_in_use": 2 * 1024**3, "errors": (f"memberID:{0xA1} alarm:NOSPACE ",)}
+    (advice,) = seen({name: host(name, **full) for name in NAMES}).advice
+    assert "`alarms.resolve`" in advice
+
+
+def test_no_further_node_is_asked_for_once_the_inventory_has_it():
+    """Two voters, and the third node waits for `add-node`."""
+    two = {name: host(name, LIST[:2]) for name in NAMES[:2]}
+    assert any("add another node" in line for line in seen(two, want=cluster("n1", "n2")).advice)
+    (advice,) = seen({**two, "n3": HostState("n3", data=Data.ABSENT)}).advice
+    assert "`add-node --name n3`" in advice
+
+
+def test_a_member_between_two_crashes_is_not_called_activating():
+    """systemd's word for it reads as if it were coming up."""
+    crashed = HostState(
+        "n3", unit=UnitState("activating", "auto-restart", result="exit-code"), data=Data.MEMBER
+    )
+    assert seen({**healthy(), "n3": crashed}).members[2].error == "etcd is crashing (exit-code)"

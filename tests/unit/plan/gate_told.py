@@ -20,15 +20,15 @@ UNSTARTED = "n1 is a voter that never started: run `remove-node --name n1`, or s
 SILENT = "n0 does not respond: start it first with `add-node`, or see `logs --node n0`"
 LOST = "the cluster has no quorum (no member answers a linearizable read): run `start`, or see `status`"
 SAID: tuple[tuple[str, tuple[str, ...], str], ...] = (
-    ("restart", ("steady", "dead", "steady"), f"{ALONE} (n1 does not respond: fix that first)"),
-    ("restart", ("steady", "behind", "steady"), f"{ALONE} (n1 is 5001 entries behind: fix that first)"),
-    ("restart", ("steady", "shaky", "steady"), f"{ALONE} (its host came up 3 s ago: fix that first)"),
+    ("restart", ("steady", "dead", "steady"), f"{ALONE} (n1 does not respond)"),
+    ("restart", ("steady", "behind", "steady"), f"{ALONE} (n1 is 5001 entries behind)"),
+    ("restart", ("steady", "shaky", "steady"), f"{ALONE} (its host came up 3 s ago)"),
     ("restart", ("steady", "ghost", "steady", "steady", "steady"), GHOST),
     ("stop", ("steady", "unstarted", "steady", "steady", "steady"), UNSTARTED),
     ("remove", ("steady",), "n0 is the only voter: to remove the whole cluster, use `destroy`"),
     ("remove", ("steady", "dead", "steady"), ""),
-    ("remove", ("steady", "unstarted", "steady"), f"{LONELY} (n1 never started: fix that first)"),
-    ("remove", ("steady", "ghost", "steady"), f"{LONELY} (n1 is not in the inventory: fix that first)"),
+    ("remove", ("steady", "unstarted", "steady"), f"{LONELY} (n1 never started)"),
+    ("remove", ("steady", "ghost", "steady"), f"{LONELY} (n1 is not in the inventory)"),
     ("stop", ("steady", "steady"), LONELY),
     ("restart", ("leaving", "steady", "steady"), "its host goes down: wait until that has finished"),
     ("promote", ("steady", "steady"), "n0 is already a voter"),
@@ -59,7 +59,7 @@ def spare_or_thin(gate: Gate) -> None:
 def counts_links(gate: Gate) -> None:
     """Who of the others has no link is named; and so is who is corrupt."""
     cut = Case("restart", (0,), ("steady",) * 3, frozenset({frozenset({1, 2})}))
-    why = "n1 has no link to n2; n2 has no link to n1: fix that first"
+    why = "n1 has no link to n2; n2 has no link to n1"
     assert cut.asked(gate).refusals == (f"{ALONE} ({why})",)
     for one, other in (("n1", "n2"), ("n2", "n1")):
         cuts = {one: frozenset({other})}

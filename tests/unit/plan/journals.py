@@ -276,7 +276,7 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
             )
         ],
         "damaged",
-        "replace this member",
+        "`replace-node --name n1`",
     ),
     (
         "few descriptors",

@@ -249,9 +249,7 @@ def test_the_right_certificate_and_ours_refused_is_not_enough(port: str) -> None
     """Whoever shows the new one and takes nobody's has not the right bundle."""
     served = Served((SERVER if port == "client" else PEER)[0], False, "tls alert unknown ca")
     wire = replace(GOOD, client=served) if port == "client" else replace(GOOD, peer=served)
-    assert (
-        shown(wire) == f"n1: its {port} port rejects the certificate of etcdctl-remote: tls alert unknown ca"
-    )
+    assert shown(wire) == f"n1: its {port} port rejects this node's own certificate: tls alert unknown ca"
 
 
 def test_a_member_that_shows_all_and_lost_a_link_is_not_done() -> None:

@@ -79,7 +79,7 @@ def test_a_folder_is_no_inventory(here: Path) -> None:
 
 def test_a_file_that_is_not_there() -> None:
     """Both ways out are named."""
-    assert "no such file\n  → create an inventory with `init`, or give its path" in refused(
+    assert "no such file\n  → go to the folder of your inventory, or give its path" in refused(
         "/nonexistent/inventory.yaml"
     )
 

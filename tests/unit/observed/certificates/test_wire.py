@@ -207,6 +207,19 @@ def test_nobody_listens() -> None:
     assert served.fingerprint == ""
 
 
+def test_dropped_packets_name_the_firewall():
+    """A host may block the way to its own port, while all members reach each other."""
+
+    class Walled:
+        name = "n1"
+
+        def dial(self, address, port, seconds):
+            raise TimeoutError
+
+    served, _ = shown(Walled(), "10.0.0.1", 2380, None, "/version")
+    assert served.error == "n1 cannot connect to 10.0.0.1 port 2380: timed out; check its firewall"
+
+
 def test_closed_without_an_answer() -> None:
     """The handshake was made and nothing said: not accepted."""
     served, _ = dialled(server(), b"")

@@ -89,7 +89,7 @@ def test_nobody_to_ask(tmp_path: Path) -> None:
     world.stop("n2")
     with pytest.raises(Refused, match="no member can provide a snapshot") as caught:
         choose_member(world.observe())
-    assert "`recover`" in caught.value.hint
+    assert caught.value.hint == "`status` shows why, and what to do"
 
 
 GRANT = "user grant-role etcdctl-{} root`"

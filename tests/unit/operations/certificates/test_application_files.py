@@ -81,7 +81,7 @@ def test_who_has_to_read_a_key_is_told_the_first_time(spec: ClusterSpec, tmp_pat
         out = tmp_path / (asked.name or asked.kind)
         (note,) = issue(spec, replace(asked, out=str(out)), NOW).notes
         assert note.startswith(f"only you can read {out / out.name}.key")
-        assert f"On each host where it runs, copy the files to a folder owned by {user}," in note
+        assert f"runs, into a folder that belongs to {user}" in note
     assert export(spec, IssueOptions(out=str(tmp_path / "own")), NOW).notes == ()
     assert issue(spec, IssueOptions(kind="apiserver", out=str(tmp_path / "api")), NOW).notes == ()
 

@@ -13,7 +13,6 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.operations.certificates.applications import WAITS
 from etcdctl_remote.operations.certificates.export import export
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.pki import chain
@@ -104,7 +103,7 @@ def test_the_plan_says_that_it_waits(found: Found, tmp_path: Path) -> None:
     todo = town.replace_ca(dry_run=True)
     assert todo.title.endswith("up to state 1 of 3, trust both CAs")
     assert {stage.title.partition(":")[0] for stage in todo.stages} == {"State 1 of 3, trust both CAs"}
-    assert todo.notes[-1] == WAITS
+    assert "this run stops with exit code 4 after state 1 of 3" in todo.notes[-1]
     assert any(
         "after state 2 and before the last state, issue new certificates for: patroni (serial" in note
         for note in todo.notes
@@ -122,7 +121,7 @@ def test_the_clusters_name_goes_on_without_them(found: Found, tmp_path: Path, be
         town.replace_ca(confirm="prod")
     todo = town.replace_ca(confirm="demo")
     assert len([note for note in todo.notes if note.startswith("will be locked out: patroni (")]) == 2
-    assert WAITS not in todo.notes
+    assert not any("this run stops" in note for note in todo.notes)
     assert state(town) is None
 
 

@@ -165,6 +165,13 @@ def test_status_tells_of_a_replacement_that_waits(found: Found, monkeypatch: pyt
     assert status(looking).advice[-1] == (
         "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue"
     )
+    town.replace_ca(pause="before-drop")
+    assert status(looking).advice[-1] == (
+        "a CA is being replaced (state 2 of 3, use new certificates), and the old CA is still trusted. "
+        "When every client has a certificate from the new CA, run `rotate-certs --ca`"
+    )
+    town.replace_ca()
+    assert not [line for line in status(looking).advice if "CA" in line]
 
 
 def test_every_host_is_needed(found: Found) -> None:
@@ -293,7 +300,7 @@ def test_nobody_is_cut_off_by_a_new_ca(found: Found, monkeypatch: pytest.MonkeyP
 
     def cut_off(session: object, generation: object, now: object, nodes: object, *, leaves: bool) -> None:
         assert (set(nodes), leaves) == ({"n1", "n2", "n3"}, False)  # type: ignore[call-overload]
-        raise Refused("could not reconnect to each other after a restart")
+        raise Refused("would not be able to reconnect to each other after a restart")
 
     monkeypatch.setattr(operation, "refuse_unreachable_peers", cut_off)
     town = found()

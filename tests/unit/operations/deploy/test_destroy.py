@@ -276,7 +276,7 @@ def test_what_lies_elsewhere_is_not_left_behind(tmp_path: Path, change: str) -> 
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
     for seen in caught.value.hosts.values():
         assert f"paths.{change} is " in seen
-        assert "set the inventory back to match" in seen
+        assert "change the inventory back to match" in seen
     assert planned(want, world)
 
 

@@ -20,4 +20,14 @@ def test_blank_hosts_of_a_cluster_with_backups(tmp_path: Path) -> None:
     assert not any("restore" in line for line in status(session(blank, spec=spec)).advice)
     store(Folder(tmp_path / "backups"), manifest())
     first = status(session(blank, spec=spec)).advice[0]
-    assert f"{tmp_path}/backups has backups of demo, the newest from 2026-12-20 10:15 UTC: `restore" in first
+    assert f"{tmp_path}/backups has backups of demo, the newest from 2026-12-20 10:15 UTC: " in first
+    assert "`restore --from latest`" in first
+
+
+def test_an_untested_backup_is_advised_by_its_name(tmp_path):
+    """`restore --from latest` would refuse it."""
+    blank = Canned("n1", {"observe": said("\n@@data\nabsent\n@@end\n")})
+    spec = replace(cluster(1), backup=BackupSpec(to=(str(tmp_path / "backups"),)))
+    untested = manifest(drilled=None)
+    store(Folder(tmp_path / "backups"), untested)
+    assert f"`restore --from {untested.name}`" in status(session(blank, spec=spec)).advice[0]

@@ -367,7 +367,7 @@ def test_who_never_had_etcd_or_does_not_tell_is_left_out(tmp_path: Path) -> None
         (HostState("n2"), lost),
         (
             replace(stopped, data=Data.UNKNOWN),
-            "the contents of its data directory are unknown: check the directory",
+            "its data directory cannot be read: check the directory",
         ),
         (replace(stopped, data=Data.ABSENT, marker=None), lost),
         (

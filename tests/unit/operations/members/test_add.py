@@ -220,7 +220,7 @@ def test_nobody_is_added_while_etcd_would_not(tmp_path: Path) -> None:
     want, world = grown(tmp_path, 3, 4)
     world.stop("n3")
     with pytest.raises(
-        Refused, match="n3 is unhealthy, and etcd adds a member only if 3 of 3 voters are healthy"
+        Refused, match=r"etcd adds a member only if 3 of 3 voters are healthy \(unhealthy: n3\)"
     ):
         run(plan(want, world.observe(), ["n4"]), world)
     assert world.machines["n4"].releases == set()

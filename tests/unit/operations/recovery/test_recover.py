@@ -315,7 +315,9 @@ def test_what_may_be_lost_is_said(tmp_path: Path) -> None:
     alone = replace(now, hosts={"n1": now.hosts["n1"]})
     found = {"n1": left("n1", 9)}
     todo = planned(fewer, alone, found)
-    assert any("n2 (https://10.0.0.2:2380), n3 (https://10.0.0.3:2380) was a member" in n for n in todo.notes)
+    assert any(
+        "n2 (https://10.0.0.2:2380), n3 (https://10.0.0.3:2380). Keep each one off" in n for n in todo.notes
+    )
 
 
 def test_what_others_still_have_is_lost_for_certain(tmp_path: Path) -> None:
@@ -324,14 +326,12 @@ def test_what_others_still_have_is_lost_for_certain(tmp_path: Path) -> None:
     now = seen(want, struck(want))
     found = {one.node: one for one in (left("n1", 9), left("n2", 30), left("n3", 30))}
     assert loss_note(want.cluster, now, found, found["n1"]) == (
-        "writes after entry 9 of n1 (2026-11-21 05:00:00 UTC) will be lost, although n2 or n3 still has them "
+        "writes after entry 9 of n1 (2026-11-21 05:00:00 UTC) will be lost, although they are still on n2 and n3 "
         "(log entries: 21); to keep them, run `recover --node n3`"
     )
     assert "any writes that the other" in loss_note(want.cluster, now, found, found["n2"])
     found["n3"] = left("n3", 8, term=3)
-    assert "still has them (log entries of the later term 3)" in loss_note(
-        want.cluster, now, found, found["n1"]
-    )
+    assert " (log entries of the later term 3)" in loss_note(want.cluster, now, found, found["n1"])
 
 
 def test_the_plan_says_what_is_lost(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -341,7 +341,7 @@ def test_the_plan_says_what_is_lost(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(module, "read_logs", lambda *given: {"n1": left("n1", 9), "n2": left("n2", 30)})
     todo = module.recover(cluster.session(), consent([], dry_run=True), tmp_path, "n1")
     assert any(
-        note.startswith("writes after entry 9 of n1") and "although n2 still has them" in note
+        note.startswith("writes after entry 9 of n1") and "although they are still on n2 (" in note
         for note in todo.notes
     )
 
@@ -358,7 +358,7 @@ def test_others_in_place_of_the_lost(tmp_path: Path) -> None:
         planned(moved, now, found),
         plan_restore(moved, now, BACKUP),
     ):
-        assert any("n3 (https://10.0.0.3:2380) was a member" in note for note in todo.notes)
+        assert any("n3 (https://10.0.0.3:2380). Keep each one off" in note for note in todo.notes)
 
 
 def test_who_serves_on_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -379,9 +379,7 @@ def test_who_serves_on_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
         return Served(), theirs if address == "10.0.0.3" else ""
 
     monkeypatch.setattr(other_members, "shown", shown)
-    with pytest.raises(
-        Refused, match=r"^n3 is not in the inventory, and would keep running as a second demo"
-    ):
+    with pytest.raises(Refused, match=r"not in the inventory would keep running as a second demo: n3;"):
         other_members.refuse_running(found.session(), alone, now)
     assert sorted(asked) == [("10.0.0.2", 2380), ("10.0.0.3", 2380)]
 

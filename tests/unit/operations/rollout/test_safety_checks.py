@@ -289,7 +289,7 @@ def test_refuses_a_wiped_member(tmp_path: Path) -> None:
     world = deployed(want)
     world.machines["n2"].log = None
     world.stop("n2")
-    assert "Never start it without its data. Replace it" in refused(want, world).hosts["n2"]
+    assert "mount it. Otherwise replace it with `replace-node" in refused(want, world).hosts["n2"]
 
 
 @pytest.mark.parametrize(
@@ -310,10 +310,7 @@ def test_without_a_quorum_nobody_is_replaced(tmp_path: Path, gone: tuple[str, ..
         world.machines[name].log = None
     seen = refused(want, world).hosts
     assert set(seen) == set(gone)
-    assert all(
-        f"Never start it without its data. Get the quorum back first: run {way}" in line
-        for line in seen.values()
-    )
+    assert all(f"mount it. Otherwise get the quorum back first: run {way}" in line for line in seen.values())
 
 
 @pytest.mark.parametrize("answers", [True, False])
@@ -350,7 +347,7 @@ def test_refuses_a_host_that_was_reinstalled(tmp_path: Path) -> None:
     world = deployed(want)
     world.machines["n2"] = Machine("n2", world.machines["n2"].peer)
     world.settle()
-    assert "Never start it without its data. Replace it" in refused(want, world).hosts["n2"]
+    assert "mount it. Otherwise replace it with `replace-node" in refused(want, world).hosts["n2"]
 
 
 @pytest.mark.parametrize("fresh", [True, False])

@@ -23,7 +23,7 @@ from tests.unit.operations.world import World
 
 Found = Callable[..., Town]
 
-CLEAN = "to fix all known advisories: "
+CLEAN = "to fix all advisories in the built-in list: "
 
 
 def test_the_way_out(at: Found) -> None:

@@ -85,7 +85,7 @@ def test_an_age_has_to_have_been_seen(found: Found) -> None:
     world = grown(town)
     with pytest.raises(Refused, match="there is no record of which revision was current 1d ago") as caught:
         run(town, CompactRequest(older_than=DAY))
-    assert "Every backup, and every run of this task except a dry run, records" in caught.value.hint
+    assert "except a dry run records the current revision, and so does a drilled backup" in caught.value.hint
     journal = beside(town.cluster.source)
     lines = [json.loads(line) for line in journal.read_text().splitlines()]
     yesterday = (datetime.now(UTC) - DAY - timedelta(minutes=1)).isoformat()

@@ -167,7 +167,8 @@ def test_without_a_majority_nobody_is_accused(found: Found) -> None:
     world.alarms = [(0, "CORRUPT")]
     with pytest.raises(Refused) as caught:
         run(town, "demo")
-    assert caught.value.hint.startswith("no majority agrees, so check each member")
+    assert caught.value.hint.startswith("check each member")
+    assert "because no majority agrees" in caught.value.hint
     assert world.alarms == [(0, "CORRUPT")]
 
 
