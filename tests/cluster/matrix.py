@@ -362,7 +362,7 @@ CELLS = tuple(product(TASKS, FAULTS))
 
 INTRODUCTION = """# The fault matrix
 
-Every task that changes or restarts members runs under every fault, while applications write to the cluster.
+Each task in the table runs under every fault, while applications write to the cluster.
 Two results are allowed:
 
 - **done**: the task completed despite the fault.
@@ -370,7 +370,8 @@ Two results are allowed:
   completed.
 
 In both cases every acknowledged write is there, all members hold the same data, and no member was restarted more often
-than the task needs. "Struck after each step" is one run for each step, ended by `kill -9`, a cut link or a reboot.
+than the task needs. "Struck after each step" is several runs. In each, `kill -9`, a cut link or a reboot strikes after
+another step; **stop** means that at least one of them stopped.
 
 `make matrix PART=faults` writes this page (etcd {version}, Debian 12).
 """

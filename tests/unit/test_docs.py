@@ -17,6 +17,7 @@ from tests.unit.printed import strings
 
 ROOT = Path(__file__).resolve().parents[2]
 TASKS = tuple(sorted(namespace.task_names))
+OWN_NAMES = {name: own for own, aliases in namespace.task_names.items() for name in (own, *aliases)}
 
 
 def documents() -> tuple[Path, ...]:
@@ -98,20 +99,30 @@ def test_a_row_has_the_flags_of_its_task(task):
     assert {argument.name for argument in context.flags.values()} - documented <= {"inventory", "output"}
 
 
+def commands(text):
+    """Yield the task and the rest of each command in code; a code span may omit the program's name."""
+    blocks = "".join(re.findall(r"^ *```.*?^ *```", text, re.M | re.S))
+    spans = re.findall(r"`([^`\n]+)`", text)
+    short = [f"etcdctl-remote {span}" for span in spans if span.split()[0] in OWN_NAMES.keys() - {"etcdctl"}]
+    for line in (*blocks.splitlines(), *spans, *short):
+        unquoted = re.sub(r"""(["']).*?\1""", "", line)
+        yield from re.findall(r"(?<![\w/.-])etcdctl-remote ([a-z][\w.-]*)([^#|>&;]*)", unquoted)
+
+
 @pytest.mark.parametrize("path", documents(), ids=lambda path: str(path.relative_to(ROOT)))
 def test_commands_in_pages_have_real_tasks_and_flags(path):
-    """Every `etcdctl-remote TASK --flag` in code."""
-    text = path.read_text("utf-8")
-    blocks = "".join(re.findall(r"^ *```.*?^ *```", text, re.M | re.S))
-    code = [*blocks.splitlines(), *re.findall(r"`([^`\n]+)`", text)]
-    aliases = {name: own for own, others in namespace.task_names.items() for name in (own, *others)}
-    for line in code:
-        if found := re.search(r"(?<![\w/.-])etcdctl-remote ([a-z][\w.-]*)([^#|>&;]*)", line):
-            assert found[1] in aliases, line
-            unquoted = re.sub(r"""(["']).*?\1""", "", found[2])
-            assert set(re.findall(r" (--?[a-z][\w-]*)", unquoted)) <= flags(aliases[found[1]])[0] | {
-                "--help"
-            }, line
+    """Operators copy them."""
+    for task, rest in commands(path.read_text("utf-8")):
+        accepted, _ = flags(OWN_NAMES[task])
+        assert set(re.findall(r" (--?[a-z][\w-]*)", rest)) <= accepted | {"--help"}, task + rest
+
+
+def test_every_command_of_a_page_is_found():
+    """Two on one line, and the short form."""
+    page = (
+        "Run `start -n`, not `ls -l`.\n```\netcdctl-remote backup && etcdctl-remote backup.prune --yes\n```"
+    )
+    assert list(commands(page)) == [("backup", " "), ("backup.prune", " --yes"), ("start", " -n")]
 
 
 @pytest.mark.parametrize("key", tuple(keys(schema.Inventory)))
@@ -128,8 +139,9 @@ def test_the_manual_lists_no_unknown_key() -> None:
 
 
 def test_the_manual_stays_short():
-    """The README fits a screen and a half, and a symptom fits one."""
+    """The README fits a screen and a half, a symptom fits one, and the pages do not grow unnoticed."""
     assert len((ROOT / "README.md").read_text("utf-8").splitlines()) <= 70
+    assert sum(path.stat().st_size for path in ROOT.glob("docs/**/*.md")) <= 115_000
     symptoms = manual("troubleshooting.md").split("\n## ")[1:]
     assert [each.splitlines()[0] for each in symptoms if len(each.strip().splitlines()) > 30] == []
 

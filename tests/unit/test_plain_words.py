@@ -11,6 +11,9 @@ from etcdctl_remote.tasks import namespace
 from tests.unit.printed import strings
 
 ROOT = Path(__file__).resolve().parents[2]
+PAGES = sorted(
+    path for name in ("*.md", "docs/*.md", "certs/README.md", "inventory.yaml") for path in ROOT.glob(name)
+)
 
 INSTEAD = {
     r"who|whom|whoever|(?<!`)nobody|somebody|anybody|everybody": "name it: client, member, another run",
@@ -52,9 +55,7 @@ def test_the_help_of_tasks_is_plain():
     assert [(name, word) for name in namespace.task_names for word in unplain(namespace[name].__doc__)] == []
 
 
-@pytest.mark.parametrize(
-    "path", [ROOT / "README.md", *sorted(ROOT.glob("docs/*.md"))], ids=lambda path: path.name
-)
+@pytest.mark.parametrize("path", PAGES, ids=lambda path: str(path.relative_to(ROOT)))
 def test_the_manual_is_plain(path):
     """Every line of it."""
     lines = enumerate(path.read_text("utf-8").splitlines(), 1)
