@@ -94,7 +94,7 @@ def test_a_restore_and_back(lab3: Lab, tmp_path: Path) -> None:
             "cd moved-aside.2*; mv etcdctl-remote.identity mine; ln -s /srv/secret etcdctl-remote.identity",
         )
         done = drive.run(lab3, "restore", "--undo", "--confirm", lab3.name)
-        assert (done.code, "cannot be read; nothing was changed" in done.err) == (4, True), done
+        assert (done.code, "the data next to it; nothing was changed" in done.err) == (4, True), done
         assert "root's" not in execute(first, "cat /etc/etcd/identity")
         his(first, "cd moved-aside.2*[0-9]; mv -T mine etcdctl-remote.identity")
         drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
