@@ -57,7 +57,8 @@ def test_the_gate_is_asked_and_obeyed(lab3: Lab) -> None:
     before = drive.pids(lab3)
     refused = drive.run(lab3, "restart", "-y", "--node", "n1")
     assert refused.code == 4
-    drive.tells(refused, "n2 does not respond", "fix that first")
+    drive.tells(refused, "a quorum needs 2", "n2 does not respond")
+    drive.tells(refused, "→ fix that first")
     assert drive.pids(lab3) == before
     drive.fails(lab3, 4, "n2: etcd is not running: run `start`", task="restart")
     drive.must(lab3, "start", "-y")
