@@ -48,17 +48,22 @@ def status(session: Session) -> Status:
         # If this cluster has not formed, the usual advice to deploy would replace the other etcd.
         advice = advice if now.formed else tuple(" ".join(line.split()) for line in theirs)
     advice = (*dict.fromkeys(pending.values()), *advice)
+    _mention_old_ca(session, held)
     return replace(found, advice=(*_first(session, now), *_apart(session, now), *advice, *_waiting(held)))
 
 
 def _waiting(held: Generation | None) -> tuple[str, ...]:
-    """Name an unfinished CA replacement. Its last step locks out old clients, so that advice has a condition."""
+    """Remind the user that the new CAs do not sign yet. Once they do, the old ones may be kept on purpose."""
+    return waits(held) if held and held.rotation and held.rotation.state is State.TRUST_BOTH else ()
+
+
+def _mention_old_ca(session: Session, held: Generation | None) -> None:
+    """Say that the old CA is still trusted. It is a note and not advice, because dropping it locks out old clients."""
     if held and held.rotation and held.rotation.state is State.NEW_LEAVES:
-        return (
-            f"a CA is being replaced ({title(State.NEW_LEAVES)}), and the old CA is still trusted. When every client "
-            "has a certificate from the new CA, run `rotate-certs --ca`",
+        session.ui.tell(
+            f"note: a CA is being replaced ({title(State.NEW_LEAVES)}), and the old CA is still trusted. When every "
+            "client has a certificate from the new CA, run `rotate-certs --ca`"
         )
-    return waits(held) if held else ()
 
 
 def _apart(session: Session, now: ClusterState) -> Iterator[str]:

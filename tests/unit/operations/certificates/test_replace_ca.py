@@ -166,12 +166,14 @@ def test_status_tells_of_a_replacement_that_waits(found: Found, monkeypatch: pyt
         "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue"
     )
     town.replace_ca(pause="before-drop")
-    assert status(looking).advice[-1] == (
-        "a CA is being replaced (state 2 of 3, use new certificates), and the old CA is still trusted. "
-        "When every client has a certificate from the new CA, run `rotate-certs --ca`"
-    )
-    town.replace_ca()
+    told = []
+    looking = replace(looking, ui=replace(looking.ui, tell=told.append))
     assert not [line for line in status(looking).advice if "CA" in line]
+    (note,) = told
+    assert "(state 2 of 3, use new certificates), and the old CA is still trusted" in note
+    town.replace_ca()
+    status(looking)
+    assert told == [note]
 
 
 def test_every_host_is_needed(found: Found) -> None:
