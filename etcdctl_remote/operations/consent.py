@@ -52,6 +52,7 @@ class Consent:
         """Whether to carry the plan out: never in a dry run. Declined if the answer is no.
 
         A plan that risks more than a short absence of one member requires the cluster's name.
+        Any other plan accepts the name in place of a yes.
         """
         costs = [risk.value for risk in risks(plan) if risk.named]
         costs += [note for note in plan.notes if note in self.over]
@@ -62,7 +63,8 @@ class Consent:
         self.show(plan)
         steps = "this step" if plan.changes == 1 else f"these {plan.changes} steps"
         question = f"Run {steps}?" if plan else "Continue as the notes describe?"
-        if not self.yes:
+        _refuse_other_name(self.confirm, self.cluster)
+        if not (self.yes or self.confirm):
             self._ask(plan, lambda: self.asker.confirm(question))
         return True
 
@@ -71,10 +73,7 @@ class Consent:
         if self.dry_run:
             return False
         self.show(plan)
-        if given and given != cluster:
-            raise UsageError(
-                f"--confirm {given} is not the cluster's name", f"to confirm, give --confirm {cluster}"
-            )
+        _refuse_other_name(given, cluster)
         if not given:
             self._ask(plan, lambda: self.asker.typed(cluster, cost))
         return True
@@ -90,3 +89,11 @@ class Consent:
                 f"the plan was not run: it is more than {STALE / 60:g} minutes old, and the hosts may have changed",
                 "run the task again to get a new plan; `--dry-run` shows the plan without a time limit",
             )
+
+
+def _refuse_other_name(given: str, cluster: str) -> None:
+    """Refuse a --confirm that names another cluster: most likely, this is the wrong inventory."""
+    if given and given != cluster:
+        raise UsageError(
+            f"--confirm {given} is not the cluster's name", f"to confirm, give --confirm {cluster}"
+        )

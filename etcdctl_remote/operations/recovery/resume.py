@@ -26,7 +26,7 @@ IN_USE = timedelta(hours=1)
 
 def finish(session: Session, consent: Consent) -> Plan:
     """Finish a run whose data is in place: start the members that are down, and close the note."""
-    return start(session, replace(consent, yes=consent.yes or consent.confirm == session.cluster.name))
+    return start(session, consent)
 
 
 def interrupted_run(session: Session, now: ClusterState) -> RestoreNote | None:

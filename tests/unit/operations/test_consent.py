@@ -91,6 +91,20 @@ def test_another_name_is_wrong_usage(given: str) -> None:
     assert not somebody.asked
 
 
+def test_the_name_also_confirms_a_plan_without_risk() -> None:
+    """A script that gives --confirm need not know in advance whether its plan is risky."""
+    somebody, shown = Somebody(answer=False), list[Plan]()
+    assert replace(consent(somebody, shown), cluster="demo", confirm="demo").given(PLAN)
+    assert (somebody.asked, shown) == ([], [PLAN])
+
+
+@pytest.mark.parametrize("yes", [True, False])
+def test_another_name_is_refused_for_a_plan_without_risk(yes: bool) -> None:
+    """The operator meant another cluster, so --yes does not help."""
+    with pytest.raises(UsageError, match="--confirm staging is not the cluster's name"):
+        replace(consent(Somebody(), [], yes=yes), cluster="prod", confirm="staging").given(PLAN)
+
+
 @dataclass
 class Slow(Somebody):
     """Says yes after a while."""
