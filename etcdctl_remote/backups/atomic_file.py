@@ -12,6 +12,7 @@ from contextlib import contextmanager, suppress
 from io import BufferedRandom
 from pathlib import Path
 
+from .. import durable
 from ..errors import Failed, Refused
 from ..pki import disk
 
@@ -43,7 +44,7 @@ def writing(path: Path) -> Iterator[BufferedRandom]:
             try:
                 yield file
                 file.flush()
-                os.fsync(file.fileno())
+                durable.sync(file.fileno())
                 _name(part, path)
             finally:
                 part.unlink(missing_ok=True)

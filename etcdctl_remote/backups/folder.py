@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from io import BufferedRandom
 from pathlib import Path
 
+from .. import durable
 from ..errors import Failed
 from ..pki import disk
 from .atomic_file import PIECE, explain_errors, failed, piece_writer, sweep, taken, writing
@@ -99,7 +100,7 @@ class Folder:
 def _sum_on_disk(file: BufferedRandom) -> bytes:
     """Read a file back. Where the system allows it, drop the cache first, so that the bytes come from the disk."""
     file.flush()
-    os.fsync(file.fileno())
+    durable.sync(file.fileno())
     if hasattr(os, "posix_fadvise"):
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     file.seek(0)

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 
+from .. import durable
 from ..errors import UsageError
 
 PREFIX = "etcdctl_remote"
@@ -40,7 +41,7 @@ def write(path: Path, text: str) -> None:
             stream.write(text)
             stream.flush()
             os.fchmod(stream.fileno(), MODE)
-            os.fsync(stream.fileno())
+            durable.sync(stream.fileno())
         Path(partial).replace(path)
     except OSError as error:
         if partial:

@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from .. import durable
 from ..errors import Failed, Refused
 
 PARTIAL = ".partial-"
@@ -54,7 +55,7 @@ def file(path: Path, content: bytes) -> None:
         os.fchmod(number, 0o600)
         file.write(content)
         file.flush()
-        os.fsync(number)
+        durable.sync(number)
 
 
 def put(path: Path, content: bytes) -> None:
@@ -98,7 +99,7 @@ def sync(folder: Path) -> None:
     """Sync the entries of a directory."""
     number = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        os.fsync(number)
+        durable.sync(number)
     finally:
         os.close(number)
 

@@ -16,6 +16,8 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from .. import durable
+
 _FOLDER = os.O_RDONLY | os.O_DIRECTORY
 LIMIT = 1 << 20
 """Bytes; certificates and keys have some thousands."""
@@ -123,7 +125,7 @@ def put(folder: int, files: Mapping[str, bytes], before: Mapping[str, ExistingFi
             _write(folder, partial, content, before.get(name))
         for partial, name in made.items():
             os.replace(partial, name, src_dir_fd=folder, dst_dir_fd=folder)
-        os.fsync(folder)
+        durable.sync(folder)
     except OSError:
         for partial in made:
             with suppress(OSError):
@@ -140,7 +142,7 @@ def _write(folder: int, name: str, content: bytes, like: ExistingFile | None) ->
             os.fchmod(number, 0o600 if name.rpartition(".")[0].endswith(".key") else 0o644)
         file.write(content)
         file.flush()
-        os.fsync(number)
+        durable.sync(number)
 
 
 def _copy_permissions(number: int, like: ExistingFile) -> None:

@@ -23,6 +23,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from .. import durable
 from ..errors import Failed, UsageError
 from ..observed.state import clock
 from ..secret import redacted_all
@@ -186,7 +187,7 @@ class Journal:
                 _hold(descriptor, 0.0 if self._warned else PATIENCE)
                 os.write(descriptor, _after_torn(descriptor) + line.encode())
                 if event != "done":
-                    os.fdatasync(descriptor) if hasattr(os, "fdatasync") else os.fsync(descriptor)
+                    durable.sync(descriptor)
             finally:
                 os.close(descriptor)
 

@@ -125,7 +125,7 @@ def test_a_step_is_on_disk_before_it_runs(tmp_path: Path) -> None:
 def test_announcements_are_flushed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each reaches the disk before the step does anything; only "done" may be lost with the power."""
     synced: list[int] = []
-    monkeypatch.setattr(os, "fdatasync", lambda descriptor: synced.append(os.fstat(descriptor).st_size))
+    monkeypatch.setattr(os, "fsync", lambda descriptor: synced.append(os.fstat(descriptor).st_size))
     path = tmp_path / "j.jsonl"
     journal = Journal(path)
     journal(StepStarted("n1", "a"))
