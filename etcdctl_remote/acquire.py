@@ -8,47 +8,23 @@ each use, because it may be damaged.
 from __future__ import annotations
 
 import hashlib
-import http.client
+import io
 import os
 import tempfile
-import time
-import urllib.error
-from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO
 
-from . import mirror
 from .desired.etcd import release as names
 from .desired.inventory.encoding import as_ascii
 from .desired.inventory.model import ReleaseSpec, Version
+from .download import BY_HAND, CHUNK, Download, Say, host_of
 from .errors import Failed, Problem, UsageError
-from .quantities import size
-from .secret import Login
+from .pki import disk
 
-CHUNK = 1 << 20
-TIMEOUT = 30.0
-"""Seconds without a single byte before a download is given up."""
-NEWS = 2.0
-"""Seconds between two progress lines of a download."""
 QUICK = 5.0
 """Seconds to wait for the checksums of an archive that is already cached."""
-BY_HAND = (
-    "or download the archive and SHA256SUMS by hand into one folder, and add to the inventory "
-    "`release: {archive: FOLDER/etcd-v{version}-linux-{arch}.tar.gz}`"
-)
-ABSENT = (404, 410)
-"""HTTP codes for a release that is not published there. Trying again does not help."""
-UNKNOWN = (401, 407)
-"""HTTP codes of a server or proxy that needs a login, or rejects the one it got."""
-WHO = (
-    "put the login in `release.url` (https://user:password@host/…; write an @ as %40) or in ~/.netrc "
-    f"(machine HOST login USER password PASSWORD), and a proxy's login in $https_proxy; {BY_HAND}"
-)
-PROXY = "use http://user:password@host:port; in the password, write @ as %40, / as %2F and # as %23"
+NO_ROOM = "free some space there, or set XDG_CACHE_HOME to another folder"
 WRONG_SUM = f"the mirror's file is damaged, or the checksum belongs to another file: check both, {BY_HAND}"
-
-Say = Callable[[str], None]
 
 
 @dataclass(frozen=True)
@@ -58,16 +34,6 @@ class Archive:
     path: Path
     sha256: str
     size: int
-
-
-@dataclass(frozen=True)
-class _Source:
-    """One archive to download: its URL, its destination and its checksum."""
-
-    url: str
-    path: Path
-    sha256: str
-    login: Login | None = None
 
 
 def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Say) -> Archive:
@@ -85,7 +51,7 @@ def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say:
         if found.sha256 == expected:
             return found
         say(f"{path} has the wrong checksum; downloading it again")
-    return _download(_Source(url, path, expected, release.login), say)
+    return _download(Download(url, release.login, say), path, expected)
 
 
 def cached(release: ReleaseSpec, version: Version, arch: str, cache: Path) -> Archive | None:
@@ -113,10 +79,7 @@ def look(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Sa
     if path.exists() and _hashed(path).sha256 == expected:
         return f"{path} exists and has the right checksum"
     url = names.archive_url(release, version, arch)
-    try:
-        _open(url, release.login).close()
-    except (OSError, http.client.HTTPException) as error:
-        raise _unreachable(url, error) from error
+    Download(url, release.login, say).probe()
     return f"{url} can be downloaded"
 
 
@@ -173,101 +136,65 @@ def _told_sum(release: ReleaseSpec, version: Version, path: Path, say: Say) -> s
     Without a network, use the cached checksum and say so.
     """
     kept = _cached_sum(path) if path.exists() else None
+    url = names.sums_url(release, version)
+    if not url.startswith("https://"):
+        hint = f"use https, or set the checksum in the inventory: `release.sha256: {{{path.name}: …}}`"
+        raise UsageError(f"{url}: a checksum over plain http can be forged", hint)
+    if kept is None:
+        return _fetched_sum(Download(url, release.login, say), path)
     try:
-        return _fetched_sum(release, version, path, QUICK if kept else TIMEOUT)
+        return _fetched_sum(Download(url, release.login, say, QUICK, retry=False), path)
     except Problem as problem:
-        if kept is None or not isinstance(problem.__cause__, OSError):
+        if problem.__cause__ is None:  # the mirror did answer
             raise
         say(f"{problem.message}; using the checksums from the last download")
         return kept
 
 
-def _fetched_sum(release: ReleaseSpec, version: Version, path: Path, timeout: float) -> str:
+def _fetched_sum(sums: Download, path: Path) -> str:
     """Fetch SHA256SUMS over https and keep it beside the archive."""
-    url = names.sums_url(release, version)
-    if not url.startswith("https://"):
-        hint = f"use https, or set the checksum in the inventory: `release.sha256: {{{path.name}: …}}`"
-        raise UsageError(f"{url}: a checksum over plain http can be forged", hint)
-    try:
-        with _open(url, release.login, timeout) as answer:
-            text, last = answer.read(CHUNK).decode("utf-8", "replace"), answer.geturl()
-    except (OSError, http.client.HTTPException) as error:
-        raise _unreachable(url, error) from error
-    if not last.startswith("https://"):
+    content = io.BytesIO()
+    sums.into(content, CHUNK)
+    if plain := [url for url in sums.visited if not url.startswith("https://")]:
         raise Failed(
-            f"{url}: redirects to {last}, where the checksum can be forged",
+            f"{sums.url}: redirects to {host_of(plain[0])} without https, where the checksum can be forged",
             "use a mirror that stays on https",
         )
-    found = names.parse_sums(text).get(path.name)
-    if found is None:
+    text = content.getvalue().decode("utf-8", "replace")
+    listed = names.parse_sums(text)
+    if path.name in listed:
+        _replace(path.with_name(names.SUMS), text.encode())
+        return listed[path.name]
+    if listed and text.endswith("\n") and sums.measured:
         raise UsageError(
-            f"{url}: has no checksum for {path.name}; nothing was changed",
+            f"{sums.url}: has no checksum for {path.name}; nothing was changed",
             f"check that this version exists for that architecture, {BY_HAND}",
         )
-    _replace(path.with_name(names.SUMS), text.encode())
-    return found
+    what = "may be cut off" if listed else "is cut off, or is not a list of checksums"
+    raise Failed(
+        f"{sums.url}: the answer ({content.tell()} bytes) {what}: {path.name} is not in it",
+        f"run the task again; if it still fails, open that URL to see what the mirror or a proxy sends, {BY_HAND}",
+    )
 
 
-def _download(source: _Source, say: Say) -> Archive:
+def _download(archive: Download, path: Path, sha256: str) -> Archive:
     """Download to a temporary file and rename it once the checksum is right, so parallel runs do not collide."""
-    say(f"downloading {source.url}")
-    with tempfile.TemporaryDirectory(prefix=".fetching-", dir=source.path.parent) as folder:
-        part = Path(folder) / source.path.name
-        try:
-            with part.open("wb") as file:
-                _copy(source, file, say)
-        except (OSError, http.client.HTTPException) as error:
-            raise _unreachable(source.url, error) from error
+    archive.say(f"downloading {archive.url}")
+    with tempfile.TemporaryDirectory(prefix=".fetching-", dir=path.parent) as folder:
+        part = Path(folder) / path.name
+        with disk.writing("the archive", path.parent, NO_ROOM), part.open("wb") as file:
+            archive.into(file)
         found = _hashed(part)
-        if found.sha256 != source.sha256:
+        if found.sha256 != sha256:
             told = "from the inventory or SHA256SUMS"
-            raise Failed(f"{source.url}: wrong checksum\n{_compare(source.sha256, told, found)}", WRONG_SUM)
-        part.replace(source.path)
-    return Archive(source.path, found.sha256, found.size)
-
-
-def _copy(source: _Source, file: IO[bytes], say: Say) -> None:
-    """Write the download to a file, and report progress every few seconds."""
-    with _open(source.url, source.login) as answer:
-        length, told = answer.length, time.monotonic()
-        while piece := answer.read1(CHUNK):
-            file.write(piece)
-            if time.monotonic() - told > NEWS:
-                told = time.monotonic()
-                say(f"{source.path.name}: {size(file.tell())}{f' of {size(length)}' if length else ''}")
-        if length is not None and file.tell() < length:
-            raise http.client.IncompleteRead(b"", length - file.tell())
-
-
-def _open(url: str, login: Login | None, timeout: float = TIMEOUT) -> http.client.HTTPResponse:
-    """Ask for a file; only http and https ever get here."""
-    try:
-        return mirror.ask(url, login, timeout)
-    except ValueError:  # a bad proxy address; the error's text contains the password
-        raise http.client.InvalidURL("the proxy's address") from None
-
-
-def _unreachable(url: str, error: Exception) -> Problem:
-    """Describe a failed download. A missing file or login is a usage error; anything else may be temporary."""
-    if isinstance(error, urllib.error.HTTPError):
-        seen = f"{url}: the server answered {error.code} {error.reason}"
-        hint = f"check that this version is published there (see `version` and `release.url`), {BY_HAND}"
-        if error.code in ABSENT:
-            return UsageError(f"{seen}; nothing was changed", hint)
-        if error.code in UNKNOWN:
-            return UsageError(f"{seen}; nothing was changed", WHO)
-        return Failed(seen, f"run the task again; if it still fails, {hint}")
-    if isinstance(error, http.client.IncompleteRead):
-        seen = f"the archive ended {error.expected} bytes early"
-    else:
-        cause = getattr(error, "reason", None) or error
-        seen = str(cause) or type(error).__name__
-        odd = isinstance(error, http.client.InvalidURL) or "unknown url type" in seen
-        if odd:  # `url` was checked, so the proxy is at fault; the error's text would quote its address
-            return UsageError(f"{url}: the address in $https_proxy or $http_proxy is not valid", PROXY)
-        if "failed: 407" in seen:
-            return UsageError(f"{url}: {seen}; nothing was changed", WHO)
-    return Failed(f"{url}{mirror.proxy_note(url)}: {seen}", f"run the task again, {BY_HAND}")
+            cut = (
+                ""
+                if archive.measured
+                else "the transfer may have been cut, so run the task again; otherwise "
+            )
+            raise Failed(f"{archive.url}: wrong checksum\n{_compare(sha256, told, found)}", cut + WRONG_SUM)
+        part.replace(path)
+    return Archive(path, found.sha256, found.size)
 
 
 def _hashed(path: Path) -> Archive:

@@ -6,6 +6,7 @@ import http.client
 import netrc
 import urllib.request
 from base64 import b64encode
+from collections.abc import Callable
 from contextlib import suppress
 from typing import IO, Any
 from urllib.parse import urlsplit
@@ -13,11 +14,17 @@ from urllib.parse import urlsplit
 from .errors import UsageError
 from .secret import Login, Secret
 
+Visit = Callable[[str], None]
+"""Called with the URL of each request, also after a redirect."""
 
-def ask(url: str, login: Login | None, timeout: float) -> http.client.HTTPResponse:
-    """Open an http or https URL. Raise HTTPError if the answer is not a file."""
-    request = urllib.request.Request(url, headers={"User-Agent": "etcdctl-remote"})  # noqa: S310 (see `words.release_url`)
-    opener = urllib.request.build_opener(_Introduced(url, login))
+
+def ask(
+    url: str, login: Login | None, timeout: float, *, start: int = 0, visit: Visit = lambda url: None
+) -> http.client.HTTPResponse:
+    """Open an http or https URL, from byte `start` if the server can. Raise HTTPError if the answer is not a file."""
+    headers = {"User-Agent": "etcdctl-remote"} | ({"Range": f"bytes={start}-"} if start else {})
+    request = urllib.request.Request(url, headers=headers)  # noqa: S310 (see `words.release_url`)
+    opener = urllib.request.build_opener(_Introduced(url, login, visit))
     answer: http.client.HTTPResponse = opener.open(request, timeout=timeout)
     return answer
 
@@ -38,17 +45,18 @@ class _Introduced(urllib.request.BaseHandler):
     It runs for every request, also after a redirect, because each login is for one host only.
     """
 
-    def __init__(self, url: str, login: Login | None) -> None:
-        self._mirror, self._login = _origin(url), login
+    def __init__(self, url: str, login: Login | None, visit: Visit) -> None:
+        self._mirror, self._login, self._visit = _origin(url), login, visit
 
     def http_request(self, request: urllib.request.Request) -> urllib.request.Request:
         """Add the inventory's login, and keep a proxy's login from being passed on."""
+        self._visit(request.full_url)
         request.remove_header("Proxy-authorization")
         if self._login and _origin(request.full_url) == self._mirror:
             _introduce(request, self._login)
         return request
 
-    https_request = http_request
+    https_request = ftp_request = http_request
 
     def http_error_401(self, request: urllib.request.Request, answer: IO[bytes], *_: Any) -> Any:
         """Try again with the login from `~/.netrc`, if it has one for the host."""

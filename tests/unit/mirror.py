@@ -16,7 +16,15 @@ class Mirror:
     files: dict[str, bytes] = field(default_factory=dict)
     asked: list[str] = field(default_factory=list)
     cut_at: list[int] = field(default_factory=list)
-    """Break the next answers of the archive after so many bytes."""
+    """Break the next answers after so many bytes."""
+    resumes: bool = True
+    starts: list[int] = field(default_factory=list)
+    """The first byte of each answer."""
+    measures: bool = True
+    """Whether an answer tells its length."""
+    busy: list[int] = field(default_factory=list)
+    """The codes of the next answers; 0 hangs up."""
+    retry_after: str = ""
     status: int = 0
     redirect: dict[str, str] = field(default_factory=dict)
     url: str = ""
@@ -43,15 +51,25 @@ class Mirror:
             request.send_header("Content-Length", "0")
             request.end_headers()
             return
+        if self.busy:
+            if code := self.busy.pop(0):
+                request.send_response(code)
+                request.send_header("Retry-After", self.retry_after)
+                request.end_headers()
+            return
         content = self.files.get(request.path)
         if content is None or self.status:
             request.send_error(self.status or 404)
             return
-        request.send_response(200)
-        request.send_header("Content-Length", str(len(content)))
+        start = int(request.headers.get("Range", "bytes=0-")[6:-1]) if self.resumes else 0
+        self.starts.append(start)
+        request.send_response(206 if start else 200)
+        if start:
+            request.send_header("Content-Range", f"bytes {start}-{len(content) - 1}/{len(content)}")
+        if self.measures:
+            request.send_header("Content-Length", str(len(content) - start))
         request.end_headers()
-        cut = self.cut_at.pop(0) if self.cut_at and request.path.endswith(".gz") else None
-        request.wfile.write(content[:cut])
+        request.wfile.write(content[start:][: self.cut_at.pop(0) if self.cut_at else None])
         request.close_connection = True
 
 
@@ -61,6 +79,9 @@ def serve(mirror: Mirror, context: ssl.SSLContext | None = None) -> ThreadingHTT
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             mirror.answer(self)
+
+        def do_CONNECT(self) -> None:
+            self.send_error(mirror.status)
 
         def log_message(self, format: str, *args: object) -> None:
             pass

@@ -16,6 +16,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from etcdctl_remote import acquire as module
+from etcdctl_remote import download
 from etcdctl_remote.acquire import Archive, acquire
 from etcdctl_remote.desired.etcd import release as names
 from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
@@ -27,6 +28,14 @@ VERSION = Version(3, 6, 14)
 NAME = "etcd-v3.6.14-linux-amd64.tar.gz"
 CONTENT = bytes(range(256)) * 5000
 SUM = hashlib.sha256(CONTENT).hexdigest()
+
+
+@pytest.fixture(autouse=True)
+def pauses(monkeypatch: pytest.MonkeyPatch) -> list[float]:
+    """The pauses before retries, which are recorded instead of slept."""
+    found: list[float] = []
+    monkeypatch.setattr(download, "sleep", found.append)
+    return found
 
 
 @pytest.fixture
@@ -175,9 +184,86 @@ def test_a_wrong_sum_is_said_with_both_sums_and_the_size(mirror: Mirror, get: Ge
     assert get(pinned(mirror)).sha256 == SUM
 
 
-def test_an_archive_that_ends_early(mirror: Mirror, get: Get, tmp_path: Path) -> None:
+@pytest.mark.parametrize(("resumes", "starts"), [(True, [0, 200, 500]), (False, [0, 0, 0])])
+def test_a_cut_transfer_is_resumed(mirror: Mirror, secure: Mirror, get: Get, resumes, starts) -> None:
+    """Also behind a redirect, as on GitHub. A server without ranges sends everything again."""
+    mirror.redirect = {f"/v3.6.14/{NAME}": f"{secure.url}/v3.6.14/{NAME}"}
+    secure.cut_at, secure.resumes = [200, 300], resumes
+    assert get(pinned(mirror)).path.read_bytes() == CONTENT
+    assert secure.starts == starts
+
+
+def test_a_transfer_that_gets_further_is_not_given_up(mirror: Mirror, get: Get, pauses) -> None:
+    """More cuts than there are retries."""
+    mirror.cut_at = [1000] * 8
+    assert get(pinned(mirror)).sha256 == SUM
+    assert pauses == [1] * 8
+
+
+def test_a_busy_server_is_asked_again(secure: Mirror, tmp_path: Path, pauses) -> None:
+    """For the checksums too, with growing pauses that are announced."""
+    secure.busy = [429, 503, 0, 502]
+    lines: list[str] = []
+    assert acquire(ReleaseSpec(secure.url), VERSION, "amd64", tmp_path, lines.append).sha256 == SUM
+    assert pauses == [1, 2, 4, 8]
+    assert lines[0].endswith("SHA256SUMS: the server answered 429 Too Many Requests; trying again in 1 s")
+
+
+def test_the_pause_that_a_server_asks_for_is_kept(mirror: Mirror, get: Get, tmp_path: Path, pauses) -> None:
+    """One of an hour is reported instead."""
+    mirror.busy, mirror.retry_after = [429], "30"
+    assert look(pinned(mirror), tmp_path).endswith("can be downloaded")
+    mirror.busy, mirror.retry_after = [429], "3600"
+    with pytest.raises(Failed, match="asks to wait 3600 s"):
+        get(pinned(mirror))
+    assert pauses == [30]
+
+
+def test_cut_checksums_are_fetched_again(secure: Mirror, get: Get, pauses) -> None:
+    """With the archive in the cache, the last checksums do, without a pause."""
+    for _ in range(2):
+        secure.cut_at = [70]
+        assert get(ReleaseSpec(secure.url)).sha256 == SUM
+    assert pauses == [1]
+
+
+@pytest.mark.parametrize(
+    ("text", "measures"),
+    [("", True), (f"{SUM}  etcd-v3.6", True), (f"{SUM}  other\n", False), ("<html>Log in</html>\n", True)],
+)
+def test_incomplete_checksums_are_no_unknown_version(secure: Mirror, get: Get, text, measures) -> None:
+    """Cut on the mirror, cut without a length, or the page of a proxy: exit 1, not 2."""
+    secure.files["/v3.6.14/SHA256SUMS"], secure.measures = text.encode(), measures
+    with pytest.raises(Failed, match="cut off") as caught:
+        get(ReleaseSpec(secure.url))
+    assert "version exists" not in caught.value.hint
+
+
+@pytest.mark.parametrize("fault", ["refuses", "forbids", "untrusted", "proxy"])
+def test_a_failure_after_a_redirect_names_that_host(
+    mirror: Mirror, secure: Mirror, get: Get, fault, monkeypatch
+):
+    """Without the token in its URL, and with the proxy that is used for that host."""
+    other = "https://127.0.0.1:9" if fault == "refuses" else secure.url
+    mirror.redirect = {f"/v3.6.14/{NAME}": f"{other}/asset?token=secret"}
+    secure.status = mirror.status = 403
+    if fault == "untrusted":
+        monkeypatch.setenv("SSL_CERT_FILE", "/nonexistent")
+    if fault == "proxy":
+        monkeypatch.setenv("https_proxy", mirror.url)
+        monkeypatch.setenv("no_proxy", "")
+    with pytest.raises(Failed) as caught:
+        get(pinned(mirror))
+    host = other.removeprefix("https://")
+    assert f"redirects to {host}" in caught.value.message
+    assert ("through the proxy" in caught.value.message) == (fault == "proxy")
+    assert ("SSL_CERT_FILE" if fault == "untrusted" else f"allow {host}") in caught.value.hint
+    assert "secret" not in str(caught.value)
+
+
+def test_an_archive_that_always_ends_early(mirror: Mirror, get: Get, tmp_path: Path) -> None:
     """The error says how much is missing; nothing is kept, and the next run fetches all of it."""
-    mirror.cut_at = [200]
+    mirror.cut_at, mirror.resumes = [200] * 5, False
     with pytest.raises(Failed, match=f"ended {len(CONTENT) - 200} bytes early") as caught:
         get(pinned(mirror))
     assert caught.value.hint.startswith("run the task again")
@@ -187,13 +273,13 @@ def test_an_archive_that_ends_early(mirror: Mirror, get: Get, tmp_path: Path) ->
 
 @pytest.mark.parametrize(("status", "code"), [(404, 2), (410, 2), (403, 1), (500, 1), (503, 1)])
 def test_what_the_server_answered_is_said(mirror: Mirror, get: Get, status: int, code: int) -> None:
-    """The server is asked once. A release that is not there is bad input, exit 2; all else may pass, exit 1."""
+    """Only a server error is retried. A release that is not there is bad input, exit 2; all else may pass, exit 1."""
     mirror.status = status
     with pytest.raises(Problem, match=f"the server answered {status}") as caught:
         get(pinned(mirror))
     assert caught.value.exit_code == code
     assert ("nothing was changed" in caught.value.message) == (code == 2)
-    assert len(mirror.asked) == 1
+    assert len(mirror.asked) == (5 if status >= 500 else 1)
     assert "release: {archive: " in caught.value.hint
 
 
@@ -273,8 +359,9 @@ def test_https_that_sends_us_to_http(secure: Mirror, mirror: Mirror, get: Get) -
 def test_an_unknown_mirror_certificate(secure: Mirror, get: Get, monkeypatch: pytest.MonkeyPatch) -> None:
     """https that cannot be verified is no https."""
     monkeypatch.setenv("SSL_CERT_FILE", "/nonexistent")
-    with pytest.raises(Failed, match="certificate verify failed"):
+    with pytest.raises(Failed, match="certificate verify failed") as caught:
         get(ReleaseSpec(secure.url))
+    assert "export SSL_CERT_FILE=" in caught.value.hint
 
 
 def test_sums_without_our_archive(secure: Mirror, get: Get) -> None:
@@ -304,7 +391,7 @@ def test_two_runs_at_once(mirror: Mirror, tmp_path: Path) -> None:
 def test_progress_is_told(mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """How much of how much, up to the end; a short download says nothing of it."""
     for news, told in ((3600.0, False), (0.0, True)):
-        monkeypatch.setattr(module, "NEWS", news)
+        monkeypatch.setattr(download, "NEWS", news)
         lines: list[str] = []
         acquire(pinned(mirror), VERSION, "amd64", tmp_path / str(news), lines.append)
         assert lines[0] == f"downloading {mirror.url}/v3.6.14/{NAME}"
