@@ -7,15 +7,20 @@ parts behind that no listing shows; a lifecycle rule of the bucket ("incomplete 
 from __future__ import annotations
 
 import hashlib
+import http.client
 import os
+import ssl
 import threading
-from collections.abc import Callable
+import urllib.request
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
 from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
+from urllib.parse import quote, urlencode
+from xml.etree import ElementTree
 
 from ..desired.inventory.encoding import whole
 from ..desired.inventory.places import StoreAddress
@@ -24,7 +29,7 @@ from ..installed import adding
 from ..remote.fleet import Fleet
 from .atomic_file import piece_writer, taken, writing
 from .cloud_errors import CREDENTIALS, Missing, describe, wants_sums
-from .credentials import options
+from .credentials import S3_ENDPOINT, drop_empty_variables, options
 from .store import Sent, listed
 
 if TYPE_CHECKING:
@@ -67,6 +72,7 @@ class Bucket:
                 f"{self.url}: the library for {self.place.kind}:// is not installed",
                 adding("offsite"),
             ) from error
+        drop_empty_variables()
         self._options = options(self.place)
         self._plain = any(value.startswith("http://") for value in self._options.values())
         self._roots = _bundle() if self.place.kind == "s3" else {}
@@ -110,6 +116,42 @@ class Bucket:
 
         with suppress(Missing):
             self._asked(f"{name} cannot be deleted", lambda: obstore.delete(self._quick, name))
+
+    def version(self, name: str) -> str | None:
+        """Return an object's version ID, if it has one."""
+        found = self._head(name)
+        return found["version"] if found else None
+
+    def query(self, words: Mapping[str, str]) -> ElementTree.Element | None:
+        """Ask S3 about the bucket what the library cannot; None if the store refuses, fails or is not S3.
+
+        The library still signs the request, as it has the credentials. It appends "/" and the object's name to
+        the endpoint: with an empty name, that completes `delimiter=/`.
+        """
+        if self.place.kind != "s3":
+            return None
+        trust = ssl.create_default_context()
+        with suppress(Problem, OSError, ValueError, http.client.HTTPException, ElementTree.ParseError):
+            bucket = self._signed(self._options).partition("?")[0]
+            endpoint = f"{bucket}?{urlencode(words, quote_via=quote)}&delimiter="
+            url = self._signed(
+                self._options | {S3_ENDPOINT: endpoint, "virtual_hosted_style_request": "true"}
+            )
+            if self._roots:
+                trust.load_verify_locations(Path(os.environ["AWS_CA_BUNDLE"]).expanduser())
+            with urllib.request.urlopen(url, timeout=WORD.total_seconds(), context=trust) as answer:  # noqa: S310 (a checked endpoint)
+                return ElementTree.fromstring(answer.read(PIECE))  # noqa: S314 (bounded; expat limits entities)
+        return None
+
+    def _signed(self, settings: Mapping[str, Any]) -> str:
+        """Sign a GET of the bucket's root."""
+        from obstore import sign, store
+
+        client: Any = self._roots
+        root = store.S3Store(
+            self.place.host, client_options=client, retry_config={"max_retries": 0}, **settings
+        )
+        return self._asked("cannot be read", lambda: sign(root, "GET", "", LOAD))
 
     def _sent(self, name: str, upload: Upload) -> bool:
         """Upload a file. False if that failed but the name exists now: maybe only the response was lost."""
@@ -198,7 +240,7 @@ class Bucket:
 
         found = (fleet or Fleet({})).spread({"": ask}, lambda each: each())[""]
         if isinstance(found, BaseError | OSError):
-            raise describe(f"{self.url}: {what}", found) from found
+            raise describe(f"{self.url}: {what}", found, self.place.kind) from found
         if isinstance(found, Exception):
             raise found
         return found

@@ -13,10 +13,7 @@ _WHO = ["InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidT
 """The error codes of a store that rejects the credentials."""
 _SUMS = re.compile(r"Content-MD5|x-amz-(?:sdk-)?checksum-", re.I)
 _CERTIFICATE = re.compile(r"InvalidCertificate\(\s*(?:Other\(\s*OtherError\(\s*)?(\w+)")
-_ACCEPTED = (
-    "the server needs a version 3 certificate that is valid now, has CA:FALSE, and has the host in subjectAltName. For "
-    "s3://, run `export AWS_CA_BUNDLE=FILE` with the CA certificate, or with the server's own if it is self-signed"
-)
+_ACCEPTED = "the server needs a version 3 certificate that is valid now, has CA:FALSE, and has the host in subjectAltName"
 """What the library asks of a certificate: its rules are stricter than those of OpenSSL and curl."""
 
 
@@ -29,14 +26,22 @@ def wants_sums(error: Exception) -> bool:
     return _SUMS.search(str(error)) is not None
 
 
-def describe(what: str, error: Exception) -> Problem:
+def describe(what: str, error: Exception, kind: str) -> Problem:
     """Shorten the library's page-long error to one sentence."""
     from obstore.exceptions import PermissionDeniedError, UnauthenticatedError
 
     page = str(error)
     if bad := _CERTIFICATE.search(page):
         code = bad[1].removesuffix("Context")
-        return Unreachable(f"{what}: its certificate is not accepted: {code}", _ACCEPTED)
+        said = f"{what}: its certificate is not accepted: {code}"
+        if code != "UnknownIssuer":
+            return Unreachable(said, _ACCEPTED)
+        variable = "AWS_CA_BUNDLE" if kind == "s3" else "SSL_CERT_FILE"
+        return Unreachable(
+            f"{said} (its CA is not in {variable})",
+            f"run `export {variable}=FILE` with the CA certificate of the server, or of a proxy that inspects TLS; "
+            "if the certificate is self-signed, with that certificate",
+        )
     said = f"{what}: {_reason(page)}"
     if isinstance(error, FileNotFoundError):
         return Missing(said)

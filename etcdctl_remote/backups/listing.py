@@ -23,8 +23,8 @@ from .store import Store, at_most
 
 TRIED = 10
 """How many manifests of one backup are read to find a proven one. A store can hold any number of forged ones."""
-_MANIFEST = r"(?:\.[0-9]{1,9})?\.json"
-_BACKUP = r"{}-[0-9]{{8}}T[0-9]{{6}}Z\.db(?:\.age)?"
+MANIFEST = r"(?:\.[0-9]{1,9})?\.json"
+"""What a manifest adds to the name of its backup."""
 
 
 @dataclass(frozen=True)
@@ -127,9 +127,14 @@ def note(store: Store, manifest: Manifest) -> None:
             store.remove(old)
 
 
+def backup_pattern(cluster: str) -> re.Pattern[str]:
+    """Match the names of a cluster's backups."""
+    return re.compile(rf"{re.escape(cluster)}-[0-9]{{8}}T[0-9]{{6}}Z\.db(?:\.age)?")
+
+
 def _by_backup(sizes: Mapping[str, int], cluster: str) -> dict[str, tuple[str, ...]]:
     """Find the backups of a cluster by their names, and the manifests of each in their order."""
-    ours = re.compile(f"({_BACKUP.format(re.escape(cluster))})({_MANIFEST})?")
+    ours = re.compile(f"({backup_pattern(cluster).pattern})({MANIFEST})?")
     found: dict[str, list[str]] = {}
     for name in sizes:
         if match := ours.fullmatch(name):
@@ -145,7 +150,7 @@ def _number(name: str) -> int:
 
 def manifest_files(names: Collection[str], backup: str) -> tuple[str, ...]:
     """Find the manifests of one backup, whatever it is called, in the order of their numbers."""
-    pattern = re.compile(f"{re.escape(backup)}{_MANIFEST}")
+    pattern = re.compile(f"{re.escape(backup)}{MANIFEST}")
     return tuple(sorted(filter(pattern.fullmatch, names), key=_number))
 
 

@@ -8,6 +8,7 @@ from datetime import datetime
 
 from ..backups.manifest import Manifest
 from ..backups.retention import ALWAYS, Verdict
+from ..installed import page
 from ..operations.backups.list import Report, StoreListing
 from ..operations.backups.prune import Pruned
 from ..quantities import age, size
@@ -17,6 +18,10 @@ from .tables import Cell, Table
 SHOWN = 3
 """How many backups of unverified origin are named."""
 HEADINGS = ("BACKUP", ">AGE", ">SIZE", ">REVISION", ">KEYS", "DRILLED", "KEPT FOR")
+VERSIONED = (
+    "this bucket keeps old versions: deleting only hides a backup, even a locked one, and frees no space; "
+    f'see {page("docs/backups.md")}, "Versioned buckets"'
+)
 
 
 @dataclass(frozen=True)
@@ -35,7 +40,9 @@ class BackupsView:
         now = self.report.taken
         shown = [each for each in place.verdicts if not (self.going and each.why)]
         rows = tuple((*_facts(each, now), "" if self.going else _kept(each)) for each in shown)
-        after = () if self.going else tuple(_said(self.report, place))
+        after = (
+            (Cell(VERSIONED, "yellow"),) * place.versioned if self.going else tuple(_said(self.report, place))
+        )
         return Table(HEADINGS, rows, (Cell(place.url, "bold"),), after)
 
 
@@ -71,15 +78,31 @@ def _said(report: Report, place: StoreListing) -> Iterator[Cell]:
     """List what does not count as a backup, then the location's verdict."""
     if place.problem:
         yield Cell(place.problem.message, "red")
+        if place.problem.hint:
+            yield Cell(f"→ {place.problem.hint}")
         return
     for name, why in place.listing.unknown.items():
         yield Cell(f"not a backup: {name}: {why}", "yellow")
+    yield from _hidden(place)
     if place.listing.doubts:
         yield Cell(_doubted(place), "yellow")
     for each in place.verdicts:
         if each.ahead:
             yield Cell(f"does not count: {each.manifest.name}: {each.ahead}", "yellow")
     yield Cell(verdict(report, place), "red" if report.late(place) else "green")
+
+
+def _hidden(place: StoreListing) -> Iterator[Cell]:
+    """Count the deleted backups that are still stored. Pruning never deletes the newest, so that one is a warning."""
+    if not place.hidden:
+        return
+    last = place.hidden[0]
+    yield Cell(
+        f"deleted, but still stored behind delete markers: {_count([each.size for each in place.hidden])}, "
+        f'the newest is {last.name}; see {page("docs/backups.md")}, "Versioned buckets"'
+    )
+    if place.newest is None or last.name > place.newest.name:
+        yield Cell(f"the newest backup was deleted; {last.advice}", "yellow")
 
 
 def _doubted(place: StoreListing) -> str:
@@ -120,6 +143,9 @@ def document(report: Report) -> dict[str, object]:
                 "verdict": verdict(report, place),
                 "backups": [_document(each, place) for each in place.verdicts],
                 "unknown": dict(place.listing.unknown),
+                "hidden": [
+                    {"name": each.name, "size": each.size, "undelete": each.command} for each in place.hidden
+                ],
             }
             for place in report.places
         ],
@@ -150,10 +176,16 @@ def question(report: Report) -> str:
 def pruned(report: Report, done: Pruned, *, dry_run: bool) -> tuple[str, dict[str, object]]:
     """Return what `backup.prune` says in the end, as text and as a document."""
     gone = _going(report) if dry_run else list(done.deleted)
-    told = f"{_many(gone)} {'would be ' if dry_run else ''}deleted" if gone else "nothing to delete"
-    return f"prune backups of {report.cluster}: {told}", {
+    versioned = {place.url for place in report.places if place.versioned}
+    freed, hidden = ([each for each in gone if (each[0] in versioned) == stays] for stays in (False, True))
+    ends = ((freed, "deleted"), (hidden, "hidden by delete markers, which frees no space"))
+    told = "; ".join(f"{_many(some)} {'would be ' * dry_run}{end}" for some, end in ends if some)
+    return f"prune backups of {report.cluster}: {told or 'nothing to delete'}", {
         "dry_run": dry_run,
-        "deleted": [{"store": url, "name": each.name, "size": each.stored_size} for url, each in gone],
+        "deleted": [
+            {"store": url, "name": each.name, "size": each.stored_size, "still_stored": url in versioned}
+            for url, each in gone
+        ],
         "problems": [problem.message for problem in done.problems],
     }
 
@@ -163,6 +195,9 @@ def _going(report: Report) -> list[tuple[str, Manifest]]:
 
 
 def _many(backups: list[tuple[str, Manifest]]) -> str:
+    return _count([each.stored_size for _, each in backups])
+
+
+def _count(sizes: list[int]) -> str:
     """Count backups, and say how large they are."""
-    total = size(sum(each.stored_size for _, each in backups))
-    return f"{len(backups)} backup{'' if len(backups) == 1 else 's'} ({total})"
+    return f"{len(sizes)} backup{'' if len(sizes) == 1 else 's'} ({size(sum(sizes))})"

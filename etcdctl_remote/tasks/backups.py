@@ -149,8 +149,9 @@ def backup_prune(
     """Delete old backups.
 
     Deletes the backups that `backup.keep` in the inventory does not keep. This
-    cannot be undone. Always keeps the newest backup, the newest that passed a
-    drill (a test restore), and the newest that includes certificates.
+    cannot be undone, except in a bucket that keeps old versions. Always keeps
+    the newest backup, the newest that passed a drill (a test restore), and the
+    newest that includes certificates.
 
     Example: `etcdctl-remote backup.prune --dry-run`
     """

@@ -12,8 +12,10 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 
+from ...backups.cloud import Bucket
 from ...backups.listing import known, look, manifest_files
 from ...backups.manifest import Manifest, NoManifest
+from ...backups.old_versions import hidden_backup, hidden_backups
 from ...backups.order import newest_first
 from ...backups.provenance import Provenance
 from ...backups.store import Store
@@ -22,6 +24,7 @@ from ...errors import Failed, Problem, Refused, UsageError, bare, unchanged
 from ...installed import page
 
 CHANGED = "nothing was changed"
+MARKED = "was deleted, but is still stored behind a delete marker"
 SHOWN = 5
 """How many skipped backups are listed. A store can hold any number of them."""
 
@@ -74,14 +77,27 @@ def named(stores: Sequence[Store], name: str, by: Provenance) -> Copies:
         passed = [each for each in found if ours and each.doubt]
         told = tuple(f"{each.store.url}: its copy of {name} was skipped: {each.doubt}" for each in passed)
         return Copies(sorted(ours or found, key=lambda each: each.proven, reverse=True), silent, told)
+    for store in (each for each in stores if each.url not in silent):
+        if hidden := hidden_backup(store, name):
+            raise UsageError(
+                f"{store.url}: {name} {MARKED}; {CHANGED}",
+                f"{hidden.advice}, then run the task again",
+                rerun=True,
+            )
     if silent:
         raise next(iter(silent.values()))
     where = ", ".join(store.url for store in stores)
     raise UsageError(
         f"{where}: {name} was not found; {CHANGED}",
         "`backup.list` shows the available backups. A backup from `backup.schedule` is on its node: copy it to this "
-        f'computer first, as {page("docs/backups.md")}, "Schedule backups", shows',
+        f'computer first, as {page("docs/backups.md")}, "Schedule backups", shows{_old_versions(stores)}',
     )
+
+
+def _old_versions(stores: Sequence[Store]) -> str:
+    """Mention them for any bucket: not every store, and not all credentials, let us list them."""
+    way = f'. A bucket may keep deleted backups: see {page("docs/backups.md")}, "Versioned buckets"'
+    return way if any(isinstance(store, Bucket) for store in stores) else ""
 
 
 @dataclass
@@ -159,6 +175,10 @@ def _seen(stores: Sequence[Store], cluster: str, now: datetime, by: Provenance) 
                 seen.drilled[each.name] = each
             else:
                 seen.untried[each.name] = _untried(each)
+    for store in (each for each in stores if each.url not in seen.silent):
+        for hidden in hidden_backups(store, cluster)[:1]:
+            if hidden.name not in seen.known:
+                seen.untried[hidden.name] = f"its copy in {store.url} {MARKED}; {hidden.advice}"
     return seen
 
 
@@ -171,7 +191,7 @@ def latest(stores: Sequence[Store], cluster: str, now: datetime, by: Provenance)
     """
     seen = _seen(stores, cluster, now, by)
     if not seen.drilled:
-        raise _none_drilled(seen, cluster)
+        raise _none_drilled(seen, cluster, stores)
     newest = seen.newest
     if newest not in seen.ours and (seen.last or (not seen.ours and (by.able or by.noted))):
         raise _unclear(seen)
@@ -198,14 +218,14 @@ def _passed_over(seen: Catalog, newest: str) -> Iterator[str]:
         yield f"{newest}: {seen.ahead[newest]}"
 
 
-def _none_drilled(seen: Catalog, cluster: str) -> Refused:
+def _none_drilled(seen: Catalog, cluster: str, stores: Sequence[Store]) -> Refused:
     untried = dict(sorted(seen.untried.items())[-SHOWN:])
     ways = list(dict.fromkeys(problem.hint for problem in seen.silent.values() if problem.hint))
     if untried or not ways:
         ways.append("`backup.list` shows the available backups; `--from NAME` also accepts an untested one")
     return Refused(
         f"found no backup of {cluster} that has passed a test restore; {CHANGED}",
-        "; ".join(ways),
+        "; ".join(ways) + ("" if untried or seen.silent else _old_versions(stores)),
         {**{url: bare(url, problem) for url, problem in seen.silent.items()}, **untried},
     )
 

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 from pathlib import Path
 
 from ...backups.listing import Listing, look
 from ...backups.manifest import Manifest
+from ...backups.old_versions import Hidden, hidden_backups, keeps_deleted
 from ...backups.provenance import read_provenance
 from ...backups.retention import Verdict, judge
 from ...backups.store import Store
@@ -40,6 +41,10 @@ class StoreListing:
     problem: Problem | None = None
     strange: frozenset[str] = frozenset()
     """The backups that do not count because our key has not signed them. Empty if there is no key."""
+    hidden: tuple[Hidden, ...] = ()
+    """The deleted backups that a versioned bucket still stores, newest first."""
+    versioned: bool = False
+    """Whether deleting what the policy does not keep would free no space."""
 
     @property
     def newest(self) -> Manifest | None:
@@ -90,12 +95,20 @@ class Report:
 def listed(cluster: ClusterSpec, stores: Iterable[Store], now: datetime) -> Report:
     """Read all stores in parallel. One that does not respond does not hide the others."""
     there, by = {store.url: store for store in stores}, read_provenance(cluster)
+
+    def read(store: Store) -> StoreListing:
+        found = look(store, cluster.name, by)
+        strange = by.strange(found.doubts)
+        verdicts = judge(found.manifests, cluster.backup.keep, now, strange, by.made)
+        place = StoreListing(
+            store.url, found, verdicts, strange=strange, hidden=hidden_backups(store, cluster.name)
+        )
+        return replace(place, versioned=bool(place.going) and keeps_deleted(store, place.going[-1].name))
+
     places = []
-    for url, found in Fleet({}).spread(there, lambda store: look(store, cluster.name, by)).items():
-        if isinstance(found, Listing):
-            strange = by.strange(found.doubts)
-            verdicts = judge(found.manifests, cluster.backup.keep, now, strange, by.made)
-            places.append(StoreListing(url, found, verdicts, strange=strange))
+    for url, found in Fleet({}).spread(there, read).items():
+        if isinstance(found, StoreListing):
+            places.append(found)
         elif isinstance(found, Problem):
             places.append(StoreListing(url, problem=found))
         else:

@@ -17,7 +17,8 @@ from types import MappingProxyType
 import pytest
 
 from etcdctl_remote.backups.cloud import Bucket
-from etcdctl_remote.backups.credentials import options
+from etcdctl_remote.backups.credentials import S3_ENDPOINT, options
+from etcdctl_remote.backups.old_versions import hidden_backups, keeps_deleted
 from etcdctl_remote.desired.inventory.places import parse
 from etcdctl_remote.errors import Failed, Problem, Refused, Unreachable, UsageError
 from tests.unit.pki import openssl
@@ -66,15 +67,75 @@ def test_a_profile_of_the_aws_tool(tmp_path: Path) -> None:
     first = {"access_key_id": "A", "secret_access_key": "B%"}
     assert options(S3, home) == {"region": "one", **first}
     assert options(S3, {**home, "AWS_REGION": "three"}) == first
-    assert options(S3, {**home, "AWS_ACCESS_KEY_ID": "F"}) == {"region": "one"}
+    assert options(S3, {**home, "AWS_ACCESS_KEY_ID": "F", "AWS_SECRET_ACCESS_KEY": "G"}) == {"region": "one"}
     chosen = {**home, "AWS_PROFILE": "nas"}
     second = {"access_key_id": "C", "secret_access_key": "D", "session_token": "E"}
-    assert options(S3, chosen) == {"region": "two", "endpoint": "https://nas:9000", **second}
+    assert options(S3, chosen) == {"region": "two", S3_ENDPOINT: "https://nas:9000", **second}
     addressed = parse("s3://backups?endpoint=https://other&region=four")
-    assert options(addressed, chosen) == {"region": "four", "endpoint": "https://other", **second}
+    assert options(addressed, chosen) == {"region": "four", S3_ENDPOINT: "https://other", **second}
     (tmp_path / ".aws/config").write_text("region = one\n")
     with pytest.raises(UsageError, match="config cannot be read"):
         options(S3, home)
+
+
+KEYS = "aws_access_key_id = A\naws_secret_access_key = B\n"
+SERVICES = f"[default]\n{KEYS}services = own\n[services own]\n%s =\n  endpoint_url = https://nas\n"
+ACCOUNT = "AZURE_STORAGE_ACCOUNT_NAME=account"
+
+
+@pytest.mark.parametrize(
+    ("kind", "variables", "file", "told"),
+    [
+        ("s3", "", SERVICES % "s3", "names its server in a `services` section"),
+        ("s3", "", f"[default]\n{KEYS}services = own", "lacks the `services` section"),
+        ("s3", "", f"[default]\n{KEYS}s3 =\n  endpoint_url = https://nas", "an `s3` subsection"),
+        ("s3", "", "[default]\nsso_session = work", "the profile default uses sso_session"),
+        ("s3", "", "[default]\ncredential_process = vault", "uses credential_process"),
+        (
+            "s3",
+            "AWS_PROFILE=typo AWS_ACCESS_KEY_ID=A AWS_SECRET_ACCESS_KEY=B",
+            "",
+            "the profile typo is in neither",
+        ),
+        ("s3", "AWS_SESSION_TOKEN=old", f"[default]\n{KEYS}", "AWS_SESSION_TOKEN cannot be used without"),
+        ("s3", "AWS_CONTAINER_CREDENTIALS_FULL_URI=x", "", "without AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
+        ("s3", "AWS_WEB_IDENTITY_TOKEN_FILE=x", "", "without AWS_ROLE_ARN"),
+        ("s3", "AWS_ENDPOINT_URL=nas:9000", f"[default]\n{KEYS}", "AWS_ENDPOINT_URL is not a valid URL"),
+        (
+            "gs",
+            "GOOGLE_APPLICATION_CREDENTIALS=FILE",
+            '{"type": "external_account"}',
+            "type external_account",
+        ),
+        ("az", f"{ACCOUNT} AZURE_CLIENT_SECRET=x AZURE_CLIENT_ID=y", "", "without AZURE_TENANT_ID"),
+        ("az", f"{ACCOUNT} AZURE_USE_AZURE_CLI=false", "", "no credentials"),
+        ("az", "AZURE_STORAGE_CONNECTION_STRING=x", "", "AZURE_STORAGE_CONNECTION_STRING is not supported"),
+    ],
+)
+def test_unusable_credentials_are_refused_by_name(kind, variables, file, told, tmp_path) -> None:
+    """The library would ask a metadata server instead, or send the keys to Amazon."""
+    path = tmp_path / "file"
+    path.write_text(file)
+    environ = {
+        name: str(path) if value == "FILE" else value
+        for name, value in (each.split("=") for each in variables.split())
+    }
+    with pytest.raises(UsageError, match=told):
+        options(parse(f"{kind}://b1/x"), {"HOME": str(tmp_path), "AWS_CONFIG_FILE": str(path), **environ})
+
+
+def test_a_services_section_that_does_not_matter_is_accepted(tmp_path: Path) -> None:
+    """It is about another service, or the advised variable overrides it. The profile's keys beat a container's."""
+    path = tmp_path / "config"
+    environ = {
+        "HOME": str(tmp_path),
+        "AWS_CONFIG_FILE": str(path),
+        "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "/x",
+    }
+    path.write_text(SERVICES % "dynamodb")
+    assert options(S3, environ) == {"access_key_id": "A", "secret_access_key": "B"}
+    path.write_text(SERVICES % "s3")
+    assert options(S3, {**environ, "AWS_ENDPOINT_URL_S3": "https://nas"})[S3_ENDPOINT] == "https://nas"
 
 
 def test_without_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -133,7 +194,7 @@ def grudging(keys: None) -> Iterator[Bucket]:
     """A store whose answers a test chooses."""
     Grudging.answers, Grudging.held = {}, {}
     with ThreadingHTTPServer(("127.0.0.1", 0), Grudging) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
+        threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         url = f"s3://backups/etcd?endpoint=http://127.0.0.1:{server.server_port}"
         yield Bucket(url, parse(url), patience=timedelta(seconds=1))
         server.shutdown()
@@ -148,7 +209,7 @@ def test_a_store_with_a_certificate_of_ones_own(tmp_path: Path, monkeypatch: pyt
     with serving(leaf.certificate, leaf.key) as bucket:
         with pytest.raises(Unreachable, match="its certificate is not accepted: UnknownIssuer") as caught:
             bucket.remove("one")
-        assert "AWS_CA_BUNDLE" in caught.value.hint
+        assert "AWS_CA_BUNDLE" in caught.value.message, "some tasks show no hint for a location"
         monkeypatch.setenv("AWS_CA_BUNDLE", str(ca.certificate))
         Bucket(bucket.url, bucket.place, patience=timedelta(seconds=1)).remove("one")
     monkeypatch.setenv("AWS_CA_BUNDLE", str(tmp_path / "none"))
@@ -218,6 +279,24 @@ def test_what_a_store_answers_is_told(grudging: Bucket, status: int, code: str, 
     with pytest.raises(kind, match=f"cannot be listed: {code}: No") as caught:
         grudging.sizes()
     assert type(caught.value) is kind
+
+
+@pytest.mark.parametrize("variable", ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"])
+def test_the_address_wins_over_a_variable(grudging: Bucket, variable, tmp_path, monkeypatch) -> None:
+    """The variable names another path of the same server. Empty, it counts as unset."""
+    (tmp_path / "one").write_bytes(b"one")
+    for name, value in (("set", f"{grudging.place.options['endpoint']}/other"), ("empty", "")):
+        monkeypatch.setenv(variable, value)
+        Bucket(grudging.url, grudging.place).put(name, tmp_path / "one", lambda count: None)
+    assert list(Grudging.held) == ["/backups/etcd/set", "/backups/etcd/empty"]
+    assert variable not in os.environ
+
+
+def test_credentials_that_may_not_list_versions(grudging: Bucket) -> None:
+    """That is no error: listing versions is an optional permission."""
+    Grudging.answers = {"GET": (403, "AccessDenied")}
+    assert hidden_backups(grudging, "demo") == ()
+    assert not keeps_deleted(grudging, "one")
 
 
 def test_a_store_that_locks_its_objects(grudging: Bucket, tmp_path: Path) -> None:

@@ -1,0 +1,149 @@
+"""Backups in an S3 bucket with versioning or object lock, where a delete only adds a marker. Needs no nodes."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shlex
+from datetime import timedelta
+
+import boto3
+import pytest
+
+from etcdctl_remote.backups.listing import note
+from etcdctl_remote.backups.open import store_of
+from etcdctl_remote.backups.provenance import Provenance
+from etcdctl_remote.errors import Refused, UsageError
+from etcdctl_remote.operations.backups.copies import latest, named
+from tests.contract.amazon import LOCKED
+from tests.contract.clouds import KEYS, moto
+from tests.unit import program
+from tests.unit.backups.stored import NOW, manifest
+
+BACKUPS = [manifest(NOW - timedelta(hours=hours)) for hours in (2, 1, 0)]
+OLDEST, MIDDLE, NEWEST = (each.name for each in BACKUPS)
+INVENTORY = """
+cluster: demo
+version: "3.6.14"
+nodes: {n1: 127.0.0.1}
+backup:
+  to: ["%s"]
+  keep: {last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0}
+"""
+
+
+@pytest.fixture(scope="module")
+def endpoint():
+    with moto() as port:
+        yield f"http://127.0.0.1:{port}"
+
+
+@pytest.fixture
+def s3(endpoint, tmp_path, monkeypatch):
+    """Amazon's own client. The tester's own clouds are left alone."""
+    for name in [each for each in os.environ if each.startswith("AWS_")]:
+        monkeypatch.delenv(name)
+    for name, value in {**KEYS, "HOME": str(tmp_path)}.items():
+        monkeypatch.setenv(name, value)
+    return boto3.Session().client("s3", endpoint_url=endpoint, region_name="us-east-1")
+
+
+@pytest.fixture
+def filled(s3, endpoint, tmp_path):
+    """Store three backups in a bucket, and write the inventory."""
+
+    def fill(bucket):
+        url = f"s3://{bucket}/{tmp_path.name}/a%20b?endpoint={endpoint}"
+        (tmp_path / "inventory.yaml").write_text(INVENTORY % url)
+        store = store_of(url, tmp_path)
+        for each in BACKUPS:
+            (tmp_path / "content").write_text(each.name)
+            store.put(each.name, tmp_path / "content", lambda count: None)
+            note(store, each)
+        return store
+
+    return fill
+
+
+def said(folder, *words):
+    done = program.run(*words, folder=folder, program=program.PROGRAM)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def obey(s3, text):
+    """Send the request of the `aws` command in a message."""
+    words = shlex.split(re.search(r"`(aws s3api delete-objects [^`]*)`", text)[1])
+    flags = dict(zip(words[3::2], words[4::2], strict=True))
+    assert flags["--endpoint-url"] == s3.meta.endpoint_url
+    assert "Errors" not in s3.delete_objects(Bucket=flags["--bucket"], Delete=json.loads(flags["--delete"]))
+
+
+def delete(store, *backups):
+    for name in store.sizes():
+        if name.startswith(backups):
+            store.remove(name)
+
+
+def test_pruning_a_plain_bucket_deletes(filled, tmp_path):
+    """Nothing is said about versions."""
+    filled("backups")
+    assert said(tmp_path, "backup.prune", "--yes").strip().endswith("2 backups (48 B) deleted")
+    assert "marker" not in said(tmp_path, "backup.list")
+
+
+def test_pruning_a_locked_bucket_frees_nothing(filled, tmp_path):
+    """The dry run says so too, and the list counts what is still stored."""
+    filled(LOCKED)
+    assert "would be hidden by delete markers, which frees no space" in said(tmp_path, "backup.prune", "-n")
+    pruned = json.loads(said(tmp_path, "backup.prune", "--yes", "--output", "json"))
+    assert [(each["name"], each["still_stored"]) for each in pruned["deleted"]] == [
+        (OLDEST, True),
+        (MIDDLE, True),
+    ]
+    listed = said(tmp_path, "backup.list")
+    assert f"still stored behind delete markers: 2 backups (48 B), the newest is {MIDDLE}" in listed
+    assert "aws s3api" not in listed
+
+
+def test_versioning_enabled_after_the_backups_is_noticed(s3, filled, tmp_path):
+    """Those objects have no version ID, and stay all the same."""
+    s3.create_bucket(Bucket="later")
+    filled("later")
+    s3.put_bucket_versioning(Bucket="later", VersioningConfiguration={"Status": "Enabled"})
+    assert "frees no space" in said(tmp_path, "backup.prune", "--yes")
+
+
+def test_a_backup_deleted_twice_comes_back_by_the_advice(s3, filled):
+    """With its manifest; the other deleted backup stays hidden."""
+    store = filled(LOCKED)
+    delete(store, OLDEST, MIDDLE)
+    store.remove(OLDEST)
+    with pytest.raises(UsageError, match="still stored behind a delete marker") as caught:
+        named([store], OLDEST, Provenance())
+    obey(s3, caught.value.hint)
+    assert named([store], OLDEST, Provenance()).found[0].manifest == BACKUPS[0]
+    assert MIDDLE not in store.sizes()
+
+
+@pytest.mark.parametrize("file", [NEWEST, f"{NEWEST}.json"])
+def test_latest_warns_of_a_newer_hidden_backup(s3, filled, file, tmp_path):
+    """Also if only its manifest is hidden; the list has the same command."""
+    store = filled(LOCKED)
+    store.remove(file)
+    copies = latest([store], "demo", NOW, Provenance())
+    assert copies.found[0].name == MIDDLE
+    assert re.search("`aws.*`", said(tmp_path, "backup.list"))[0] in copies.passed[0]
+    obey(s3, copies.passed[0])
+    assert latest([store], "demo", NOW, Provenance()).found[0].name == NEWEST
+
+
+def test_an_emptied_bucket_gives_its_newest_backup_back(s3, filled):
+    """What object lock is for: an intruder deleted everything."""
+    store = filled(LOCKED)
+    delete(store, "demo")
+    with pytest.raises(Refused, match="behind a delete marker") as caught:
+        latest([store], "demo", NOW, Provenance())
+    obey(s3, str(caught.value))
+    assert latest([store], "demo", NOW, Provenance()).found[0].name == NEWEST
