@@ -10,6 +10,7 @@ import http.client
 import io
 import re
 import ssl
+import zlib
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
@@ -32,7 +33,8 @@ LIMIT = 8 << 20
 _ACTIVE = re.compile(r'^etcd_network_active_peers\{Local="\w+",Remote="(\w+)"\} (\d+)', re.M)
 CLOSED = "it closed the connection"
 """The error when the other side closes without a response."""
-_REQUEST = "GET {path} HTTP/1.1\r\nHost: etcd\r\nConnection: close\r\n\r\n"
+_REQUEST = "GET {path} HTTP/1.1\r\nHost: etcd\r\nAccept-Encoding: gzip\r\nConnection: close\r\n\r\n"
+"""Uncompressed, the metrics of three members would fill a slow line for longer than a gate may take."""
 
 
 def look(cluster: ClusterSpec, generation: Generation | None, host: Host) -> Wire:
@@ -91,7 +93,7 @@ def shown(
         error = (failure.reason or str(failure)).lower().replace("_", " ")
     except http.client.RemoteDisconnected:
         error, closed = CLOSED, True
-    except http.client.HTTPException:
+    except (http.client.HTTPException, zlib.error):
         error = "it responds, but not with HTTP"
     except TimeoutError:
         error = f"no response in {seconds:g} s"
@@ -160,7 +162,11 @@ class Incoming(io.RawIOBase):
 
 def _answer(stream: Stream) -> str:
     """Read the body of an HTTP response; ConnectionError if the other side closed instead."""
-    return begun(Incoming(stream)).read(LIMIT).decode("utf-8", "replace")
+    response = begun(Incoming(stream))
+    body = response.read(LIMIT)
+    if response.getheader("Content-Encoding") == "gzip":
+        body = zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(body, LIMIT)
+    return body.decode("utf-8", "replace")
 
 
 def begun(incoming: Incoming) -> http.client.HTTPResponse:

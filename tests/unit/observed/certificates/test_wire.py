@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gzip
 import socket
 import ssl
 import threading
@@ -138,6 +139,23 @@ def test_what_is_served_is_seen(version: ssl.TLSVersion) -> None:
     assert (served.accepted, served.error, text) == (True, "", "hello")
     assert served.fingerprint == OURS.leaf("n1", Kind.SERVER).fingerprint
     assert not served.refused
+
+
+def compressed(body: bytes) -> bytes:
+    """An HTTP answer that says that this body is gzip."""
+    return b"HTTP/1.1 200 OK\r\nContent-Encoding: gzip\r\nContent-Length: %d\r\n\r\n%b" % (len(body), body)
+
+
+def test_a_compressed_answer_is_unpacked_up_to_the_limit() -> None:
+    """A few kilobytes from a member must not fill the memory."""
+    assert dialled(server(), compressed(gzip.compress(METRICS.encode())))[1] == METRICS
+    assert len(dialled(server(), compressed(gzip.compress(b"x" * 2 * wire.LIMIT)))[1]) == wire.LIMIT
+
+
+def test_a_damaged_compressed_answer_is_an_error() -> None:
+    """Reported like any other bad answer, not raised."""
+    served, text = dialled(server(), compressed(b"this is not gzip"))
+    assert (served.accepted, text) == (False, "")
 
 
 @VERSIONS
