@@ -31,7 +31,7 @@ def sections(cluster: ClusterSpec, handed: Issuance) -> dict[str, str]:
     by_kind = {
         "apiserver": {"kubeadm": kubeadm(cluster, one)},
         "prometheus": {"prometheus": _prometheus(cluster, places)},
-        "patroni": {"patroni": _patroni(cluster, places)},
+        "patroni": {"patroni": _patroni(cluster, places, handed.auth)},
     }
     return by_kind.get(one.kind, {})
 
@@ -105,17 +105,23 @@ def _prometheus(cluster: ClusterSpec, places: tuple[str, str, str]) -> str:
     return "\n".join([note, _yaml({"scrape_configs": [job]})])
 
 
-def _patroni(cluster: ClusterSpec, places: tuple[str, str, str]) -> str:
-    """Return Patroni's section. Patroni uses the user and password only once etcd asks for them."""
+def _patroni(cluster: ClusterSpec, places: tuple[str, str, str], auth: bool | None) -> str:
+    """Return Patroni's section. It has a user and password only if etcd's auth is known to be on."""
     ca, certificate, key = places
     etcd3 = {"hosts": _authorities(cluster, cluster.ports.client), "protocol": "https"}
     etcd3 |= {"cacert": ca, "cert": certificate, "key": key}
-    notes = (
-        "  # Needed after `auth enable`, ignored before: an etcd user that can read and write Patroni's keys",
-        "  # (/service/). The certificate has no common name, so it does not identify a user.",
-    )
-    login = {"etcd3": {"username": "patroni", "password": "PASSWORD"}}
-    return "\n".join([_yaml({"etcd3": etcd3}), *notes, *_yaml(login).splitlines()[1:]])
+    user = "an etcd user that can read and write Patroni's keys (/service/)"
+    login = {
+        True: [f"# etcd's auth is on: {user}", "username: patroni", "password: PASSWORD"],
+        False: [
+            "# etcd's auth is off. Patroni needs a login only after `auth enable`, and may not start with one before."
+        ],
+        None: [
+            f"# Only if etcd's auth is on, add `username` and `password` of {user}.",
+            "# While it is off, Patroni may not start with them.",
+        ],
+    }
+    return "\n  ".join([_yaml({"etcd3": etcd3}), *login[auth]])
 
 
 def _places(handed: Issuance) -> tuple[str, str, str]:

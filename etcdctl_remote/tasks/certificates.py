@@ -18,6 +18,10 @@ if TYPE_CHECKING:
     from datetime import timedelta
     from pathlib import Path
 
+    from ..desired.inventory.model import ClusterSpec
+    from ..operations.certificates.issue import Issuance
+    from ..operations.session import UserInterface
+
 
 # -- look --------------------------------------------------------------------------------------
 
@@ -113,7 +117,8 @@ def certs_issue(
 
     Give --name or --kind. The certificate and its key are saved in the
     certificate store. With --csr the application keeps its own key, and the
-    certificate is printed unless you give --out. Contacts no host.
+    certificate is printed unless you give --out. Contacts no host, except to
+    ask for --kind patroni whether etcd's auth is on.
 
     Example: `etcdctl-remote certs.issue --name billing --out billing-certs`
     """
@@ -131,6 +136,7 @@ def certs_issue(
         keys,
     ):
         handed = operation(cluster, wanted, datetime.now(UTC), keys)
+    handed = _with_auth_state(cluster, handed, inventory_path(inventory), user_interface(screened))
     for note in handed.notes:
         screened.warn(note)
     document = applications.document(cluster, handed)
@@ -168,9 +174,17 @@ def certs_export(
     with offline(path, "certs.export", {"name": name}, ui) as (cluster, keys):
         known = addressed(cluster, path, ui)
         handed = operation(known, IssueOptions(name, out=out), datetime.now(UTC), keys)
+    handed = _with_auth_state(known, handed, path, ui)
     for note in handed.notes:
         screened.warn(note)
     screened.result(*applications.exported(known, handed))
+
+
+def _with_auth_state(cluster: ClusterSpec, handed: Issuance, path: Path, ui: UserInterface) -> Issuance:
+    from ..operations.certificates.auth_state import with_auth_state
+    from ..session import session
+
+    return with_auth_state(cluster, handed, lambda: session(path, "read auth state", partial=True, ui=ui))
 
 
 @changing

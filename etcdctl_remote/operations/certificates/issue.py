@@ -42,6 +42,8 @@ class Issuance:
     bundle: Bundle | None
     """None: no file was asked for."""
     notes: tuple[str, ...] = ()
+    auth: bool | None = None
+    """Whether etcd's auth is on; None if no member was asked, or none responded."""
 
 
 def issue(cluster: ClusterSpec, asked: IssueOptions, now: datetime, keys: Keyring | None = None) -> Issuance:

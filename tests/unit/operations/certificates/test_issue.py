@@ -108,12 +108,18 @@ def test_kinds_say_how_they_are_used(
         assert job["tls_config"]["cert_file"] == str(folder / "prometheus.crt")
         assert job["static_configs"] == [{"targets": ["10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"]}]
     else:
-        assert {"username", "password"} < set(found["etcd3"])
-        assert "Needed after `auth enable`" in snippet
         assert (found["etcd3"]["hosts"][0], found["etcd3"]["protocol"]) == ("10.0.0.1:2379", "https")
         assert found["etcd3"]["key"] == str(folder / "patroni.key")
     assert snippet in applications.issued(spec, handed)
     assert b"PRIVATE" not in repr(document).encode()
+
+
+@pytest.mark.parametrize("auth", [True, False, None])
+def test_patroni_gets_a_login_only_if_auth_is_known_to_be_on(spec: ClusterSpec, auth: bool | None) -> None:
+    """With a login and auth off, Debian's Patroni never starts on etcd 3.6."""
+    handed = replace(issue(spec, IssueOptions(kind="patroni"), NOW), auth=auth)
+    section = yaml.safe_load(str(applications.document(spec, handed)["patroni"]))["etcd3"]
+    assert set(section) & {"username", "password"} == ({"username", "password"} if auth else set())
 
 
 def test_what_scrapes_is_told_the_port_for_metrics(spec: ClusterSpec) -> None:

@@ -1,0 +1,46 @@
+"""Ask whether etcd's auth is on, for the one application whose configuration depends on it.
+
+Patroni needs a user and password once auth is on. Given them before that, versions up to 4.0.7 never start on etcd 3.6.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import AbstractContextManager
+from dataclasses import replace
+
+from ...desired.inventory.model import ClusterSpec
+from ...errors import Problem
+from ...observed.certificates.wire import own, shown
+from ...observed.gateway import NAMELESS, STATUS
+from ...pki.profiles import Kind
+from ...pki.store import Store
+from ..session import Session
+from .issue import Issuance
+
+
+def with_auth_state(
+    cluster: ClusterSpec, handed: Issuance, connect: Callable[[], AbstractContextManager[Session]]
+) -> Issuance:
+    """Add the state to Patroni's certificate. It stays unknown before the first deploy, or if no member responds."""
+    held = Store.beside(cluster).load() if handed.certificate.kind == "patroni" else None
+    if held is None or held.formed is None:
+        return handed
+    try:
+        with connect() as session:
+            auth = _enabled(session)
+    except Problem:
+        auth = None
+    unknown = "no member could be asked whether etcd's auth is on (`status` shows why): see the comment in the section"
+    return replace(handed, auth=auth, notes=(*handed.notes, *([unknown] if auth is None else [])))
+
+
+def _enabled(session: Session) -> bool | None:
+    """Ask the JSON gateway, which Patroni uses. With auth it refuses a node's certificate, even without a quorum."""
+    held, cluster = session.held(), session.cluster
+    for name, host in session.fleet.hosts.items():
+        mine = own(held, (name, Kind.CLIENT))
+        served, text = shown(host, cluster.node(name).bind, cluster.ports.client, mine, STATUS)
+        if served.accepted:
+            return NAMELESS in text
+    return None

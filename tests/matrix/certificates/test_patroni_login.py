@@ -1,0 +1,37 @@
+"""Patroni's section has a user and password only while etcd's auth is on."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+import yaml
+
+from etcdctl_remote.lab import releases
+from etcdctl_remote.lab.hosts import execute
+from tests.cluster import drive
+from tests.conftest import LabFactory
+
+pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+
+
+@pytest.mark.parametrize("version", releases.FOR_TESTS)
+def test_the_section_follows_etcds_auth(lab_factory: LabFactory, version: str, tmp_path: Path) -> None:
+    """A cluster that cannot be asked still gets its certificate, with a warning and no login."""
+    lab = lab_factory(nodes=1, version=version)
+    (node,) = lab.nodes
+    issue = ("certs.issue", "--kind", "patroni")
+    export = ("certs.export", "--name", "patroni", "--out", str(tmp_path / "out"))
+
+    def login(*words: str) -> tuple[set[str], bool]:
+        found = drive.document(lab, *words)
+        keys = set(yaml.safe_load(found["patroni"])["etcd3"]) & {"username", "password"}
+        return keys, any("whether etcd's auth is on" in note for note in found["notes"])
+
+    drive.deploy(lab)
+    assert login(*issue) == (set(), False)
+    for words in ("user add root:secret", "user grant-role root root", "auth enable"):
+        execute(node, f"etcdctl.sh {words}")
+    assert login(*issue) == login(*export) == ({"username", "password"}, False)
+    execute(node, "systemctl stop etcd")
+    assert login(*issue) == (set(), True)
