@@ -59,17 +59,17 @@ def test_every_task_flag_and_key_is_still_offered(python: Sequence[str]) -> None
     assert before - now == set()
 
 
-def test_its_cluster_has_nothing_to_do(lab3: Lab, python: Sequence[str]) -> None:
-    """No file on a node changes and no member restarts; documents keep their fields, and its backup restores."""
+def test_its_cluster_needs_no_restart(lab3: Lab, python: Sequence[str]) -> None:
+    """Only `etcdctl.sh` changes and no member restarts; documents keep their fields, and its backup restores."""
     former = (*python, *MAIN)
     drive.must(lab3, "deploy", "-y", program=former)
     drive.put(lab3.nodes[0], "before", "kept")
     drive.must(lab3, "backup", program=former)
     documents = {task: drive.must(lab3, task, "-o", "json", program=former).json() for task in LOOKING}
 
-    with drive.untouched(lab3, "/var/lib/etcd"):
+    with drive.untouched(lab3, r"/var/lib/etcd|/usr/local/bin(/etcdctl\.sh)?$"):
+        drive.deploy(lab3)
         drive.settle_nothing(lab3)
-        assert "nothing to do" in drive.deploy(lab3).out
     for task, before in documents.items():
         assert set(fields(before)) - set(fields(drive.document(lab3, task))) == set(), task
     ends_alike(lab3, former)

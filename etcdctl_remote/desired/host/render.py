@@ -97,7 +97,9 @@ def etcdctl_env(cluster: ClusterSpec, node: NodeSpec) -> str:
 def etcdctl_sh(cluster: ClusterSpec) -> str:
     """Render the wrapper that a person on the node types."""
     paths = cluster.paths
-    return _render("etcdctl.sh.j2", config=paths.config, bin=paths.bin, user=cluster.user)
+    return _render(
+        "etcdctl.sh.j2", config=paths.config, bin=paths.bin, user=cluster.user, unset=service.UNSET
+    )
 
 
 def backup(kind: str, **values: Hashable) -> str:

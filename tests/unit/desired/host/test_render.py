@@ -229,6 +229,14 @@ def test_the_wrapper_knows_the_way(wrapper: Path) -> None:
     assert found[-4:] == ["<put>", "<a key>", "<-->", "<--endpoints=x>"]
 
 
+def test_the_wrapper_ignores_the_hosts_proxy(wrapper: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Logins get these variables from /etc/environment, and etcdctl would connect to the proxy."""
+    for name in ("https_proxy", "HTTPS_PROXY", "http_proxy", "ALL_PROXY"):
+        monkeypatch.setenv(name, "http://127.0.0.1:9")
+    wrapper.with_name("etcdctl").write_text("#!/bin/sh\nenv\n", "utf-8")
+    assert [line for line in call(wrapper) if "127.0.0.1:9" in line] == []
+
+
 @pytest.mark.parametrize("flag", ["cacert", "cert", "dial-timeout", "endpoints", "key"])
 @pytest.mark.parametrize("spelled", ["--{}=x", "--{} x"])
 def test_what_is_typed_wins(wrapper: Path, flag: str, spelled: str) -> None:
