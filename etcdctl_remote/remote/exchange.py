@@ -31,6 +31,12 @@ LINGER = 1.0
 """Seconds we still read after the process ended while a grandchild keeps its output open."""
 
 
+class Closable(Protocol):
+    """Any SSH channel."""
+
+    def close(self) -> None: ...
+
+
 class Channel(Protocol):
     """What we use of an SSH session channel."""
 
@@ -47,6 +53,7 @@ class Channel(Protocol):
     def recv_stderr(self, nbytes: int) -> bytes: ...
     def recv_stderr_ready(self) -> bool: ...
     def sendall(self, s: bytes) -> None: ...
+    def settimeout(self, timeout: float | None) -> None: ...
     def shutdown_write(self) -> None: ...
     def exit_status_ready(self) -> bool: ...
     def recv_exit_status(self) -> int: ...
@@ -116,7 +123,7 @@ def pump(channel: Channel, output: Output, until: Callable[[], bool], deadline: 
             poll.poll(max(1.0, 1000 * min(TICK, deadline - now)))
 
 
-def hang_up(channel: Channel) -> None:
+def hang_up(channel: Closable) -> None:
     """Close a channel, and the pipe that `pump` waits on.
 
     paramiko's own thread may be writing into that pipe for data that has just arrived, and would treat the error as the

@@ -134,7 +134,7 @@ class Host(Protocol):
     def relay(self, address: str, port: int) -> Tunnel:
         """Open such a connection through the host's bash, for when its sshd forbids `dial`.
 
-        If the connection fails, the tunnel ends before its first byte.
+        We must be the side that sends first. If the connection fails, the tunnel ends before its first byte.
         """
         ...
 

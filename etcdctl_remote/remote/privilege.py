@@ -8,6 +8,7 @@ input, where no process list and no sudo log shows them.
 from __future__ import annotations
 
 import math
+import re
 import shlex
 import threading
 from collections.abc import Callable
@@ -24,6 +25,11 @@ ENVIRONMENT = f"/usr/bin/env -i PATH={PATH} LC_ALL=C"
 """No proxies, no locale, nothing of the login shell's; sudo may keep some, hence twice."""
 KILL_AFTER = 2
 """Seconds between SIGTERM and SIGKILL for a command that is over its time."""
+
+SUDOERS = "/etc/sudoers.d/zz-etcdctl-remote"
+"""The file for the rules that we advise. It is read last, and is not named after the login: sudo skips names with a dot."""
+NOT_ALLOWED = re.compile(r"not in the sudoers|not allowed to|may not run|I'm afraid I can't do that")
+"""What sudo and sudo-rs say if the rules forbid a command. The password may then be tried on other hosts."""
 
 Mode = Literal["plain", "free", "password"]
 
@@ -135,6 +141,11 @@ class SudoPassword:
         return SudoFailed(f"{host}: {said}", RETYPE)
 
 
+def in_sudoers(user: str) -> str:
+    """Write a login for a rule. Unquoted, `OPS` would be an alias, and a space would end the name."""
+    return user if re.fullmatch(r"[a-z_][\w.@+-]*", user) else f'"{user}"'
+
+
 def refused(host: str, user: str, seen: str, missing: bool) -> SudoFailed:
     """Say why sudo did not run anything, and the two usual fixes."""
     if missing:
@@ -142,8 +153,10 @@ def refused(host: str, user: str, seen: str, missing: bool) -> SudoFailed:
             f"{host}: {user} is not root, and sudo is not installed",
             "install sudo on the host, or log in as root with `ssh: {user: root}`",
         )
+    name = in_sudoers(user)
+    rule = shlex.quote(f"{name} ALL=(ALL) NOPASSWD: ALL")
     return SudoFailed(
         f"{host}: sudo does not let {user} run commands as root: {seen or 'no message'}",
-        f"as root on the host, run: echo '{user} ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/{user} "
-        f"(add `Defaults:{user} !requiretty` if sudo requires a terminal). Or log in as root with `ssh: {{user: root}}`",
+        f"as root on the host, run `echo {rule} >>{SUDOERS} && chmod 440 {SUDOERS}` "
+        f"(add `Defaults:{name} !requiretty` if sudo requires a terminal). Or log in as root with `ssh: {{user: root}}`",
     )

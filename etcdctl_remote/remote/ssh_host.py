@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import io
 import secrets
-import shlex
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -15,10 +14,10 @@ from .. import scripts
 from ..errors import CommandFailed, ConnectionLost, Failed, LoginFailed, Refused, SudoFailed, TimedOut
 from .exchange import Channel, Feed, Late, feed, hang_up
 from .host import Command, Held, Listener, Result, Tunnel
-from .privilege import NO_MORE, Mode, SudoPassword, line, piece, refused, script, streaming
+from .privilege import NO_MORE, NOT_ALLOWED, Mode, SudoPassword, line, piece, refused, script, streaming
 from .running_command import RunningCommand
 from .sudo_log import LOOK, recording
-from .tunnels import SshListener, SshTunnel, relaying
+from .tunnels import SshListener, SshTunnel
 
 if TYPE_CHECKING:
     from .connection import Link
@@ -27,6 +26,8 @@ GRACE = 3.0
 """Seconds for the host to report that it killed a command that timed out."""
 KILLED = 128 + 9
 """The exit code if the remote shell itself was killed, and cannot report the signal."""
+RELAY_SECONDS = 30.0
+"""A relay exits after this time, even if we were killed."""
 FOREVER = 10 * 365 * 86400.0
 
 
@@ -134,8 +135,15 @@ class SshHost:
         return SshTunnel(self.link.dial(address, port, timeout))
 
     def relay(self, address: str, port: int) -> Tunnel:
-        """Have this host's bash carry a TCP connection; see `Host.relay`."""
-        return SshTunnel(self.link.session(f"exec {shlex.join(relaying(address, port))}"))
+        """Have this host's bash carry a TCP connection; see `Host.relay`.
+
+        It starts like any command, so it works in any login shell, and what that shell prints is dropped.
+        """
+        where, about = (address, str(port)), f"connect to {address} port {port}"
+        command = Command(scripts.load("ssh/relay"), where, about, root=False, writes=False)
+        running = self._begin(command, script(command), RELAY_SECONDS)
+        self._until(running, lambda: running.ready)
+        return SshTunnel(running.channel)
 
     def listen_back(self, address: str = "127.0.0.1") -> Listener:
         """Have this host listen on a free port and bring the connections here."""
@@ -223,7 +231,7 @@ class SshHost:
             self._try_password(running)
 
     def _try_password(self, running: RunningCommand) -> None:
-        """Type the password once. A second prompt means that it was wrong."""
+        """Type the password once. A second prompt means that it was wrong; otherwise sudo says why it refuses."""
         try:
             secret = self.password.get()
         except LoginFailed as problem:
@@ -236,11 +244,12 @@ class SshHost:
             self.password.accept()
             return
         user = self.link.server.user
-        wrong = self.password.reject(self.name, f"sudo rejected the password of {user}")
-        if running.asked == 1:
-            self._status(running)
+        if running.asked > 1:
+            raise self.password.reject(self.name, f"sudo rejected the password of {user}")
+        self._status(running)
+        if NOT_ALLOWED.search(running.said):
             raise refused(self.name, user, running.said, missing=False)
-        raise wrong
+        raise self.password.reject(self.name, f"sudo did not accept the password of {user} ({running.said})")
 
     def _until(self, running: RunningCommand, condition: Callable[[], bool]) -> bool:
         try:

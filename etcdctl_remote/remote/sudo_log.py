@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from .. import scripts
 from .host import Command
+from .privilege import SUDOERS, in_sudoers
 
 LOOK = Command(
     scripts.load("ssh/recorded"),
@@ -23,8 +24,6 @@ HARMLESS = Command(
     scripts.load("ssh/nothing"), about="check whether keys can be sent safely", writes=False, secret=True
 )
 """Does nothing, but is refused wherever sending keys would be."""
-
-_FILE = "/etc/sudoers.d/zz-etcdctl-remote"
 
 
 @dataclass(frozen=True)
@@ -45,7 +44,8 @@ class Recording:
 
     @property
     def way_out(self) -> str:
-        return f"on the host, run `sudo sh -c 'echo \"{self.rule}\" >>{_FILE}'`"
+        rule = self.rule.replace('"', '\\"')
+        return f"on the host, run `sudo sh -c 'echo \"{rule}\" >>{SUDOERS}'`"
 
 
 def recording(lines: Iterable[str]) -> Recording | None:
@@ -55,7 +55,7 @@ def recording(lines: Iterable[str]) -> Recording | None:
         return None
     kept = {words[0] for words in found}
     _, asks, login = found[0]
-    user = login if re.fullmatch(r"[\w.@+-]{1,64}", login) else "USER"
+    user = in_sudoers(login) if re.fullmatch(r"[\w.@+-]{1,64}", login) else "USER"
     free = "" if asks == "password" else "NOPASSWD: "
     rule = f"{user} ALL=(root) {free}NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env"
     return Recording("input" in kept, "output" in kept, rule)

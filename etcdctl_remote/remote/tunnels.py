@@ -6,32 +6,11 @@ import queue
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
-from .. import scripts
+from .exchange import hang_up
 from .host import Tunnel
 
 if TYPE_CHECKING:
     from .connection import Link
-
-
-RELAY_SECONDS = 30
-"""A relay exits after this time, even if we were killed."""
-
-
-def relaying(address: str, port: int) -> tuple[str, ...]:
-    """Return the program that carries a TCP connection over its standard input and output.
-
-    This is for hosts whose sshd forbids forwarding: a user who may run commands there can also connect from there.
-    """
-    return (
-        "timeout",
-        str(RELAY_SECONDS),
-        "bash",
-        "-c",
-        scripts.load("ssh/relay"),
-        "bash",
-        address,
-        str(port),
-    )
 
 
 class TunnelChannel(Protocol):
@@ -59,7 +38,7 @@ class SshTunnel:
         self.channel.settimeout(seconds)
 
     def close(self) -> None:
-        self.channel.close()
+        hang_up(self.channel)
 
 
 class SshListener:

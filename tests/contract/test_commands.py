@@ -113,7 +113,7 @@ def test_any_login_shell(start: Start, connect: Connect, shell: str) -> None:
     """The line means the same to each shell, though it chatters at login."""
     path = shutil.which(shell)
     if path is None:
-        pytest.skip(f"{shell} is not installed")
+        pytest.skip(f"{shell} is not installed: `scripts/setup test` installs it")
     server = start("shell", f'ForceCommand echo Welcome to this host; {path} -c "$SSH_ORIGINAL_COMMAND"')
     host = connect(server).hosts["n1"]
     result = host.run(command('printf %s "$1"; umask; exit 9', ODD), check=False)

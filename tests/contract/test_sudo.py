@@ -55,6 +55,12 @@ if [ "$(cat {folder}/mode)" = rs ]; then  # sudo-rs 0.2.5
   printf 'sudo: Authentication failed, try again.\n[sudo: %s] Password: ' "$prompt" >&2
   IFS= read -r given; exit 1
 fi
+case $(cat {folder}/mode) in
+  unlisted) printf %s "$prompt" >&2; read -r given || exit 1; echo try >>{folder}/tries
+    echo "user is not in the sudoers file." >&2; exit 1 ;;
+  one-try) printf %s "$prompt" >&2; read -r given || exit 1; echo try >>{folder}/tries
+    echo "sudo: 1 incorrect password attempt" >&2; exit 1 ;;
+esac
 for try in 1 2 3; do
   printf %s "$prompt" >&2
   IFS= read -r given || exit 1
@@ -214,6 +220,25 @@ def test_a_wrong_password_is_told_host_by_host(prepare: Prepare, tmp_path: Path)
     assert told[1:] == [f"{told[0]} on {tried}, so it was not tried here"] * 2
     assert not any(seen.startswith(("n1:", "n2:", "n3:")) for seen in told)
     assert caught.value.hint == privilege.RETYPE
+
+
+@pytest.mark.parametrize(
+    ("mode", "reason", "advice", "tried"),
+    [
+        ("unlisted", "not in the sudoers file", "NOPASSWD: ALL", 3),
+        ("one-try", "1 incorrect password", "retype", 1),
+    ],
+)
+def test_sudo_that_ends_after_the_password_is_quoted_for_every_host(
+    prepare: Prepare, tmp_path: Path, mode: str, reason: str, advice: str, tried: int
+) -> None:
+    """A missing rule says nothing about the password or the other hosts; with `passwd_tries=1` a typo still counts once."""
+    hosts = {host.name: host for host in prepare(mode, "n1", "n2", "n3", password=Asked(PASSWORD))}
+    with pytest.raises(Unreachable) as caught:
+        Fleet(hosts).each(lambda host: host.run(CAT))
+    assert [reason in seen for seen in caught.value.hosts.values()] == [True] * 3
+    assert advice in caught.value.hint
+    assert tries(tmp_path) == tried
 
 
 def test_password_wanted_and_nobody_to_ask(prepare: Prepare, tmp_path: Path) -> None:

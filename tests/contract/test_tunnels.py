@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import socket
 import ssl
 import threading
@@ -125,9 +126,16 @@ def test_forbidden_forwarding_is_named(start: Start, connect: Connect) -> None:
     assert host.run(Command("echo on", root=False, writes=False)).text == "on\n"
 
 
-def test_a_relay_carries_what_forwarding_may_not(start: Start, connect: Connect, echo: int) -> None:
-    """The host's bash connects: bytes go both ways, a closed port is an end, and nothing stays behind."""
-    host = connect(start("strict", "AllowTcpForwarding no")).hosts["n1"]
+@pytest.mark.parametrize("shell", ["bash", "zsh", "tcsh", "fish"])
+def test_a_relay_carries_what_forwarding_may_not(
+    start: Start, connect: Connect, echo: int, shell: str
+) -> None:
+    """In any login shell, even one that prints: bytes go both ways, a closed port is an end, and nothing stays behind."""
+    path = shutil.which(shell)
+    if path is None:
+        pytest.skip(f"{shell} is not installed: `scripts/setup test` installs it")
+    login = f'ForceCommand echo Welcome to this host; exec {path} -c "$SSH_ORIGINAL_COMMAND"'
+    host = connect(start("strict", f"AllowTcpForwarding no\n{login}")).hosts["n1"]
     tunnel = host.relay("127.0.0.1", echo)
     tunnel.settimeout(PATIENCE)
     tunnel.send(b"\x00binary\xff")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import time
 from collections.abc import Iterator
@@ -10,9 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.lab.access import give_password
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, each
-from tests.cluster import drive, terminal
+from tests.cluster import drive, kept, terminal
 from tests.conftest import LabFactory
 from tests.lab import variants
 
@@ -71,6 +73,48 @@ def _proxies_of_systemd(lab: Lab) -> Iterator[None]:
         yield
     finally:
         each(lab.nodes, lambda node: execute(node, 'systemctl unset-environment "$@"', *PROXIES))
+
+
+@pytest.mark.stocked
+def test_certificates_are_renewed_without_forwarding_in_any_shell(lab3: Lab) -> None:
+    """tcsh, dash and a chatty bash: the served certificates are still seen, through a relay."""
+    kept.serve(lab3)
+    tcsh, dash, chatty = lab3.nodes
+    variants.login_shell(tcsh, "/bin/tcsh")
+    variants.login_shell(dash, "/bin/dash")
+    execute(chatty, 'printf "%s" "$1" >/home/ops/.bashrc', NOISE)
+    forbid = "echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/strict.conf && systemctl restart ssh"
+    each(lab3.nodes, lambda node: execute(node, forbid))
+    before = drive.certificates(lab3)
+    drive.must(lab3, "rotate-certs", "--force", "-y")
+    assert drive.changed(before, drive.certificates(lab3)) == before.keys()
+    drive.must(lab3, "restart", "--node", "n1", "-y")
+
+
+@pytest.mark.stocked
+def test_the_wrapper_reaches_its_member_past_a_proxy(lab3: Lab) -> None:
+    """A login gets the proxy from /etc/environment."""
+    kept.serve(lab3)
+    node = lab3.nodes[0]
+    variants.proxies(node)
+    assert "https_proxy=" in execute(node, "su - root -c env")
+    assert execute(node, "su - root -c 'etcdctl.sh put k v'").strip() == "OK"
+
+
+@pytest.mark.parametrize("login", ["a.b", "DBA", "a.b@example.org"])
+def test_a_login_that_is_not_in_sudoers_is_told_so_and_the_advice_works(lab3: Lab, login: str) -> None:
+    """It types the right password. sudo skips files with a dot, and reads a name in capitals as an alias."""
+    password = give_password(lab3)
+    rename = 'gpasswd -d admin sudo && sed -i "s/^admin:/$1:/" /etc/passwd /etc/shadow'
+    each(lab3.nodes, lambda node: execute(node, rename, login))
+    terminal.login(lab3, f'"{login}"', lab3.key)
+    done = terminal.run(lab3, "plan", answers=[("sudo password", password)], env={"COLUMNS": "500"})
+    assert done.code == 3, done
+    assert done.out.count(f"{login} is not in the sudoers file") == 3, done
+    assert "rejected" not in done.out
+    (command,) = set(re.findall(r"`(echo [^`]+)`", done.out))
+    each(lab3.nodes, lambda node: execute(node, f"{command} && visudo -c"))
+    assert drive.run(lab3, "plan").code == 5
 
 
 def test_root_with_a_key_in_an_agent(lab3: Lab, tmp_path: Path) -> None:

@@ -86,20 +86,19 @@ def test_only_the_lock_changes_the_script_of_a_command() -> None:
     assert {file for file, _ in calls("Script")} == {"scripts/__init__.py"}
 
 
-def test_there_are_three_ways_to_start_a_program_over_ssh() -> None:
-    """A command, a relay, and the checksum on a server that stores backups."""
+def test_there_are_two_ways_to_start_a_program_over_ssh() -> None:
+    """A command, and the checksum on a server that stores backups."""
     assert [file for file, _ in calls("exec_command")] == ["remote/connection.py"]
     assert not calls("invoke_shell")
     opened = [call for _, call in calls("session") if ast.unparse(call.func).endswith("link.session")]
     assert sorted(ast.unparse(call.args[0]) for call in opened) == [
-        "f'exec {shlex.join(relaying(address, port))}'",
         "f'sha256sum -- {shlex.quote(path)}'",
         "shown",
     ]
 
 
 def test_no_argument_is_a_program_for_a_shell() -> None:
-    """Only the script that reads a command evaluates text, and only two modules spell `-c`: with a script after it."""
+    """Only the script that reads a command evaluates text, and only one module spells `-c`: with a script after it."""
     assert [name for name in TEXTS if re.search(r"\beval\b", code(name))] == ["ssh/boot"]
     after = {
         file: node.elts[at + 2]
@@ -111,7 +110,6 @@ def test_no_argument_is_a_program_for_a_shell() -> None:
     }
     assert {file: loaded(word) for file, word in after.items()} == {
         "backups/drill.py": "backups/drill",
-        "remote/tunnels.py": "ssh/relay",
     }
 
 

@@ -8,7 +8,6 @@ import subprocess
 
 from etcdctl_remote import scripts
 from etcdctl_remote.remote.privilege import NO_MORE, piece
-from etcdctl_remote.remote.tunnels import relaying
 from tests.shells import runs, sh
 from tests.waiting import PATIENCE
 
@@ -61,11 +60,11 @@ def test_a_streamed_script_gets_its_pieces_and_ends_with_our_input(host: Program
         assert process.wait(PATIENCE) == 143
 
 
-@runs("ssh/relay")
+@runs("ssh/relay", "ssh/relay.bash")
 def test_a_relay_carries_both_ways() -> None:
     """By bash, whichever shell starts it."""
     with socket.create_server(("127.0.0.1", 0)) as server:
-        words = sh('exec "$@"', *relaying(*server.getsockname()))
+        words = sh(scripts.load("ssh/relay"), *server.getsockname())
         server.settimeout(PATIENCE)
         pipe = subprocess.PIPE
         with (
@@ -78,3 +77,16 @@ def test_a_relay_carries_both_ways() -> None:
             assert process.stdout.read(1) == b"!"
             process.stdin.close()
             assert process.wait(PATIENCE) == 0
+
+
+@runs("ssh/relay")
+def test_a_relay_ends_when_the_server_closes() -> None:
+    """Otherwise a member that hangs up would look like one that does not respond."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        words = sh(scripts.load("ssh/relay"), *server.getsockname())
+        server.settimeout(PATIENCE)
+        with subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
+            with server.accept()[0] as peer:
+                peer.sendall(b"bye")
+            assert process.wait(PATIENCE) == 0
+            assert process.stdout.read() == b"bye"
