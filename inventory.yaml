@@ -7,7 +7,7 @@ cluster: demo                       # letters, digits, . _ -; cannot be changed 
 version: "3.6.14"                   # the etcd version, in quotes
 
 nodes:                              # by member name; use an odd number of nodes
-  kube-node1: 172.27.129.105        # the short form: the address that etcd binds and advertises
+  kube-node1: 172.27.129.105        # the short form: the address that etcd binds and advertises, or a DNS name
 
   kube-node2:                       # the long form
     address: 172.27.129.111         # IPv4 or IPv6
@@ -46,7 +46,7 @@ release:
 settings:
   auto-compaction-mode: periodic
   auto-compaction-retention: 1h
-  quota-backend-bytes: 8589934592
+  quota-backend-bytes: 8GiB         # or 8589934592; durations take a unit too: 250ms, 7d
   feature-gates: {CompactHashCheck: true, InitialCorruptCheck: true}
 
 # Options for the unit's [Service] section. They override the hardened defaults. null removes a

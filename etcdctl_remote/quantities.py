@@ -2,7 +2,46 @@
 
 from __future__ import annotations
 
+import math
+import re
 from datetime import timedelta
+from fractions import Fraction
+
+_NUMBER = r"([0-9]{1,20}(?:\.[0-9]{1,9})?) ?"
+_SIZE = re.compile(rf"{_NUMBER}(?:b|([kmgt])(i?b?))", re.I | re.A)
+_TERM = re.compile(rf"{_NUMBER}([a-zµ]+) ?")
+_SECONDS = {
+    unit: Fraction(length)
+    for units, length in {
+        "us µs": "1e-6",
+        "ms msec millisecond milliseconds": "1e-3",
+        "s sec secs second seconds": "1",
+        "m min mins minute minutes": "60",
+        "h hr hrs hour hours": "3600",
+        "d day days": "86400",
+        "w week weeks": "604800",
+        "y year years": "31536000",
+    }.items()
+    for unit in units.split()
+}
+
+
+def read_size(text: str) -> int | None:
+    """Read a size with a unit, in bytes. As in coreutils, `8G` and `8GiB` are binary, and `8GB` is decimal."""
+    match = _SIZE.fullmatch(text)
+    if match is None:
+        return None
+    power = "KMGT".index(match[2].upper()) + 1 if match[2] else 0
+    return math.ceil(Fraction(match[1]) * Fraction(1000 if match[3] in ("b", "B") else 1024) ** power)
+
+
+def read_duration(text: str, unit: str) -> int | None:
+    """Read `250ms`, `1h30m` or `7 days` as a whole number of `unit`; None if it is not one."""
+    terms = _TERM.findall(text)
+    if not terms or _TERM.sub("", text) or any(word not in _SECONDS for _, word in terms):
+        return None
+    count = sum(Fraction(number) * _SECONDS[word] for number, word in terms) / _SECONDS[unit]
+    return int(count) if count.denominator == 1 else None
 
 
 def size(count: float) -> str:

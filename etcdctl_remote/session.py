@@ -125,17 +125,22 @@ def _run(
 
 def _addressed(session: Session, *, partial: bool) -> Session:
     """Fill in the addresses that only the hosts know. With `partial`, leave out hosts that report none."""
-    from .operations.connect import interface_addresses
+    from .operations.connect import interface_addresses, name_addresses
 
-    addresses, problems = interface_addresses.read(session.cluster, session.fleet)
+    cluster, former = session.cluster, name_addresses.certified(session)
+    found, problems = interface_addresses.read(cluster, session.fleet)
+    resolved, unresolved = name_addresses.read(session, former)
+    found |= resolved
+    problems |= unresolved | interface_addresses.taken(cluster.with_addresses(found), found)
     if problems and not partial:
-        raise gather(problems, interface_addresses.DOING)
+        raise gather(problems, "find the nodes' addresses")
+    addresses = former | {name: address for name, address in found.items() if name not in problems}
     # An interface that is down does not make the task's arguments wrong.
     left_out = {
         name: Failed(each.message, each.hint) if isinstance(each, UsageError) else each
         for name, each in problems.items()
     }
-    return replace(session.without(left_out), cluster=session.cluster.with_addresses(addresses))
+    return replace(session.without(left_out), cluster=cluster.with_addresses(addresses))
 
 
 @contextmanager
@@ -159,7 +164,7 @@ def recorded(
 
 def addressed(cluster: ClusterSpec, path: Path, ui: UserInterface) -> ClusterSpec:
     """Fill in the addresses that only the hosts know. Contacts no host if all are known."""
-    if all(node.address for node in cluster.nodes):
+    if all(node.address or node.dns_name for node in cluster.nodes):
         return cluster
     with session(path, "read addresses", ui=ui) as opened:
         return opened.cluster

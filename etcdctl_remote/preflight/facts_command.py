@@ -57,7 +57,7 @@ def command(cluster: ClusterSpec) -> Command:
         cluster.user,
         grep(ports(cluster).values(), LISTEN),
         " ".join(host_names(cluster)),
-        f"{NEEDED} ip" if any(node.interface for node in cluster.nodes) else NEEDED,
+        f"{NEEDED} ip" if any(node.interface or node.dns_name for node in cluster.nodes) else NEEDED,
         OPTIONAL,
         UNIT_PATH,
         " ".join(FIREWALLS),

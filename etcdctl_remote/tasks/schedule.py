@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 @command
 @helps(
-    every="how often a backup is taken, for example 15m, 1h, 6h or 1d (default: unchanged, or 6h for a new schedule)",
+    every="how often a backup is taken, from 5m to 1d, for example 15m or 1h (default: unchanged, or 6h for a new schedule)",
     keep="the maximum number of backups on each node (default: unchanged, or 14)",
     days="delete backups older than this many days (default: unchanged, or 30)",
     max_size="the maximum total size of the backups on each node (default: unchanged, or 10G)",

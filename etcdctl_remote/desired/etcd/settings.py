@@ -9,11 +9,13 @@ It is translated when it is read, so the same inventory works before and after a
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cache
 
+from ...quantities import read_duration, read_size
 from ..inventory.model import ClusterSpec, Version
 from ..inventory.suggest import meant
 from . import versions
@@ -114,7 +116,7 @@ def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:
                 on.pop(twin, None)
             merged.pop(name, None)
             if value is not None:
-                merged[name] = as_text(value)
+                merged[name] = _converted(name, as_text(value))
     if on:
         merged[GATES] = ",".join(f"{gate}={state}" for gate, state in sorted(on.items()))
     return dict(sorted(merged.items()))
@@ -209,6 +211,14 @@ KINDS: dict[str, tuple[re.Pattern[str], str]] = {
         "a whole number of hours (of revisions in mode revision), or a duration such as 30m",
     ),
 }
+COUNTED_IN = {
+    "auth-token-ttl": "seconds",
+    "election-timeout": "milliseconds",
+    "heartbeat-interval": "milliseconds",
+    **{f"proxy-{name}-timeout": "milliseconds" for name in ("dial", "read", "write")},
+    **dict.fromkeys(("proxy-failure-wait", "proxy-refresh-interval"), "milliseconds"),
+}
+"""The durations that etcd takes as a plain number, and their units."""
 TOKEN = re.compile(r"simple|jwt(,(pub-key|priv-key|sign-method|ttl)=[^,]+)+")
 """Valid values of `auth-token`. etcd checks it only at the end of its start, after it has joined."""
 
@@ -236,7 +246,7 @@ def _check_value(flag: Flag, value: Value, version: Version) -> Iterator[Complai
     if isinstance(value, Mapping) or nested or (isinstance(value, list) and flag.kind != "list"):
         yield Complaint(flag.name, f"`{flag.name}` takes one value; expected text or a number")
         return
-    text = as_text(value)
+    text = _converted(flag.name, as_text(value))
     pattern, expected = KINDS.get(flag.kind, (re.compile(r"[^\x00-\x1f\x7f]*"), "one line of text"))
     if not pattern.fullmatch(text):
         yield Complaint(flag.name, f"`{flag.name}` is {text!r}; expected {expected}{_unit(flag.name)}")
@@ -247,13 +257,31 @@ def _check_value(flag: Flag, value: Value, version: Version) -> Iterator[Complai
         yield Complaint(flag.name, f"`auth-token` is {text!r}; expected {expected}")
     elif flag.name == "logger" and text == "capnslog" and version.line != "3.4":
         yield Complaint(flag.name, "capnslog was removed in 3.5; expected zap")
+    elif flag.name == "quota-backend-bytes" and re.search("[KMG]B$", as_text(value), re.I):
+        said = f"{value} is {text} bytes; for binary units, as in etcd's manual, write GiB or MiB"
+        yield Complaint(flag.name, said, warning=True)
+
+
+def _converted(name: str, text: str) -> str:
+    """Convert a value with a unit to what etcd reads. A value that etcd reads already keeps its spelling."""
+    count = None
+    if name in COUNTED_IN:
+        count = read_duration(text, COUNTED_IN[name])
+    elif name.endswith("-bytes"):
+        count = read_size(text)
+    elif name.endswith("-megabytes") and (size := read_size(text)) is not None:
+        count = math.ceil(size / 2**20)
+    elif name in flags() and flags()[name].kind in ("duration", "retention") and not DURATION.fullmatch(text):
+        whole = ((read_duration(text, unit), unit) for unit in ("h", "m", "s", "ms", "us"))
+        return next((f"{number}{unit}" for number, unit in whole if number is not None), text)
+    return text if count is None else str(count)
 
 
 def _unit(name: str) -> str:
-    """Name the unit of a plain number, because people write 8GB and 100ms."""
-    if name in ("heartbeat-interval", "election-timeout"):
-        return " (in milliseconds: 1000 is 1 s)"
-    return " (in bytes: 8589934592 is 8 GiB)" if name.endswith("-bytes") else ""
+    """Say what a plain number counts, and that a unit is allowed."""
+    if name in COUNTED_IN:
+        return f" (in {COUNTED_IN[name]}), or a duration of whole {COUNTED_IN[name]} such as 2s"
+    return ", or a size such as 512MiB or 8GiB" if name.endswith("bytes") else ""
 
 
 def _check_gates(value: Value, version: Version) -> Iterator[Complaint]:

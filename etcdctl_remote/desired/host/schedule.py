@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 
 from ...errors import UsageError
+from ...quantities import read_size
 from ...untrusted import MEMBER, matching
 from ..inventory.model import ClusterSpec
 from . import render, service
@@ -26,7 +27,6 @@ _RUNNING = (
 RUNNING = frozenset(_RUNNING.split())
 """The options of etcd's unit that say how a member runs; the others are its sandbox."""
 
-_SIZE = re.compile(r"([0-9]{1,6})([KMGT])", re.I)
 _NODES = re.compile(r'^nodes="(.*)"$', re.M)
 _COUNT = "([1-9][0-9]{0,18})"
 _SETTINGS = re.compile(f"^every=([0-9]{{1,5}}) keep={_COUNT} days={_COUNT} max_size={_COUNT}$", re.M)
@@ -127,14 +127,14 @@ def calendar(every: timedelta) -> str:
     else:
         raise UsageError(
             "--every must divide an hour or a day evenly, so that all nodes use the same times every day",
-            "use for example 15m, 30m, 1h, 2h, 3h, 4h, 6h, 8h, 12h or 1d",
+            "use 5m, 6m, 10m, 12m, 15m, 20m, 30m, 1h, 2h, 3h, 4h, 6h, 8h, 12h or 1d",
         )
     return f"*-*-* {times}:00 UTC"
 
 
 def size_of(text: str, flag: str) -> int:
     """Read a size such as `10G` and return bytes; UsageError on anything else."""
-    match = _SIZE.fullmatch(text.strip())
-    if match is None or not int(match[1]):
-        raise UsageError(f"{flag} {text!r} is not a size", "use a whole number and a unit: 500M, 10G, 1T")
-    return int(match[1]) << 10 * ("KMGT".index(match[2].upper()) + 1)
+    count = read_size(text.strip())
+    if not count or count >= 1 << 60:
+        raise UsageError(f"{flag} {text!r} is not a size", "use a number and a unit: 500M, 10G, 1T")
+    return count

@@ -11,6 +11,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
+from ...quantities import read_size
 from ..etcd.settings import Complaint, Value, as_text
 from . import sandbox
 
@@ -82,8 +83,14 @@ def resolve(wish: Mapping[str, Value]) -> dict[str, tuple[str, ...]]:
     for key, value in wish.items():
         merged.pop(key, None)
         if value is not None:
-            merged[key] = _lines(value)
+            merged[key] = tuple(_sized(key, line) for line in _lines(value))
     return dict(sorted(merged.items()))
+
+
+def _sized(key: str, line: str) -> str:
+    """Write a size such as `8GiB` in bytes: systemd knows only units of one capital letter."""
+    unknown = key.startswith(("Memory", "Limit")) and re.search("[KMGTkmgt](i?[Bb]|i)$", line)
+    return str(read_size(line) or line) if unknown else line
 
 
 def hidden(path: str, wish: Mapping[str, object], *, writes: bool = False) -> str:

@@ -42,7 +42,7 @@ def _errors(data: object) -> Iterator[Finding]:
     yield from _walled(data, refused=True)
     yield from _release(data)
     pki = _map(data, "pki")
-    if _whole(pki.get("leaf_days", 365)) > _whole(pki.get("ca_days", 3650)) > 0:
+    if _whole(pki.get("leaf_days", 365), "days") > _whole(pki.get("ca_days", 3650), "days") > 0:
         yield (
             ("pki", "leaf_days"),
             False,
@@ -63,7 +63,7 @@ def _one_node(path: Path, node: object) -> Iterator[Finding]:
             text = "`interface` gives SSH no address to connect to; add `host` to this node"
             yield (*path, "interface"), True, text
     elif node is None:
-        yield path, True, f"node `{path[-1]}` has no address; expected an IPv4 or IPv6 address"
+        yield path, True, f"node `{path[-1]}` has no address; expected an IP address or a DNS name"
 
 
 def _twice(nodes: Mapping[str, object]) -> Iterator[Finding]:
@@ -90,7 +90,7 @@ def _identities(name: str, node: object) -> Iterator[tuple[str, str, Path]]:
         yield "address", _plain(dialled), (*path, key)
     host = parts.get("host")
     if isinstance(host, str):
-        port = _map(parts, "ssh").get("port")
+        port = _whole(_map(parts, "ssh").get("port"))
         yield "host", host + (f" port {port}" if port else ""), (*path, "host")
 
 
@@ -104,7 +104,9 @@ def _loopback(nodes: Mapping[str, object]) -> Iterator[Finding]:
 
 
 def _ports(ports: Mapping[str, object]) -> Iterator[Finding]:
-    taken = {"client": 2379, "peer": 2380} | {key: port for key, port in ports.items() if port is not None}
+    taken = {"client": 2379, "peer": 2380} | {
+        key: _whole(port) for key, port in ports.items() if _whole(port)
+    }
     for key, port in taken.items():
         other = next(other for other, same in taken.items() if same == port)
         if other != key:
@@ -166,7 +168,10 @@ def _warnings(data: object) -> Iterator[Finding]:
     yield from _readable(data)
     yield from _walled(data, refused=False)
     for flag in ("heartbeat-interval", "election-timeout"):
-        if len({str(_map(node, "settings").get(flag)) for node in nodes.values()}) > 1:
+        written = (
+            _map(node, "settings").get(flag, _map(data, "settings").get(flag)) for node in nodes.values()
+        )
+        if len({_whole(value, "ms") for value in written}) > 1:
             yield ("nodes",), True, f"`{flag}` differs between nodes; use the same value on all nodes"
     if isinstance(data, Mapping) and data.get("user") == "root":
         yield ("user",), False, "etcd does not need root; use a system user such as etcd"
@@ -217,5 +222,6 @@ def _plain(address: str) -> str:
         return address
 
 
-def _whole(value: object) -> int:
+def _whole(value: object, unit: str = "") -> int:
+    value = words.number(value, unit)
     return value if isinstance(value, int) and not isinstance(value, bool) else 0

@@ -2,28 +2,29 @@
 
 from __future__ import annotations
 
-import re
 from datetime import timedelta
 
 from ...errors import UsageError
+from ...quantities import read_duration
 
 _UNITS = {"w": timedelta(weeks=1), "d": timedelta(days=1), "h": timedelta(hours=1), "m": timedelta(minutes=1)}
-_FORM = re.compile(r"([0-9]+)([wdhm])")
-_DIGITS = 5
+_LONGEST = 99_999 * _UNITS["w"]
 FORMS = "a whole number and a unit: 90m (minutes), 12h (hours), 30d (days), 2w (weeks)"
 
 
-def parse_duration(text: str, flag: str) -> timedelta:
+def parse_duration(text: str, flag: str, least: timedelta = timedelta()) -> timedelta:
     """Read the value of a flag such as `--within`; UsageError names the accepted forms.
 
     The unit is required: a bare number could mean days or seconds.
     """
-    match = _FORM.fullmatch(text.strip())
-    if match is None:
-        raise UsageError(f"{flag} {text!r} is not a duration", f"use {FORMS}")
-    if len(match[1]) > _DIGITS:
+    count = read_duration(text.strip(), "s")
+    if count is not None and count < least.total_seconds():
+        raise UsageError(f"{flag} {text} is too short", f"the minimum is {duration(least)}")
+    if count is None or count % 60:
+        raise UsageError(f"{flag} {text!r} is not a duration in whole minutes", f"use {FORMS}")
+    if count > _LONGEST.total_seconds():
         raise UsageError(f"{flag} {text!r} is too long", "use at most five digits, for example 400d (days)")
-    return int(match[1]) * _UNITS[match[2]]
+    return timedelta(seconds=count)
 
 
 def duration(span: timedelta) -> str:

@@ -11,12 +11,12 @@ import os
 import tempfile
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ... import errors
-from . import reader, yamltext, yamltree
+from . import reader, words, yamltext
 from .encoding import Encoding, decoded
 from .init import quoted
 from .model import Version
@@ -54,14 +54,22 @@ class Document:
         """Find a top-level key."""
         return _find_entry(self.root, key)
 
-    @property
-    def nodes(self) -> MappingNode | None:
-        """The map of nodes, where it is written as one."""
-        return _map_of(self.top("nodes"))
+    def listed(self, name: str) -> Entry | None:
+        """Find a node's entry in the map, or its item in the list; None if it is not written there."""
+        nodes = self.top("nodes")
+        if nodes is None or _map_of(nodes):
+            return _find_entry(_map_of(nodes), name)
+        for item in yamltext.items(self.text, nodes.value):
+            named, short = (_find_entry(_map_of(item), key) for key in ("name", name))
+            if named and named.value.value == name:
+                return item
+            if short and not named:
+                return replace(short, start=item.start, end=item.end)
+        return None
 
     def node(self, name: str) -> Entry | None:
         """Find where a node is written."""
-        return _find_entry(self.nodes, name) or self.top("nodes")
+        return self.listed(name) or self.top("nodes")
 
 
 def refuse_uneditable(edit: Callable[..., bool], *args: Any) -> None:
@@ -105,9 +113,8 @@ def drop_node(path: Path, name: str, *, trial: bool = False) -> bool:
     def meant(data: Data) -> None:
         del data["nodes"][name]
 
-    place, nodes = document.node(name), document.nodes
-    entry = _find_entry(nodes, name)
-    cuts = [yamltext.dropped(document.text, nodes, entry)] if nodes and entry else []
+    place, nodes, entry = document.node(name), document.top("nodes"), document.listed(name)
+    cuts = [yamltext.dropped(document.text, nodes.value, entry)] if nodes and entry else []
     return _write(document, Edit(meant, cuts, place, f"`nodes` without `{name}`"), trial=trial)
 
 
@@ -116,10 +123,12 @@ def set_address(
 ) -> bool:
     """Give a node another address, and other `names` if given; return whether the file changed.
 
-    A `trial` fails where the edit would.
+    A node that is given by a DNS name keeps that name. A `trial` fails where the edit would.
     """
     document = read_document(path)
     node = document.data["nodes"].get(name)
+    if words.is_host_name(str(_address(node) or "")):
+        address = str(_address(node))
     wanted = _names(node) if names is None else list(names)
     if (_address(node), _names(node)) == (address, wanted):
         return False
@@ -151,8 +160,10 @@ def _readdressed(text: str, place: Entry, address: str, names: Sequence[str] | N
         return (
             [TextEdit(place.value.start_mark.index, place.end, new)] if names else _reworded(place, address)
         )
-    old, found = _find_entry(inner, "address"), _find_entry(inner, "names")
+    old, found = _find_entry(inner, "address") or _find_entry(inner, "ip"), _find_entry(inner, "names")
     cuts = _reworded(old, address)
+    if not (old or _find_entry(inner, "interface")) and (old := _find_entry(inner, "host")):
+        cuts = [yamltext.inserted(text, inner, old, f"address: {quoted(address)}")]
     if names is None or old is None:
         return cuts
     if found is None:
@@ -209,7 +220,7 @@ def read_document(path: Path) -> Document:
     root = yaml.compose(text, Loader=yaml.SafeLoader)
     if not isinstance(root, yaml.MappingNode):
         raise errors.UsageError(f"{path} was changed during this run and is no longer a valid inventory")
-    return Document(path, text, yamltree.parse(text).data, root, encoding)
+    return Document(path, text, reader.read_tree(text).data, root, encoding)
 
 
 def _write(document: Document, edit: Edit, *, trial: bool = False) -> bool:
@@ -237,7 +248,7 @@ def _edited(document: Document, edit: Edit) -> str:
         raise _by_hand(
             document, edit, f"the result would not be a valid inventory: {error.message}"
         ) from error
-    if yamltree.parse(text).data != wanted:
+    if reader.read_tree(text).data != wanted:
         raise _by_hand(
             document, edit, "with this YAML style, the edit would not make exactly the intended change"
         )

@@ -20,7 +20,7 @@ nodes:
 {nodes}
 
 # settings:                         # etcd flags, checked before any host is changed
-#   quota-backend-bytes: 8589934592
+#   quota-backend-bytes: 8GiB
 # release:                          # without internet access, use a release archive on this computer
 #   archive: releases/etcd-v{{version}}-linux-{{arch}}.tar.gz
 """
@@ -92,7 +92,7 @@ def _pair(text: str, mistakes: list[str]) -> tuple[str, str]:
         return text, text
     where = f"--node {text}"
     return _try(words.name, name.strip(), where, mistakes), _try(
-        words.address, address.strip().strip("[]"), where, mistakes
+        words.advertised, address.strip().strip("[]"), where, mistakes
     )
 
 

@@ -68,7 +68,7 @@ class NodeSpec:
     host: str
     """The host that SSH connects to: an address, or a name from the operator's OpenSSH configuration."""
     address: str | None = None
-    """What etcd binds; None until it was read from `interface` on the host."""
+    """What etcd binds; None until the host has reported the address of `interface` or `dns_name`."""
     interface: str | None = None
     advertise: str | None = None
     """The IP address or host name that others connect to, if it differs from `address` (NAT)."""
@@ -78,12 +78,16 @@ class NodeSpec:
     ssh: SshSpec = SshSpec()
     written_settings: tuple[Mapping[str, object], ...] = field(default=(), compare=False, repr=False)
     """The cluster's and the node's settings as written in the inventory, for `settings.at_release`."""
+    dns_name: str | None = None
+    """The name that the inventory gives instead of an address."""
 
     @property
     def bind(self) -> str:
-        """The address etcd binds; ValueError while `interface` is not resolved."""
+        """The address etcd binds; ValueError while only the host knows it."""
         if self.address is None:
-            raise ValueError(f"{self.name}: the address of {self.interface} is not known yet")
+            raise ValueError(
+                f"{self.name}: the address of {self.interface or self.dns_name} is not known yet"
+            )
         return self.address
 
     @property
@@ -224,7 +228,7 @@ class ClusterSpec:
         return {node.name: node for node in self.nodes}[name]
 
     def with_addresses(self, found: Mapping[str, str]) -> ClusterSpec:
-        """Fill in the addresses read from interfaces, by node name."""
+        """Fill in the addresses that hosts reported, by node name."""
         nodes = tuple(replace(node, address=node.address or found.get(node.name)) for node in self.nodes)
         return replace(self, nodes=nodes)
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import asdict, dataclass, field
 from urllib.parse import parse_qsl, unquote, urlsplit
 
+from . import words
 from .model import KeepSpec
 from .yamltree import Finding
 
@@ -129,7 +130,7 @@ def errors(backup: Mapping[str, object]) -> Iterator[Finding]:
     """List contradictions under `backup`. Values of the wrong type are left to the schema."""
     keep = backup.get("keep")
     policy = asdict(KeepSpec())
-    if isinstance(keep, Mapping) and not any(keep.get(name, count) for name, count in policy.items()):
+    if isinstance(keep, Mapping) and not any(words.number(keep.get(*each)) for each in policy.items()):
         yield (
             ("backup", "keep"),
             True,

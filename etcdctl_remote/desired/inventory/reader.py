@@ -19,7 +19,7 @@ from ...secret import redacted_quotes
 from ..etcd import settings, versions
 from ..etcd.owned import OWNED
 from ..host import service
-from . import checks, paste_errors, places, yamltree
+from . import checks, node_forms, paste_errors, places, words, yamltree
 from .durations import parse_duration
 from .encoding import decoded, whole
 from .model import (
@@ -56,7 +56,7 @@ def mistakes_at(path: Path, releases: Iterable[Version]) -> list[str]:
     """List what would be wrong with an inventory if its `version` were one of these, each with its line."""
     text = _text(path)
     parse(text, path)
-    tree = yamltree.parse(text)
+    tree = read_tree(text)
     first: dict[tuple[int, int], Mistake] = {}
     for version in releases:
         tree.data["version"] = str(version)
@@ -86,7 +86,7 @@ def _undecoded(error: UnicodeDecodeError) -> str:
 
 def parse(text: str, path: Path) -> ClusterSpec:
     """Read the text of an inventory; `path` names it in messages and anchors relative paths."""
-    tree = yamltree.parse(text)
+    tree = read_tree(text)
     if not isinstance(tree.data, dict):
         if not tree.mistakes:
             tree.mistakes.append(Mistake(1, 1, "not an inventory; expected `cluster`, `version` and `nodes`"))
@@ -99,6 +99,13 @@ def parse(text: str, path: Path) -> ClusterSpec:
     if found or model is None:
         raise _usage(path, paste_errors.explained(found, text))
     return _cluster(model, path, tuple(_lines(path, warnings)))
+
+
+def read_tree(text: str) -> Tree:
+    """Read the YAML of an inventory, with `nodes` in its one form."""
+    tree = yamltree.parse(text)
+    node_forms.normalise(tree)
+    return tree
 
 
 def _usage(path: Path, mistakes: Iterable[Mistake]) -> errors.UsageError:
@@ -181,7 +188,7 @@ def _expected(found: Any, seen: str) -> str:
     if kind == "string_type":
         value = found["input"]
         return f'text: write it in quotes, "{seen}"' if isinstance(value, int | float) else "text"
-    words = {
+    kinds = {
         "int_type": "a whole number",
         "float_type": "a number",
         "bool_type": "true or false",
@@ -190,10 +197,8 @@ def _expected(found: Any, seen: str) -> str:
         "model_type": "a map: indented lines of `name: value`",
         "too_short": "at least one",
     }
-    if kind in ("int_type", "float_type") and str(found["input"]).isdecimal():
-        return f"{words[kind]}: write it without quotes, {found['input']}"
-    if kind in words:
-        return words[kind]
+    if kind in kinds:
+        return kinds[kind]
     if kind == "literal_error":
         return str(context["expected"]).replace("'", "")
     bounds = {"ge": "at least", "le": "at most", "gt": "more than", "max_length": "at most"}
@@ -296,12 +301,14 @@ def _backup(model: schema.Backup, home: Path) -> BackupSpec:
 
 def _node(model: schema.Inventory, name: str, home: Path) -> NodeSpec:
     node = model.nodes[name]
+    dns_name = node.address if words.is_host_name(node.address or "") else None
     return NodeSpec(
         name=name,
         host=node.host or node.address or "",
-        address=node.address,
+        address=None if dns_name else node.address,
         interface=node.interface,
-        advertise=node.advertise,
+        dns_name=dns_name,
+        advertise=node.advertise or dns_name,
         names=tuple(node.names),
         settings=settings.resolve(versions.wanted(model.version), model.settings, node.settings),
         ssh=_ssh(model.ssh, node.ssh, home),

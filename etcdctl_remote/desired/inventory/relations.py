@@ -24,7 +24,7 @@ def relations(merged: Mapping[str, str]) -> list[Complaint]:
         found.append(Complaint("election-timeout", f"{election} ms is too long; expected at most 50000"))
     quota = _number(merged.get("quota-backend-bytes", ""), 0)
     if 0 < quota < 1024:
-        text = f"with a quota of {quota} bytes etcd would refuse every write; expected bytes: 8589934592 is 8 GiB"
+        text = f"with a quota of {quota} bytes etcd would refuse every write; expected a size such as 8GiB"
         found.append(Complaint("quota-backend-bytes", text))
     low, high = merged.get("tls-min-version", ""), merged.get("tls-max-version", "")
     if low == "TLS1.3" and merged.get("cipher-suites"):

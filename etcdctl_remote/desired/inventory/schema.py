@@ -7,6 +7,7 @@ by what reads an inventory or writes its JSON schema: pydantic is slow to load.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Annotated, Any, Literal
 
 from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, WithJsonSchema
@@ -35,6 +36,11 @@ def _mapped(value: object) -> object:
     if value is None or isinstance(value, Mapping):
         return value or {}
     return {"address": value}
+
+
+def _number(unit: str = "") -> BeforeValidator:
+    """Accept a number in quotes too, and a duration if the number counts a `unit`."""
+    return BeforeValidator(partial(words.number, unit=unit), json_schema_input_type=float | str)
 
 
 def _section(value: object) -> object:
@@ -70,7 +76,6 @@ def _pattern(regex: str) -> Any:
 
 Name = Annotated[str, AfterValidator(words.name), _pattern(words.NAME.pattern)]
 Release_ = Annotated[str, AfterValidator(_release), _pattern(r"v?\d+\.\d+\.\d+")]
-Address = Annotated[str, AfterValidator(words.address)]
 Dialled = Annotated[str, AfterValidator(words.dialled)]
 Advertised = Annotated[str, AfterValidator(words.advertised)]
 Alternative = Annotated[str, AfterValidator(words.alternative)]
@@ -86,16 +91,16 @@ Archive = Annotated[str, AfterValidator(words.archive)]
 LocalPath = Annotated[str, AfterValidator(words.local_path)]
 Source = Annotated[str, AfterValidator(words.source), _pattern(words.SOURCE.pattern)]
 Recipient = Annotated[str, AfterValidator(words.recipient), _pattern(words.RECIPIENT.pattern)]
-Span = Annotated[str, AfterValidator(_span), BeforeValidator(_with_unit), _pattern("[0-9]{1,5}[wdhm]")]
+Span = Annotated[str, AfterValidator(_span), BeforeValidator(_with_unit), _pattern("([0-9.]+ ?[a-z]+ ?)+")]
 Place = Annotated[str, AfterValidator(places.place)]
 Places = Annotated[
     list[Place], BeforeValidator(_several, json_schema_input_type=Place | list[Place]), Field(min_length=1)
 ]
-Count = Annotated[int, Field(ge=0, le=10000)]
+Count = Annotated[int, Field(ge=0, le=10000), _number()]
 Argv = Annotated[list[LocalPath], Field(min_length=1)]
-Port = Annotated[int, Field(ge=1, le=65535)]
-Days = Annotated[int, Field(ge=1, le=36500)]
-Seconds = Annotated[float, Field(gt=0, le=600)]
+Port = Annotated[int, Field(ge=1, le=65535), _number()]
+Days = Annotated[int, Field(ge=1, le=36500), _number("days")]
+Seconds = Annotated[float, Field(gt=0, le=600), _number("seconds")]
 Hops = Annotated[list[Hop], BeforeValidator(_listed, json_schema_input_type=str | list[str])]
 SCALAR = {"type": ["string", "number", "boolean", "null"]}
 LIST = {"type": "array", "items": SCALAR}
@@ -159,8 +164,8 @@ class Release(Section):
 class Node(Section):
     """One member of the cluster."""
 
-    address: Address | None = Field(
-        None, description="IPv4 or IPv6 address that etcd listens on and advertises"
+    address: Advertised | None = Field(
+        None, description="IPv4 or IPv6 address that etcd listens on and advertises, or a DNS name for it"
     )
     interface: Interface | None = Field(
         None, description="take the address from this network interface instead"
@@ -179,7 +184,7 @@ class Node(Section):
     )
 
 
-Member = Annotated[Node, BeforeValidator(_mapped, json_schema_input_type=Address | Node)]
+Member = Annotated[Node, BeforeValidator(_mapped, json_schema_input_type=Advertised | Node)]
 
 
 class Paths(Section):

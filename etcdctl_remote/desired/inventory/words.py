@@ -10,6 +10,8 @@ import ipaddress
 import posixpath
 import re
 
+from ...quantities import read_duration
+
 NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
 LABEL = r"[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?"
 HOST_NAME = re.compile(rf"{LABEL}(\.{LABEL})*\.?")
@@ -51,6 +53,16 @@ def _fits(pattern: re.Pattern[str], text: str, what: str) -> str:
     return text
 
 
+def number(value: object, unit: str = "") -> object:
+    """Convert a number in quotes, or a duration if the number counts a `unit`. Leave other values as they are."""
+    if not isinstance(value, str):
+        return value
+    if re.fullmatch(r"-?[0-9]{1,19}(\.[0-9]+)?", value.strip()):
+        return float(value) if "." in value else int(value)
+    count = read_duration(value, unit) if unit else None
+    return value if count is None else count
+
+
 def name(text: str) -> str:
     """Check a cluster or member name."""
     return _fits(NAME, text, "a valid name; expected 1 to 63 letters, digits, `.`, `_` or `-`")
@@ -61,12 +73,7 @@ def address(text: str) -> str:
     try:
         found = ipaddress.ip_address(text)
     except ValueError:
-        named = SSH_HOST.fullmatch(text) and not _looks_numeric(text)
-        hint = (
-            " (in the inventory, a host name goes under `host` or `advertise`)"
-            if named
-            else ", without port or prefix"
-        )
+        hint = "" if is_host_name(text) else ", without port or prefix"
         raise ValueError(f"{text!r} is not an IP address; expected IPv4 or IPv6{hint}") from None
     first = int(found) >> 24 if found.version == 4 else 1
     odd = found.is_unspecified or found.is_multicast or getattr(found, "scope_id", None)
@@ -226,6 +233,11 @@ def recipient(text: str) -> str:
     if text.startswith("AGE-SECRET-KEY-"):
         raise ValueError("this is a secret age identity; expected its public key, age1…")
     return _fits(RECIPIENT, text, "a recipient; expected age1… or an SSH public key (ed25519, rsa)")
+
+
+def is_host_name(text: str) -> bool:
+    """Whether this is a DNS name, and not an address or a mistyped one."""
+    return bool(HOST_NAME.fullmatch(text)) and not _looks_numeric(text)
 
 
 def is_loopback(text: str) -> bool:

@@ -54,6 +54,16 @@ def entries(node: MappingNode) -> list[Entry]:
     ]
 
 
+def items(text: str, node: Node) -> list[Entry]:
+    """List the maps in a list, each under its first key. In block style, an item starts at its dash."""
+    flow = getattr(node, "flow_style", False)
+    starts = ((item, item.start_mark.index) for item in node.value)
+    return [
+        Entry(item.value[0][0], item, at if flow else text.rfind("-", 0, at), _end(item))
+        for item, at in starts
+    ]
+
+
 def _end(node: Node) -> int:
     """Return where the last word of a node ends. A block's own end mark comes after the comments that follow it."""
     if not isinstance(node.value, list) or not node.value or getattr(node, "flow_style", False):
@@ -69,9 +79,9 @@ def reworded(scalar: ScalarNode, word: str) -> TextEdit:
     return TextEdit(scalar.start_mark.index, scalar.end_mark.index, new)
 
 
-def dropped(text: str, node: MappingNode, entry: Entry) -> TextEdit:
-    """Remove an entry from its map: its lines in block style, or the entry and its comma in flow style."""
-    if node.flow_style:
+def dropped(text: str, node: Node, entry: Entry) -> TextEdit:
+    """Remove an entry from its map or list: its lines in block style, or the entry and its comma in flow style."""
+    if getattr(node, "flow_style", False):
         comma = _COMMA.match(text, entry.end)
         return TextEdit(entry.start, comma.end() if comma else entry.end)
     return TextEdit(_line_start(text, entry), _line_end(text, entry))

@@ -56,6 +56,14 @@ class Tree:
             path = path[:-1]
         return self.values.get(path, (1, 1))
 
+    def copy_places(self, old: Path, new: Path) -> None:
+        """Let a part of the data be found under another path too."""
+        tables: tuple[dict[Path, Any], ...] = (self.keys, self.values, self.written)
+        for table in tables:
+            table.update(
+                {(*new, *at[len(old) :]): seen for at, seen in table.items() if at[: len(old)] == old}
+            )
+
     def mistake(self, path: Path, text: str, *, key: bool = False) -> Mistake:
         """Build a mistake at this place."""
         return Mistake(*self.at(path, key=key), text)

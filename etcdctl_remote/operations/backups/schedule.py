@@ -53,7 +53,7 @@ class ScheduleRequest:
 
 def asked(every: str, keep: int, days: int, max_size: str) -> ScheduleRequest:
     """Read the flags; UsageError before any host is asked."""
-    span = parse_duration(every, "--every") if every else None
+    span = parse_duration(every, "--every", schedule.SHORTEST) if every else None
     if span is not None:
         schedule.calendar(span)
     return ScheduleRequest(

@@ -21,9 +21,7 @@ DOING = "read interface addresses"
 def read(cluster: ClusterSpec, fleet: Fleet) -> tuple[dict[str, str], dict[str, Problem]]:
     """Return the addresses that the connected hosts report, and a problem for each host without one."""
     asked = {name: host for name, host in fleet.hosts.items() if cluster.node(name).interface}
-    found, problems = answered(fleet.spread(asked, partial(_address, cluster)), DOING)
-    taken = _taken(cluster.with_addresses(found), found)
-    return {name: address for name, address in found.items() if name not in taken}, problems | taken
+    return answered(fleet.spread(asked, partial(_address, cluster)), DOING)
 
 
 def _address(cluster: ClusterSpec, host: Host) -> str:
@@ -36,13 +34,14 @@ def _address(cluster: ClusterSpec, host: Host) -> str:
     return found[0]
 
 
-def _taken(cluster: ClusterSpec, found: Mapping[str, str]) -> dict[str, Problem]:
+def taken(cluster: ClusterSpec, found: Mapping[str, str]) -> dict[str, Problem]:
     """Find hosts that report another node's address. It would end up in their certificates."""
     dialled = {
         name: [
             node.name
             for node in cluster.nodes
-            if node.name != name and address == (node.advertise or node.address)
+            if node.name != name
+            and address == (node.address if node.dns_name else node.advertise or node.address)
         ]
         for name, address in found.items()
     }

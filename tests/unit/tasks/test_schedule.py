@@ -16,6 +16,8 @@ HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 192.0.2.1}\n'
     ("words", "said"),
     [
         (("--every", "5h"), "--every must divide an hour or a day evenly"),
+        (("--every", "2m"), "the minimum is 5m"),
+        (("--every", "30s"), "the minimum is 5m"),
         (("--every", "6"), "--every '6' is not a duration"),
         (("--max-size", "10"), "--max-size '10' is not a size"),
         (("--keep", "0"), "--keep 0: must be a whole number"),

@@ -35,12 +35,14 @@ def test_other_intervals_are_refused(every: timedelta) -> None:
         schedule.calendar(every)
 
 
-@pytest.mark.parametrize(("text", "size"), [("500M", 500 << 20), ("10G", 10 << 30), ("1t", 1 << 40)])
+@pytest.mark.parametrize(
+    ("text", "size"), [("500M", 500 << 20), ("10G", 10 << 30), ("1t", 1 << 40), ("1.5GiB", 3 << 29)]
+)
 def test_sizes_are_read(text: str, size: int) -> None:
     assert schedule.size_of(text, "--max-size") == size
 
 
-@pytest.mark.parametrize("text", ["", "10", "0G", "-1G", "10GB", "1.5G", "G"])
+@pytest.mark.parametrize("text", ["", "10", "0G", "-1G", "10X", "G"])
 def test_what_is_no_size_is_refused(text: str) -> None:
     """Without a unit it could be anything."""
     with pytest.raises(UsageError, match="--max-size"):

@@ -19,12 +19,15 @@ from etcdctl_remote.errors import UsageError
         ("12h", timedelta(hours=12)),
         ("2w", timedelta(days=14)),
         ("90m", timedelta(minutes=90)),
+        ("1.5d", timedelta(hours=36)),
+        ("30 days", timedelta(days=30)),
+        ("1w2d", timedelta(days=9)),
         ("0d", timedelta()),
         (" 7d ", timedelta(days=7)),
     ],
 )
 def test_what_is_taken(text: str, span: timedelta) -> None:
-    """A whole number and one unit."""
+    """Numbers with units, in whole minutes."""
     assert parse_duration(text, "--within") == span
 
 
@@ -35,12 +38,9 @@ def test_what_is_taken(text: str, span: timedelta) -> None:
         "30",
         "d",
         "-1d",
-        "1.5d",
-        "30 d",
+        "90s",
         "30D",
-        "1y",
-        "30days",
-        "1w2d",
+        "1M",
         "+3d",
         "1e3d",
         "٣d",

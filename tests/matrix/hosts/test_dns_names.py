@@ -1,0 +1,92 @@
+"""An inventory as people type it, on real nodes: a list of nodes with only DNS names, and values with units."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import Lab, Node
+from tests.cluster import drive
+
+pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+
+NAMES = {"n1": "etcd1.lab.test", "n2": "Etcd2.Lab.test", "n3": "etcd3.lab.test"}
+LISTENING = "ss -Hltn 'sport = :2380'"
+
+
+@pytest.fixture
+def named(lab3: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Lab]:
+    """The lab under DNS names. This computer knows them from its OpenSSH configuration, the nodes from /etc/hosts."""
+    blocks = (f"Host {NAMES[node.name]}\n  HostName {node.address}\n" for node in lab3.nodes)
+    (tmp_path / "config").write_text("".join(blocks))
+    (tmp_path / "ssh").write_text(f'#!/bin/sh\nexec {shutil.which("ssh")} -F {tmp_path}/config "$@"\n')
+    (tmp_path / "ssh").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    drive.edit(lab3, nodes="".join(f"\n  - {{name: {name}, ip: {dns}}}" for name, dns in NAMES.items()))
+    for node in lab3.nodes:
+        execute(node, "cp /etc/hosts /run/hosts.before")
+        _resolve(lab3, node, {})
+    yield lab3
+    for node in lab3.nodes:
+        execute(node, "cat /run/hosts.before >/etc/hosts")
+
+
+def _resolve(lab: Lab, host: Node, otherwise: Mapping[str, list[str]]) -> None:
+    """Make a host resolve each node's name to the node's address, or to the addresses given."""
+    found = {node.name: [node.address] for node in lab.nodes} | dict(otherwise)
+    lines = "".join(f"{address} {NAMES[name]}\n" for name, each in found.items() for address in each)
+    execute(host, '(cat /run/hosts.before; echo "$1") >/etc/hosts', lines)
+
+
+def test_nodes_with_only_a_name_are_deployed_and_survive_outages(named: Lab) -> None:
+    """n1 has Debian's 127.0.1.1 line, and n3 has it beside its real address."""
+    n1, n2, n3 = named.nodes
+    _resolve(named, n1, {"n1": ["127.0.1.1"]})
+    _resolve(named, n3, {"n3": [n3.address, "127.0.1.1"]})
+    drive.edit(
+        named, settings="{quota-backend-bytes: 8GiB, heartbeat-interval: 250ms, election-timeout: 2.5s}"
+    )
+    drive.deploy(named)
+    drive.must(named, "status")
+    listed = drive.must(named, "etcdctl", "-c", "member list").out
+    for node in named.nodes:
+        assert f"https://{NAMES[node.name]}:2380" in listed
+        assert f"{node.address}:2380" in execute(node, LISTENING)
+        certified = execute(node, 'openssl x509 -noout -ext subjectAltName -in "$1/server.crt"', drive.PKI)
+        assert f"DNS:{NAMES[node.name].lower()}" in certified
+    drive.settle_nothing(named)
+    drive.edit(
+        named, settings="{quota-backend-bytes: 8589934592, heartbeat-interval: 250, election-timeout: 2500}"
+    )
+    drive.settle_nothing(named)
+
+    _resolve(named, n2, {"n2": []})
+    drive.tells(drive.must(named, "status"), f"n2: {NAMES['n2']} does not resolve", f"using {n2.address}")
+    _resolve(named, n2, {})
+
+    execute(n3, "systemctl stop etcd ssh.socket ssh; true")
+    try:
+        for task in ("status", "check", "certs.list"):
+            done = drive.run(named, task)
+            assert "n3" in done.out + done.err, str(done)
+            assert "Traceback" not in done.err, str(done)
+        drive.must(named, "remove-node", "--name", "n3", "-y", "--confirm", named.name)
+    finally:
+        execute(n3, "systemctl start ssh")
+    assert re.findall(r"name: (\w+)", named.inventory.read_text()) == ["n1", "n2"]
+    drive.settle_nothing(named)
+
+
+def test_a_name_that_gives_no_address_of_its_host_is_refused_before_a_change(named: Lab) -> None:
+    """Each host is named with what it resolves, and the way to write its node."""
+    n1, n2, _ = named.nodes
+    _resolve(named, n1, {"n1": []})
+    _resolve(named, n2, {"n2": ["192.0.2.9"]})
+    with drive.untouched(named):
+        done = drive.fails(named, 2, "etcd1.lab.test does not resolve", "resolves to 192.0.2.9")
+    drive.tells(done, f"{{address: {n2.address}, advertise: {NAMES['n2']}")

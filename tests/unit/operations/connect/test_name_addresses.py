@@ -1,0 +1,82 @@
+"""Which address a node binds that the inventory gives only by a DNS name."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.errors import Problem
+from etcdctl_remote.operations.connect import name_addresses
+from etcdctl_remote.operations.session import Session, UserInterface
+from etcdctl_remote.remote.fleet import Fleet
+from tests.shells import runs
+from tests.unit.operations.here import Canned, said
+from tests.unit.scripts.programs import Programs
+
+INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: etcd1, n2: 10.0.0.2}\n'
+OWN = "own 10.0.0.1\nown 10.9.0.1\nown fd00::1\n"
+
+
+def chosen(here: str, there: str = "", before: str = "") -> str | Problem:
+    """What n1 binds if it and n2 resolve its name to these addresses."""
+    answers = {"n1": OWN, "n2": ""}
+    for host, found in (("n1", here), ("n2", there)):
+        answers[host] += "".join(f"{address}   STREAM etcd1\n" for address in found.split())
+    fleet = Fleet({host: Canned(host, {"resolve etcd1": said(text)}) for host, text in answers.items()})
+    session = Session(reader.parse(INVENTORY, Path("inv.yaml")), fleet, None, UserInterface())
+    found, problems = name_addresses.read(session, {"n1": before} if before else {})
+    return {**found, **problems}["n1"]
+
+
+@pytest.mark.parametrize(
+    ("here", "there", "before", "address"),
+    [
+        ("fd00::1 10.0.0.1 192.0.2.1", "", "", "10.0.0.1"),
+        ("fd00::1", "", "", "fd00::1"),
+        ("127.0.1.1 10.0.0.1", "", "", "10.0.0.1"),
+        ("127.0.1.1", "10.9.0.1", "10.0.0.1", "10.9.0.1"),
+        ("10.0.0.1 10.9.0.1", "", "10.9.0.1", "10.9.0.1"),
+        ("10.0.0.1 fd00::1", "", "fd00::1", "fd00::1"),
+        ("", "", "10.9.0.1", "10.9.0.1"),
+    ],
+)
+def test_one_of_the_hosts_own_addresses_is_chosen(here: str, there: str, before: str, address: str) -> None:
+    """IPv4 first, but a member stays where it is while its name allows that, or does not resolve."""
+    assert chosen(here, there, before) == address
+
+
+@pytest.mark.parametrize(
+    ("here", "there", "before", "message"),
+    [
+        ("10.9.0.1 10.0.0.1", "", "", "n1: etcd1 resolves to several of its addresses: 10.0.0.1, 10.9.0.1"),
+        (
+            "127.0.1.1",
+            "10.0.0.2",
+            "",
+            "n1: etcd1 resolves to 127.0.1.1 on this host, whose addresses are 10.0.0.1,",
+        ),
+        ("", "", "10.5.0.1", "n1: etcd1 does not resolve on this host"),
+    ],
+)
+def test_no_address_is_guessed(here: str, there: str, before: str, message: str) -> None:
+    problem = chosen(here, there, before)
+    assert problem.message.startswith(message)
+    assert "`n1: {address: 10.0.0.1, advertise: etcd1, host: etcd1}`" in problem.hint
+
+
+@runs("observe/name_addresses")
+def test_dns_is_asked_only_if_the_name_is_loopback(tmp_path: Path) -> None:
+    host = Programs(tmp_path)
+    host.add("ip", "echo '2: eth0    inet 10.0.0.1/24 scope global eth0'")
+    host.add(
+        "getent",
+        'case $2 in dns|plain) echo "10.0.0.1 STREAM";; debian) echo "127.0.1.1 STREAM";; *) exit 2;; esac',
+    )
+    found = {name: host.run("observe/name_addresses", name)[:2] for name in ("plain", "debian", "unknown")}
+    assert found == {
+        "plain": (0, "own 10.0.0.1\n10.0.0.1 STREAM\n"),
+        "debian": (0, "own 10.0.0.1\n10.0.0.1 STREAM\n127.0.1.1 STREAM\n"),
+        "unknown": (0, "own 10.0.0.1\n\n"),
+    }
