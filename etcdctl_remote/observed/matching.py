@@ -7,16 +7,40 @@ address never counts, and the name counts only as a last resort.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from urllib.parse import urlsplit
 
 from ..desired.inventory import editing
 from ..desired.inventory.model import ClusterSpec, NodeSpec
-from .state import ClusterState, Member
+from .state import ClusterState, HostState, Member
 
 
 def peer_url(cluster: ClusterSpec, node: NodeSpec) -> str:
     """The peer URL a node should have; empty while its address is not known."""
     return cluster.peer_url(node) if node.address or node.advertise else ""
+
+
+def respelled(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
+    """Write observed peer URLs in the inventory's case, so that they compare equal: DNS names have no case.
+
+    The inventory cannot be lower-cased instead, because member ids and units derive from its spelling.
+    """
+    ours = {url.lower(): url for node in cluster.nodes if (url := peer_url(cluster, node))}
+
+    def spelled(url: str) -> str:
+        return ours.get(url.lower(), url)
+
+    def of(host: HostState) -> HostState:
+        if host.members:
+            members = (replace(m, peer_urls=tuple(map(spelled, m.peer_urls))) for m in host.members)
+            host = replace(host, members=tuple(members))
+        if host.told:
+            pairs = (pair.partition("=") for pair in host.told.listed)
+            listed = tuple(f"{name}={spelled(url)}" for name, _, url in pairs)
+            host = replace(host, told=replace(host.told, listed=listed))
+        return host
+
+    return replace(now, hosts={name: of(host) for name, host in now.hosts.items()})
 
 
 def at(members: Sequence[Member], url: str) -> Member | None:

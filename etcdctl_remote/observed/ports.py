@@ -7,8 +7,8 @@ from dataclasses import replace
 from urllib.parse import urlsplit
 
 from .. import untrusted
-from ..desired.inventory.model import ClusterSpec, PortsSpec
-from .state import HostState
+from ..desired.inventory.model import ClusterSpec, NodeSpec, PortsSpec
+from .state import ClusterState, Data, HostState
 
 _PORT = re.compile(r":([0-9]{1,5})$")
 _PEERS = "--listen-peer-urls="
@@ -36,11 +36,26 @@ def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
     if not bound:
         return found
     advertise = dialled if dialled not in ("", bound) else None
-    nodes = (
-        replace(node, address=bound, advertise=advertise) if node.name == host.node else node
+
+    def running(node: NodeSpec) -> NodeSpec:
+        same = advertise == (node.advertise or "").lower()
+        return replace(node, address=bound, advertise=node.advertise if same else advertise)
+
+    return replace(found, nodes=tuple(running(n) if n.name == host.node else n for n in cluster.nodes))
+
+
+def rebinding(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+    """Find members that bind another address than the inventory's, by their process or else their unit.
+
+    If they advertise a name, the member list does not show that.
+    """
+    return {
+        node.name: bound
         for node in cluster.nodes
-    )
-    return replace(found, nodes=tuple(nodes))
+        if node.address and (host := now.hosts.get(node.name)) and host.told and host.data is Data.MEMBER
+        if (bound := _address(host, _PEERS) or urlsplit(host.told.endpoint).hostname)
+        if bound != node.address
+    }
 
 
 def _address(host: HostState, flag: str) -> str:

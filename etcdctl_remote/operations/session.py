@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from ..desired.inventory.model import ClusterSpec, url
 from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, UsageError, answered, bare
 from ..observed.clusters import inventory_cluster_id
+from ..observed.matching import respelled
 from ..observed.observe import Question, observe
 from ..observed.ports import as_running
 from ..observed.state import ClusterState, HostState, clock
@@ -203,7 +204,7 @@ class Session:
         theirs = frozenset(name for name, problem in self.unreachable.items() if isinstance(problem, NotOurs))
         known = (NotOurs, LoginFailed, HostKeyRefused)
         ways = {name: problem.hint for name, problem in silent.items() if isinstance(problem, known)}
-        now = self._recognised(ClusterState(hosts, lost, began, ways, theirs))
+        now = self._recognised(respelled(self.cluster, ClusterState(hosts, lost, began, ways, theirs)))
         return now if held is None else self._links_tried(held, now)
 
     def _recognised(self, now: ClusterState) -> ClusterState:

@@ -21,9 +21,9 @@ from ... import scripts, untrusted
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
-from ...observed.data_loss import majority_readdressed
+from ...observed.data_loss import majority_readdressed, moved
 from ...observed.matching import at, member_of
-from ...observed.ports import as_running
+from ...observed.ports import as_running, rebinding
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, node_profiles
@@ -33,6 +33,7 @@ from ...plan.step import Fact, Plan
 from ...preflight.packages import with_package_warnings
 from ...remote.host import Command, Host
 from ..consent import Consent
+from ..deploy.deploy import deploy
 from ..rollout import apply, membership, planner
 from ..rollout.canary import with_canary
 from ..rollout.desired_state import DesiredState
@@ -54,6 +55,8 @@ def relocate(session: Session, consent: Consent, folder: Path, name: str) -> Pla
     session = _among(session, _members(cluster, now))
     if cut_off or (majority_readdressed(cluster, now) and not name):
         return readdress_all(session, consent, folder)
+    if not now.has_quorum and rebinding(cluster, now) and not (name or moved(cluster, now)):
+        return deploy(session, consent)  # the member list has names, and stays as it is
     membership.refuse_no_quorum(cluster, now)
     refuse_unreachable(now)
     refuse_wiped(want, now)
@@ -191,8 +194,8 @@ def refuse_taken(cluster: ClusterSpec, now: ClusterState, going: Collection[str]
 
 
 def _misplaced(cluster: ClusterSpec, now: ClusterState) -> set[str]:
-    """Name the members whose listed or running peer URL differs from the inventory's."""
-    found = set()
+    """Name the members whose listed or running peer URL, or whose bound address, differs from the inventory's."""
+    found = set(rebinding(cluster, now))
     for node in cluster.nodes:
         running = as_running(cluster, now.hosts[node.name])
         url, member = cluster.peer_url(node), member_of(cluster, now, node)
@@ -240,15 +243,15 @@ def _former_addresses(
 ) -> tuple[str, ...]:
     """Return the addresses at which peers reach a member until it restarts, and that its new certificates would lack."""
     there, node = as_running(cluster, now.hosts[name]).node(name), cluster.node(name)
-    found = {there.bind, there.advertised} & _certified(held, name)
-    return tuple(sorted(found - {node.bind, node.advertised, *node.names}))
+    found = {there.bind, there.advertised.lower()} & _certified(held, name)
+    return tuple(sorted(found - {each.lower() for each in (node.bind, node.advertised, *node.names)}))
 
 
 def staying(cluster: ClusterSpec, now: ClusterState, name: str, held: Generation | None) -> ClusterSpec:
     """Return the cluster with a member at its running address; Refused if its certificate does not name that."""
     there = as_running(cluster, now.hosts[name])
     node = there.node(name)
-    if strange := {node.bind, node.advertised} - _certified(held, name):
+    if strange := {node.bind, node.advertised.lower()} - _certified(held, name):
         said = untrusted.line(", ".join(sorted(strange)), 200)
         raise Refused(
             f"{name} reports the address {said}, which its certificate does not name; nothing was changed",

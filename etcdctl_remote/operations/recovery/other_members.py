@@ -64,5 +64,5 @@ def _running(session: Session, cluster: ClusterSpec, now: ClusterState) -> dict[
     return {
         known[url]: f"{url} responds to {name}, and has {name} in its member list"
         for name, url in product(hosts, known)
-        if f'"{peer_url(cluster, cluster.node(name))}"' in str(answers[f"{name} {url}"])
+        if f'"{peer_url(cluster, cluster.node(name))}"'.lower() in str(answers[f"{name} {url}"]).lower()
     }

@@ -238,7 +238,7 @@ def _told(error: CommandFailed, why: dict[str, str]) -> CommandFailed:
 
 
 def _at(members: Sequence[Member], peer_url: str) -> Member | None:
-    return next((member for member in members if peer_url in member.peer_urls), None)
+    return next((member for member in members if peer_url.lower() in map(str.lower, member.peer_urls)), None)
 
 
 def _has(members: Sequence[Member], member_id: int) -> bool:
