@@ -116,6 +116,8 @@ class Facts:
     places: Mapping[str, FileSystem] = field(default_factory=dict)
     links: Mapping[str, str] = field(default_factory=dict)
     """Where paths of ours lead, links resolved."""
+    closed: tuple[str, ...] = ()
+    """Directories at or above those paths that etcd's user cannot pass, links resolved."""
     dropins: tuple[tuple[str, str], ...] = ()
     """What drop-ins of the unit say of its sandbox: option and value, in order."""
     memory: Mapping[str, int] = field(default_factory=dict)
@@ -233,6 +235,7 @@ def _read(cluster: ClusterSpec, node: str, said: Mapping[str, list[str]]) -> Fac
         owners=_owners(lines("sockets", [])),
         places=_places(cluster, said),
         links={words[0]: words[1] for words in _words(said, "links") if len(words) > 1},
+        closed=tuple(sorted(set(lines("closed", [])))),
         dropins=tuple(_parted(line, "=") for line in lines("dropins", [])),
         memory=_memory(lines("memory", [])),
         files=_number(_one(said, "files") or ""),

@@ -18,7 +18,7 @@ from .checked_host import GIB, MIB, Check, CheckedHost
 from .facts import Facts
 from .facts_command import ports
 from .sockets import as_address
-from .storage import config, data, disk, mounts, sandbox_findings
+from .storage import access, config, data, disk, mounts, sandbox_findings
 
 OLDEST_SYSTEMD = 239
 """The version in RHEL 8. It ignores the options of our unit that it does not know: see `unit`."""
@@ -317,6 +317,7 @@ CHECKS: tuple[Check, ...] = (
     programs,
     config,
     data,
+    access,
     disk,
     mounts,
     sandbox_findings,

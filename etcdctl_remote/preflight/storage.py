@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 
 from ..desired.host import sandbox
@@ -57,7 +58,7 @@ def data(host: CheckedHost) -> Iterator[Finding]:
             text = f"{path} {HOLDS[holds]}, but this host had a member: {way}. Never start the member without its data"
             yield host.says("data", Result.FAIL, text)
         elif facts.strange and facts.user_exists and holds == "member":
-            way = f"run `sudo chown -R {host.cluster.user}: {path}`, then `deploy`"
+            way = f"run `sudo chown -R {host.cluster.user}: {facts.links.get(path, path)}`, then `deploy`"
             text = f"{facts.strange[0]} is not owned by {host.cluster.user}: {way}"
             # A running member works with these files, so a deploy may continue. Its next start may fail.
             yield host.says("data", Result.WARN if facts.ours else Result.FAIL, text)
@@ -76,11 +77,7 @@ def _sent_away(host: CheckedHost, away: DataDirOverride) -> Finding:
     if here:
         return host.says("data", Result.WARN, f"{text}: `deploy` fixes this, or shows what to do")
     text = f"{away.by} points etcd to the data in {away.path}, but the inventory says {path}"
-    return host.says(
-        "data",
-        Result.FAIL,
-        f"{text}: change `paths.data` back, because it is fixed for the life of a cluster",
-    )
+    return host.says("data", Result.FAIL, f"{text}: change `paths.data` back, or move the data first")
 
 
 def config(host: CheckedHost) -> Iterator[Finding]:
@@ -98,6 +95,23 @@ def config(host: CheckedHost) -> Iterator[Finding]:
             )
     if not host.facts.occupied:
         yield host.says("config", Result.PASS, f"{path} is not used by anything else")
+
+
+def access(host: CheckedHost) -> Iterator[Finding]:
+    """etcd's user must pass every directory above its own. We change only the directories that we manage."""
+    cluster, facts = host.cluster, host.facts
+    managed = {facts.links.get(path, path) for path in sandbox_paths(cluster) if path != cluster.paths.bin}
+    closed = [path for path in facts.closed if path not in managed]
+    if not closed:
+        yield host.says("access", Result.PASS, f"the user {cluster.user} can reach its directories")
+        return
+    text = (
+        f"the user {cluster.user} cannot pass {', '.join(closed)}, so etcd would not start: run "
+        f"`sudo chmod a+x {shlex.join(closed)}` on {facts.node}, then run the task again"
+    )
+    # The unit may give etcd a group that can pass.
+    unsure = "SupplementaryGroups" in (*cluster.service, *dict(facts.dropins))
+    yield host.says("access", Result.WARN if unsure else Result.FAIL, text)
 
 
 def disk(host: CheckedHost) -> Iterator[Finding]:

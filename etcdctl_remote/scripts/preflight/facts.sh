@@ -6,6 +6,7 @@
 # sandbox affects, $14 a pattern for its options. Lists are separated by blanks.
 # Writes: nothing.
 
+. lib/closed.sh
 . lib/holds.sh
 . lib/packaged.sh
 . lib/recorded.sh
@@ -49,7 +50,7 @@ section token; sed -n 's/.*--initial-cluster-token=\([^" \\]*\).*/\1/p' "$unitfi
 section sent; for f in "$unitfile" /usr/lib/systemd/system/etcd.service.d/*.conf /run/systemd/system/etcd.service.d/*.conf \
   "$unitfile".d/*.conf; do
   sed -n 's/^[^#]*--data-dir=\([^" \\]*\).*/\1/p' "$f" 2>/dev/null | while read -r there; do
-    [ "${there%/}" = "$data" ] || echo "$f $([ -d "$there/member" ] && echo member || echo nothing) ${there%/}"
+    [ "${there%/}" = "$data" ] || [ "$there" -ef "$data" ] || echo "$f $([ -d "$there/member" ] && echo member || echo nothing) ${there%/}"
   done
 done
 section marker; if [ -e "$config/member" ] || [ -L "$config/member" ]; then
@@ -58,6 +59,7 @@ fi
 section holds; data_holds
 section owners; for p in "$data" "$wal"; do
   [ -d "$p" ] || continue
+  [ ! -L "$p" ] || p=$p/
   # What tasks moved aside, or prepared and left, is root's: etcd never looks there.
   find "$p" -maxdepth 3 \( -name lost+found -o -name 'moved-aside.*' -o -name restored -o -name restored.new \) -prune \
     -o ! -user "$user" -print0 2>/dev/null | tr '\n\0' '?\n' | head -n 1
@@ -87,8 +89,11 @@ $mount
 "*) echo "$mount $type $options" ;; esac
 done </proc/self/mounts
 section links; for p in $walled; do echo "$p $(readlink -m -- "$p")"; done
+section closed
+# shellcheck disable=SC2086 # a list
+closed "$user" $walled 2>/dev/null
 section dropins; for d in /usr/lib /run /etc; do
-  cat "$d/systemd/system/${unitfile##*/}.d"/*.conf 2>/dev/null | grep -E "^($walls) *="
+  cat "$d/systemd/system/${unitfile##*/}.d"/*.conf 2>/dev/null | grep -E "^($walls|SupplementaryGroups) *="
 done
 section memory; grep -E '^(MemTotal|MemAvailable):' /proc/meminfo
 section files; sed -n 's/^Max open files  *[^ ]*  *\([^ ]*\).*/\1/p' /proc/1/limits

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pwd
+import shutil
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -12,6 +13,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import PathsSpec
 from etcdctl_remote.preflight.facts import ask
+from tests.shells import runs
 from tests.unit.operations.here import Local, cluster
 
 
@@ -30,3 +32,20 @@ def test_whose_files_lie_in_the_data_directory(tmp_path: Path) -> None:
     assert ask(spec, spec.nodes[0], host).strange == ()
     os.chown(log, 0, 0)
     assert ask(spec, spec.nodes[0], host).strange == (str(log),)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="becomes another user, so it runs as root only")
+@pytest.mark.parametrize("user", ["daemon", "not-yet"])
+@runs("preflight/facts")
+def test_every_closed_directory_above_the_data_is_found(tmp_path: Path, user: str) -> None:
+    """One within another, and behind a link. A user who exists may pass by its group."""
+    (tmp_path / "disk/a/grouped/data").mkdir(parents=True)
+    (tmp_path / "link").symlink_to("disk/a/grouped/data")
+    for name, mode in (("disk", 0o700), ("disk/a", 0o744), ("disk/a/grouped", 0o710)):
+        (tmp_path / name).chmod(mode)
+    shutil.chown(tmp_path / "disk/a/grouped", group="daemon")
+    spec = replace(cluster(paths=PathsSpec(data=f"{tmp_path}/link")), user=user)
+    host: Any = Local("n1")
+
+    closed = {path.partition(f"{tmp_path}/")[2] for path in ask(spec, spec.nodes[0], host).closed} - {""}
+    assert closed == {"disk", "disk/a"} | (set() if user == "daemon" else {"disk/a/grouped"})

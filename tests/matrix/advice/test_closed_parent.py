@@ -1,0 +1,53 @@
+"""A directory above a configured path that etcd's user cannot pass is named, with the command that opens it."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import Lab, each
+from tests.cluster import drive, obedient
+
+pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+
+CLOSED = 'umask 077; mkdir -p "$1"'
+
+
+def test_every_kind_of_path_is_checked_before_the_user_exists(lab3: Lab) -> None:
+    """Also behind a link. One command a host opens all, and `deploy` changes nothing before that."""
+    one, two, three = lab3.nodes
+    drive.edit(
+        lab3,
+        paths="{data: /srv/data/etcd, wal: /srv/fast/a/wal, config: /srv/conf/etcd, bin: /srv/bin}",
+        settings="{log-outputs: /srv/logs/etcd/etcd.log}",
+    )
+    each(lab3.nodes, lambda node: execute(node, CLOSED, "/srv/data"))
+    execute(one, "umask 077; mkdir -p /srv/fast/a /srv/conf /srv/bin /srv/logs")
+    execute(two, f"{CLOSED}; ln -s $1 /srv/fast; chmod 755 $1", "/mnt/ssd/fast")
+    opens = {
+        one: "sudo chmod a+x /srv/bin /srv/conf /srv/data /srv/fast /srv/fast/a /srv/logs",
+        two: "sudo chmod a+x /mnt/ssd /srv/data",
+        three: "sudo chmod a+x /srv/data",
+    }
+    checked = drive.run(lab3, "check")
+    with drive.untouched(lab3):
+        refused = drive.fails(lab3, 4)
+    assert checked.code != 0
+    for command in opens.values():
+        assert f"`{command}`" in " ".join(checked.out.split())
+        assert f"`{command}`" in refused.err
+    execute(one, opens[one])
+    execute(two, opens[two])
+    assert obedient.obey(lab3, "deploy")[0] == opens[three]
+
+
+def test_a_new_node_is_refused_until_its_directory_is_open(lab3: Lab) -> None:
+    """A directory that etcd passes through its group is fine."""
+    one, _, three = lab3.nodes
+    drive.edit(lab3, paths="{data: /srv/data/etcd}")
+    drive.name_only(lab3, "n1", "n2")
+    execute(one, "useradd -rU etcd; install -d -m 710 -g etcd /srv/data")
+    drive.deploy(lab3)
+    execute(three, CLOSED, "/srv/data")
+    drive.name_only(lab3, "n1", "n2", "n3")
+    assert obedient.obey(lab3, "add-node")[0] == "sudo chmod a+x /srv/data"
