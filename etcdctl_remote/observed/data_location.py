@@ -11,8 +11,9 @@ from dataclasses import dataclass
 
 from .. import untrusted
 from ..desired.inventory import words
+from ..desired.inventory.model import ClusterSpec
 from .data_directory import log_ids, read_contents
-from .state import Data, HostState, WrongDataDir
+from .state import Data, HostState, PathState, WrongDataDir
 
 
 @dataclass(frozen=True)
@@ -71,6 +72,22 @@ def former(seen: Sequence[DataLocation], marked: tuple[int, int] | None) -> tupl
             if path and path not in first
         )
     )
+
+
+def directories(cluster: ClusterSpec) -> tuple[str, ...]:
+    """Return the inventory's data directory, and its log directory if it has one."""
+    return tuple(filter(None, (cluster.paths.data, cluster.paths.wal)))
+
+
+def directory(host: HostState, path: str) -> PathState | None:
+    """Return the state of a directory. For a link that is its target's, if `PATH/.` was observed and exists."""
+    seen = host.paths.get(path)
+    return host.paths.get(f"{path}/.", seen) if seen and seen.kind == "link" else seen
+
+
+def is_link(host: HostState, path: str) -> bool:
+    """Whether an observed path is a symbolic link."""
+    return path in host.paths and host.paths[path].kind == "link"
 
 
 def other_data_dir(host: HostState) -> str:

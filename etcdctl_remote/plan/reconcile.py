@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from ..desired.host.hostspec import UNIT_PATH
 from ..desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
+from ..observed.data_location import directory
 from ..observed.state import HostState, PathState
 from .step import Step
 from .steps.node import InstallUnit, LoadUnit, WriteFiles, titles
@@ -37,7 +38,7 @@ def writing(
     links: Iterable[LinkSpec] = (),
 ) -> Iterator[WriteFiles]:
     """Yield the step that writes those of these that differ; nothing if none differs."""
-    dirs = tuple(spec for spec in dirs if _dir_differs(spec, now.paths.get(spec.path)))
+    dirs = tuple(spec for spec in dirs if _dir_differs(spec, directory(now, spec.path)))
     links = tuple(spec for spec in links if _link_differs(spec, now.paths.get(spec.path)))
     plain = differing(files, now)
     if dirs or plain or links:
@@ -105,8 +106,7 @@ def _diffs(
     for link in links:
         was = now.paths.get(link.path)
         parts.append(f"{link.path}: {was.target + ' ' if was and was.target else ''}→ {link.target}")
-    for directory in dirs:
-        parts.append(f"{directory.path}/: {directory.mode:04o} {directory.owner}:{directory.group}")
+    parts += [f"{each.path}/: {each.mode:04o} {each.owner}:{each.group}" for each in dirs]
     return "\n".join(part for part in parts if part)
 
 

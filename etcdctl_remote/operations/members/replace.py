@@ -20,7 +20,7 @@ from datetime import UTC, datetime
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
-from ...observed.data_location import other_data_dir
+from ...observed.data_location import is_link, other_data_dir
 from ...observed.data_loss import advise_start
 from ...observed.diagnosis import has_data_only
 from ...observed.state import ClusterState, Data
@@ -186,7 +186,7 @@ def _clear_host(change: Replacement, now: ClusterState) -> Iterator[Stage]:
     # The marker goes last: after an interruption the next run must still know that the host is ours.
     steps: list[Step] = [
         *(
-            MoveAside(host.node, path, change.old.stamp, identity_path(cluster))
+            MoveAside(host.node, path, change.old.stamp, identity_path(cluster), is_link(host, path))
             for path in data_to_move(cluster, host)
         ),
         ForgetUnit(host.node),

@@ -11,6 +11,7 @@ from ...desired.host import hostspec
 from ...desired.host.hostspec import UNIT_PATH
 from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.inventory.model import NodeSpec, Version, url
+from ...observed.data_location import directories, directory
 from ...observed.ports import ports_of
 from ...observed.state import ClusterState, HostState
 from ...plan.steps.trial_start import PKI, TrialStart
@@ -91,7 +92,7 @@ def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHo
         f"{cluster.paths.config}/pki/current",
     )
     pki, own = PKI if place.certificates else current, spec.node == there.name
-    dirs = (cluster.paths.data, *filter(None, [cluster.paths.wal]))
+    dirs = directories(cluster)
     made = (cluster.paths.config, *dirs, *logs.directories(flags))
     given = given_first(spec, now.hosts[there.name])
     yet_to_come = () if place.first else made if own else None
@@ -115,7 +116,7 @@ def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHo
 
 def given_first(spec: HostSpec, host: HostState) -> set[str]:
     """Name the directories that are given to etcd's user before the start, such as a new disk that root owns."""
-    seen = ((each, host.paths.get(each.path)) for each in spec.dirs)
+    seen = ((each, directory(host, each.path)) for each in spec.dirs)
     return {each.path for each, there in seen if there and there.owner != each.owner}
 
 

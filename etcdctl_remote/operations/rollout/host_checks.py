@@ -8,6 +8,7 @@ from __future__ import annotations
 from ...desired.etcd import logs
 from ...desired.host.hostspec import INSTALL_ROOT
 from ...desired.host.render import ASSERTS
+from ...observed.data_location import directories, is_link
 from ...observed.state import ClearedKey, ClusterState, Data, HostState
 from ..ownership import ours, token_of
 from .desired_state import DesiredState
@@ -19,15 +20,26 @@ FIRST_START_KEYS = ("ExecStartPre", "EnvironmentFile")
 """The keys by which a founding member's unit tells etcd that its cluster is new."""
 
 
-def data_is_link(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    """If the data directory is a link, moving it aside would move the link and not the data."""
-    places = [path for path in (want.cluster.paths.data, want.cluster.paths.wal) if path]
-    return {
-        name: f"{path} is a symbolic link to {host.paths[path].target}: set the real directory in `paths`"
-        for name, host in now.hosts.items()
-        for path in places
-        if path in host.paths and host.paths[path].kind == "link"
-    }
+def unfit_link(want: DesiredState, now: ClusterState) -> dict[str, str]:
+    """A data directory may be a link. A missing target is never created: its disk may just not be mounted."""
+    user, found = want.cluster.user, {}
+    for name, host in now.hosts.items():
+        for path in (path for path in directories(want.cluster) if is_link(host, path)):
+            link, there = (
+                f"{path} is a symbolic link to {host.paths[path].target}",
+                host.paths.get(f"{path}/."),
+            )
+            if there is None:
+                found[name] = (
+                    f"{link}, but there is no such directory: mount its disk. If the disk is lost, run "
+                    f"`sudo rm {path}`, then run the task again"
+                )
+            elif there.owner not in (user, "root") and not there.orphan:
+                found[name] = (
+                    f"{link}, which belongs to {there.owner}: if that directory is only for etcd, run "
+                    f"`sudo chown -R {user}: {path}/`, then run the task again"
+                )
+    return found
 
 
 def digest_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
@@ -134,7 +146,7 @@ def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, s
 
 
 SETUP = (
-    data_is_link,
+    unfit_link,
     digest_cleared,
     guard_cleared,
     masked,

@@ -8,12 +8,18 @@ from dataclasses import replace
 
 from ...desired.host.hostspec import UNIT_PATH
 from ...desired.inventory.model import ClusterSpec
-from ...observed.data_location import other_data_dir
+from ...installed import page
+from ...observed.data_location import directory, other_data_dir
 from ...observed.data_loss import lacking
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.step import Plan
 from .desired_state import DesiredState
 from .first_start import idle
+
+BACK = (
+    "change the inventory back to match the host. To move data, see "
+    f'{page("docs/files.md")}, "Move the data to another disk"'
+)
 
 
 def misplaced(want: DesiredState, now: ClusterState) -> dict[str, str]:
@@ -76,7 +82,7 @@ def _elsewhere(cluster: ClusterSpec, now: ClusterState, host: HostState) -> str:
         return _gone_on(host, place)
     if at_home(cluster, host) or not _some_at_home(cluster, now):
         return ""
-    return _gone_on(host, host.told.data if host.told else "")
+    return f"{_gone_on(host, host.told.data if host.told else '')}. Or {BACK}"
 
 
 def _gone_on(host: HostState, place: str) -> str:
@@ -101,8 +107,7 @@ def at_home(cluster: ClusterSpec, host: HostState) -> bool:
 def moved(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str | None:
     """List the paths that differ between the installed etcd and the inventory; with `links`, `paths.bin` too."""
     found = list(_differences(cluster, host, links=links))
-    kept = "change the inventory back to match the host, because these are fixed for the life of a cluster"
-    return f"{', '.join(found)}: {kept}" if found else None
+    return f"{', '.join(found)}: {BACK}" if found else None
 
 
 def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Iterator[str]:
@@ -110,7 +115,7 @@ def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Itera
         return
     paths, told, unit = cluster.paths, host.told, host.paths.get(UNIT_PATH)
     user = re.search(r"^User=(\S+)$", unit.text or "", re.M) if unit else None
-    place = host.paths.get(told.data)
+    place = directory(host, told.data)
     if place and place.owner == cluster.user:
         user = None  # the owner of the data counts: a deploy fixes an edited unit
     differences = [

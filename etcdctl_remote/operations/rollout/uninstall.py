@@ -8,6 +8,7 @@ from ...desired.etcd import logs
 from ...desired.host import schedule
 from ...desired.host.hostspec import INSTALL_ROOT, OWN, UNIT_PATH
 from ...desired.inventory.model import ClusterSpec
+from ...observed.data_location import directories, is_link
 from ...observed.data_loss import data_paths
 from ...observed.state import Data, HostState
 from ...plan.step import Step
@@ -21,7 +22,7 @@ OURS = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)
 
 
 def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
-    """Name what we put on a host, besides the release and the data."""
+    """Name what we put on a host, besides the release."""
     bin, config = cluster.paths.bin, cluster.paths.config
     names = ("etcd", "etcdctl", "etcdutl", "etcdctl.sh")
     paths = (
@@ -34,6 +35,7 @@ def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
         f"{config}/member",
         identity_path(cluster),
         *schedule.installed(cluster),
+        *directories(cluster),
     )
     return {node.name: paths for node in cluster.nodes}
 
@@ -43,10 +45,12 @@ def uninstall_steps(cluster: ClusterSpec, host: HostState, stamp: str, delete_da
     steps: list[Step] = [*unschedule_steps(cluster, host)]
     for path, data in data_paths(cluster, host):
         if data in OURS:
-            aside = MoveAside(host.node, path, stamp, identity_path(cluster))
-            steps.append(Remove(host.node, f"delete {path}", (path,)) if delete_data else aside)
+            link = is_link(host, path)
+            delete = Remove(host.node, f"{'empty' if link else 'delete'} {path}", (path + "/" * link,))
+            aside = MoveAside(host.node, path, stamp, identity_path(cluster), link)
+            steps.append(delete if delete_data else aside)
     releases = tuple(f"/opt/etcd/v{version}" for version in sorted(host.releases))
-    others = (UNIT_PATH, *schedule.installed(cluster))
+    others = (UNIT_PATH, *schedule.installed(cluster), *directories(cluster))
     files = tuple(path for path in installed(cluster)[host.node] if path in host.paths and path not in others)
     if files or releases:
         taken, pki = (*releases, *files), f"{cluster.paths.config}/pki"

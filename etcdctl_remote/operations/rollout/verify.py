@@ -8,6 +8,7 @@ from dataclasses import replace
 from ...desired.host import schedule
 from ...desired.host.hostspec import LISTS
 from ...errors import Failed, Refused
+from ...observed.data_location import directories
 from ...observed.data_loss import silence, silent
 from ...observed.state import ClusterState, HostState
 from ...plan.may import Risk
@@ -31,6 +32,7 @@ def paths(want: DesiredState) -> dict[str, tuple[str, ...]]:
     return {
         spec.node: (
             *(item.path for group in (spec.dirs, spec.files, spec.links) for item in group),
+            *(f"{path}/." for path in directories(want.cluster)),
             *(list_path(want, name) for name in LISTS.values()),
             *bundle_paths(want),
             *schedule.installed(want.cluster),

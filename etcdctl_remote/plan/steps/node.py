@@ -234,10 +234,12 @@ class MoveAside:
     stamp: str
     identity: str = ""
     """The file that records which member the data belongs to. A copy moves along, so that the move can be undone."""
+    link: bool = False
+    """Whether it was seen to be a link. As with a mount point, the contents then move within it."""
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"move {self.path} aside to {self.path}.{self.stamp}"
+        return f"move {self.path} aside to {self.path}{f'/{ASIDE}' * self.link}.{self.stamp}"
 
     def run(self, host: Host, progress: Progress) -> None:
         values = (self.path, f"{self.path}.{self.stamp}", f"{self.path}/{ASIDE}.{self.stamp}", self.identity)

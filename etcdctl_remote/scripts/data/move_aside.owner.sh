@@ -1,5 +1,5 @@
 #!/bin/sh
-# As the directory's owner: move the contents of a mount point into a directory there.
+# As the directory's owner: move the contents of a mount point or linked directory into a directory there.
 # Arguments: those of `data/move_aside.sh`.
 # Writes: renames.
 

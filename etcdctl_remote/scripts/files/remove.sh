@@ -1,7 +1,7 @@
 #!/bin/sh
 # Remove what a deploy installed.
-# Arguments: $1 a directory of certificates, of which only our generations go; then, up to `--`, paths to remove;
-# then directories to remove if they are empty.
+# Arguments: $1 a directory of certificates, of which only our generations go; then, up to `--`, paths to remove
+# (`LINK/` empties the link's directory); then directories to remove if they are empty.
 # Writes: removes those.
 
 . lib/as_owner.sh
@@ -20,7 +20,10 @@ elif [ -d "$1" ]; then
 fi
 shift
 while [ "$1" != -- ]; do
-  if [ -e "$1" ] || [ -L "$1" ]; then
+  if [ "$1" != "${1%/}" ]; then
+    linked "${1%/}" || { echo "${1%/} is not a link that only root can change" >&2; exit 1; }
+    hand_over "$real" '* .[!.]*' && as_owner "$real" find "$real" -mindepth 1 -delete || exit 1
+  elif [ -e "$1" ] || [ -L "$1" ]; then
     others "${1%/*}"
     if [ -z "$at" ]; then take_away "$1"; else hand_over "$1" '* .[!.]*' && as_owner "$1" sh -c "$his" sh "$1"; fi || exit 1
   fi

@@ -5,6 +5,7 @@
 # user owns the parent, the directory may become a link at any moment, so it is entered first and then checked. The former
 # owner's files in it change owner too, unless that was root: a user who was deleted and created again has a new id.
 directory() {
+  follow "$1"; set -- "$real" "$2" "$3"
   up=${1%/*}/
   [ -d "$1" ] || { (umask 022; mkdir -p -- "$up") && mkdir -- "$1"; } || return
   (

@@ -8,6 +8,7 @@
 # $1 a file, $2 the offset, $3 the number of bytes
 some() { dd if="$1" skip="$2" count="$3" bs=32768 iflag=nofollow,nonblock,skip_bytes,count_bytes status=none; }
 holds() {
+  [ ! -L "$1" ] || set -- "$1/" "$2"  # a link to nothing is absent
   seen=$(ls -A -- "$1" 2>&1) || {
     case $seen in *"No such file"*) echo absent ;; *) echo unknown ;; esac
     return

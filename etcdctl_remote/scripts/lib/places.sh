@@ -2,8 +2,15 @@
 # Functions that print what each of `$places` holds; etcd starts with the first. Need `lib/holds.sh` and
 # `lib/section.sh`.
 
-# $1 a data directory, $2 that of the log. Adds them to the places, unless they are there already.
-place() { case "$nl$places$nl" in *"$nl$1|$2$nl"*) ;; *) places=$places${places:+$nl}$1\|$2 ;; esac; }
+# $1 a data directory, $2 that of the log. Adds them to the places, unless they are there already; the first
+# place is also `data` and `wal`. A link or a bind mount can give the inventory's directories, `$put` and `$putwal`,
+# a second name. They are one place, under the inventory's name.
+place() {
+  [ ! "$1" -ef "$put" ] || set -- "$put" "$2"
+  [ ! "$2" -ef "$putwal" ] || set -- "$1" "$putwal"
+  [ -n "$places" ] || data=$1 wal=$2
+  case "$nl$places$nl" in *"$nl$1|$2$nl"*) ;; *) places=$places${places:+$nl}$1\|$2 ;; esac
+}
 # $1 a drop-in: the directories that its own command line gives etcd
 sends() {
   over=$(text "$1")

@@ -173,3 +173,33 @@ def test_the_latency_of_a_disk_that_is_his(data: Path) -> None:
     (data.parent / "bin/stat").chmod(0o755)
     assert set(host.run(disk.command(str(data))).text.split()) == {str(ETCD)}
     assert set(host.run(disk.command(f"{data.parent}/none")).text.split()) == {"0"}
+
+
+@runs("data/move_aside", "files/remove", "files/write")
+def test_a_link_of_roots_keeps_leading_to_its_directory(data: Path) -> None:
+    """Also a relative one that leads to another link. The work is done in the directory, as its owner."""
+    host: Any = Local("n1")
+    link = data.parent / "link"
+    (data.parent / "between").symlink_to(f"{data}/")
+    link.symlink_to("between")
+    MoveAside("n1", str(link), "2").run(host, quiet)
+    assert (link / "moved-aside.2/member/snap").is_dir()
+    assert (data / "moved-aside.2").owner() == "daemon"
+    Remove("n1", "empty", (f"{link}/",)).run(host, quiet)
+    files.write(host, dirs=[DirSpec(str(link), 0o750, "daemon", "daemon")])
+    assert (link.is_symlink(), list(data.iterdir()), data.stat().st_mode & 0o777) == (True, [], 0o750)
+
+
+def test_a_link_of_roots_to_a_link_of_another_user_is_not_followed(data: Path) -> None:
+    """That user has replaced the link's target. Root's directory is not given away, emptied or moved."""
+    host: Any = Local("n1")
+    link, identity = data.parent / "link", data.parent / "secret"
+    (data / "etcd").symlink_to(data.parent / "theirs")
+    link.symlink_to(data / "etcd")
+    with pytest.raises(CommandFailed, match="which is not owned by root"):
+        files.write(host, dirs=[DirSpec(str(link), 0o700, "daemon", "daemon")])
+    with pytest.raises(CommandFailed, match="not a link that only root can change"):
+        Remove("n1", "empty", (f"{link}/",)).run(host, quiet)
+    with pytest.raises(CommandFailed, match="Permission denied"):
+        MoveAside("n1", str(link), "2", str(identity)).run(host, quiet)
+    assert (data.parent / "theirs").owner() == "root"

@@ -1,0 +1,167 @@
+"""A member's data was moved to another disk and linked: every task accepts it, and the data stays on that disk."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import Lab, Node
+from tests.cluster import drive, kept, obedient
+
+pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+
+DATA, SSD = "/var/lib/etcd", "/mnt/ssd/etcd"
+
+
+@pytest.fixture
+def lab(lab3: Lab) -> Lab:
+    """A running cluster with a key."""
+    kept.serve(lab3)
+    drive.put(lab3.node("n1"), "precious", "kept")
+    return lab3
+
+
+def move(lab: Lab, node: Node, old: str = DATA, new: str = SSD) -> None:
+    """Follow the manual."""
+    page = (drive.ROOT / "docs/files.md").read_text("utf-8").partition("### Move the data to another disk")[2]
+    steps = re.findall(r"```sh\n(.*?)```", page, re.S)[0]
+    execute(node, "mkdir -p /mnt/ssd; set -e\n" + steps.replace(DATA, old).replace(SSD, new))
+    drive.must(lab, "start", "-y")
+
+
+def do(lab: Lab, *words: str) -> drive.Done:
+    return drive.must(lab, *words, "-y", "--confirm", lab.name)
+
+
+def assert_well(lab: Lab, *moved: Node, value: str = "kept") -> None:
+    """No advice, nothing to do, the key everywhere; and these members have their database open on the new disk."""
+    assert obedient.obey(lab) == []
+    assert {drive.get(node, "precious") for node in lab.nodes} == {value}
+    for node in moved:
+        assert execute(node, f"flock -n {SSD}/member/snap/db echo free || echo used").strip() == "used"
+
+
+def survives_every_task(lab: Lab, *moved: Node) -> None:
+    checked = drive.must(lab, "check").out
+    assert len(re.findall(r"^n\d +data +pass", checked, re.M | re.I)) == 3, checked
+    do(lab, "restart", "--node", "n2")
+    drive.must(lab, "backup")
+    drive.put(lab.node("n1"), "precious", "later")
+    do(lab, "restore", "--from", "latest")
+    assert_well(lab, *moved)
+    do(lab, "restore", "--undo")
+    assert_well(lab, *moved, value="later")
+    do(lab, "replace-node", "--name", "n2")
+    assert_well(lab, *moved, value="later")
+    for name in ("n1", "n3"):
+        execute(lab.node(name), f"systemctl stop etcd; rm -r {DATA}/member")
+    assert obedient.obey(lab)[0].startswith("recover")
+    assert_well(lab, *moved, value="later")
+
+
+def test_a_link_on_one_host_is_accepted_by_every_task(lab: Lab) -> None:
+    """It needs no deploy. `destroy` keeps the data and the link, and the next cluster uses that disk."""
+    two = lab.node("n2")
+    move(lab, two)
+    assert_well(lab, two)
+    survives_every_task(lab, two)
+    execute(two, f"rm -r {SSD}/moved-aside.*")
+    done = do(lab, "destroy")
+    aside = execute(two, f"ls {SSD}").strip()
+    assert f"{DATA}/{aside}" in done.out + done.err
+    execute(two, f"test -s {DATA}/{aside}/member/snap/db")
+    drive.deploy(lab)
+    assert_well(lab, two, value="")
+    do(lab, "destroy", "--delete-data")
+    assert execute(two, f"ls -A {DATA}/") == ""
+
+
+def test_a_linked_log_directory_is_accepted(lab3: Lab) -> None:
+    """The same steps move `paths.wal`."""
+    two = lab3.node("n2")
+    drive.edit(lab3, paths="{wal: /var/lib/etcd-wal}")
+    drive.deploy(lab3)
+    drive.put(two, "precious", "kept")
+    move(lab3, two, "/var/lib/etcd-wal", "/mnt/ssd/wal")
+    assert_well(lab3)
+    drive.must(lab3, "backup")
+    do(lab3, "restore", "--from", "latest")
+    do(lab3, "replace-node", "--name", "n2")
+    assert_well(lab3)
+    assert execute(two, "ls -l /proc/$(pidof etcd)/fd").count("/mnt/ssd/wal/wal/0") == 1
+
+
+def test_a_link_to_a_missing_disk_never_gets_an_empty_member(lab: Lab) -> None:
+    """While the disk is away, nothing starts or is created. Once it is lost, the advice replaces the member."""
+    two = lab.node("n2")
+    move(lab, two)
+    drive.must(lab, "backup")
+    execute(two, "systemctl stop etcd; mv /mnt/ssd /mnt/away; mkdir /mnt/ssd")
+    for task in (("deploy",), ("restore", "--from", "latest"), ("replace-node", "--name", "n2")):
+        done = drive.run(lab, *task, "-y", "--confirm", lab.name)
+        assert done.code == 4, done
+        drive.tells(done, "n2", f"{DATA} is a symbolic link to {SSD}", "mount")
+    drive.run(lab, "start", "-y")
+    execute(two, "systemctl start etcd || true")
+    assert (drive.pids(lab)["n2"], execute(two, "ls -A /mnt/ssd")) == (0, "")
+    assert f"sudo rm {DATA}" in obedient.obey(lab)
+    assert_well(lab)
+
+
+def test_the_inventory_may_name_the_real_directory_once_all_have_moved(lab: Lab) -> None:
+    """`restore` and `replace-node` work before the deploy, too. After it, the links can go."""
+    for node in lab.nodes:
+        move(lab, node)
+    drive.must(lab, "backup")
+    drive.edit(lab, paths=f"{{data: {SSD}}}")
+    do(lab, "replace-node", "--name", "n2")
+    assert obedient.obey(lab) == ["deploy"]
+    assert_well(lab, *lab.nodes)
+    drive.edit(lab, paths=f"{{data: {DATA}}}")
+    do(lab, "replace-node", "--name", "n3")
+    do(lab, "restore", "--from", "latest")
+    assert_well(lab, *lab.nodes)
+    drive.edit(lab, paths=f"{{data: {SSD}}}")
+    do(lab, "deploy")
+    for node in lab.nodes:
+        execute(node, f"rm {DATA}")
+    do(lab, "restart", "--node", "n1")
+    assert_well(lab, *lab.nodes)
+
+
+def test_a_directory_without_the_data_or_with_a_copy_is_refused(lab: Lab) -> None:
+    """Only n2 has moved; n1 has an old copy there. The advice leaves every member with all data."""
+    one, two, _ = lab.nodes
+    move(lab, two)
+    execute(one, f"mkdir /mnt/ssd; cp -a {DATA} {SSD}")
+    drive.put(one, "precious", "later")
+    drive.edit(lab, paths=f"{{data: {SSD}}}")
+    before = drive.pids(lab)
+    done = drive.fails(lab, 4)
+    for name in ("n1", "n3"):
+        drive.tells(done, name, "change the inventory back", "Move the data to another disk")
+    assert drive.pids(lab) == before
+    obedient.obey(lab)
+    assert_well(lab, *lab.nodes, value="later")
+
+
+def test_a_bind_mount_is_accepted_under_both_names(lab: Lab) -> None:
+    """`destroy` takes either name, and keeps the data."""
+    bind = f"mkdir /mnt/ssd; mv {DATA} {SSD}; mkdir {DATA}; mount --bind {SSD} {DATA}"
+    try:
+        for node in lab.nodes:
+            execute(node, f"systemctl stop etcd; {bind}")
+        drive.must(lab, "start", "-y")
+        do(lab, "replace-node", "--name", "n2")
+        assert_well(lab, *lab.nodes)
+        drive.edit(lab, paths=f"{{data: {SSD}}}")
+        assert obedient.obey(lab) == ["deploy"]
+        assert_well(lab, *lab.nodes)
+        drive.edit(lab, paths=f"{{data: {DATA}}}")
+        do(lab, "destroy")
+        execute(lab.node("n1"), f"test -s {SSD}/moved-aside.*/member/snap/db")
+    finally:
+        for node in lab.nodes:
+            execute(node, f"umount -l {DATA} || true")
