@@ -28,13 +28,14 @@ def _address(cluster: ClusterSpec, name: str, address: str) -> Iterator[UsageErr
         )
     for node in cluster.nodes:
         if address and node.name == name and (node.interface or node.advertise):
-            key = "interface" if node.interface else "advertise"
+            key = "`interface`" if node.interface else "a DNS name" if node.dns_name else "`advertise`"
             yield UsageError(
-                f"{name} is configured with `{key}`, so --address cannot change it; nothing was changed",
-                f"give it an `address` instead of `{key}` in {cluster.source.name}, run `deploy`, then run the task again"
+                f"{name} is configured with {key}, so --address cannot change it; nothing was changed",
+                f"give it an `address` instead of {key} in {cluster.source.name}, run `deploy`, then run the task again"
                 if node.interface
-                else f"other members connect to its `advertise`: change that in {cluster.source.name}, then run "
-                "`readdress`; if only `address` changes, run `deploy`",
+                else f"point {node.dns_name} to the new address, then run `readdress`"
+                if node.dns_name
+                else f"change its `address` or `advertise` in {cluster.source.name}, then run `readdress`",
             )
 
 

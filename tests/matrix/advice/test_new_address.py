@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -45,12 +47,13 @@ def publish(lab: Lab, new: dict[str, str]) -> None:
         drive.edit_node(lab, node.name, f"{{address: {address}, advertise: {name_of(node)}}}")
 
 
-def renumber(lab: Lab, *names: str, then: str = "true") -> None:
-    """Give hosts another address instead of theirs."""
+def renumber(lab: Lab, *names: str, then: str = "true") -> dict[str, str]:
+    """Give hosts another address instead of theirs, and return the new addresses."""
     new = {name: f"{lab.node(name).address.rpartition('.')[0]}.12{name[1]}" for name in names}
     for name, address in new.items():
         execute(lab.node(name), f"{GIVE}; {then}", f"{address}/24")
     publish(lab, new)
+    return new
 
 
 def assert_well(lab: Lab) -> None:
@@ -86,6 +89,23 @@ def test_all_members_keep_their_ids_at_new_addresses(named: Lab, first: str) -> 
     renumber(named, "n1", "n2", "n3", then=REBOOTED)
     obedient.obey(named, *(() if first == "status" else (first,)))
     assert {row["id"] for row in drive.document(named, "members")["members"]} == ids
+    assert_well(named)
+
+
+def test_a_node_with_only_a_name_follows_it(
+    named: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The inventory does not change. This computer resolves the name by its OpenSSH configuration."""
+    two, config = named.node("n2"), tmp_path / "config"
+    (tmp_path / "ssh").write_text(f'#!/bin/sh\nexec {shutil.which("ssh")} -F {config} "$@"\n')
+    (tmp_path / "ssh").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    new = renumber(named, "n2", then=REBOOTED)
+    config.write_text(f"Host {name_of(two)}\n  HostName {new['n2']}\n")
+    drive.edit_node(named, "n2", name_of(two))
+    before = named.inventory.read_text("utf-8")
+    assert obedient.obey(named, "readdress") == []
+    assert named.inventory.read_text("utf-8") == before
     assert_well(named)
 
 
