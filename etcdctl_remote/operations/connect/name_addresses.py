@@ -6,7 +6,7 @@ A member whose host or name is gone keeps the address in its certificate, so tha
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Iterable, Mapping
 from functools import partial
 
 from ... import scripts
@@ -41,37 +41,38 @@ def read(session: Session, former: Mapping[str, str]) -> tuple[dict[str, str], d
 
 def _address(session: Session, former: Mapping[str, str], host: Host) -> str:
     name, before = session.cluster.node(host.name).dns_name or "", former.get(host.name)
-    about = f"resolve {name}"
-    here = Command(scripts.load("observe/name_addresses"), (name,), about=about, writes=False, root=False)
-    there = Command(
-        scripts.load("preflight/resolve"), (name,), about=about, writes=False, root=False, timeout=10
+    command = Command(
+        scripts.load("observe/name_addresses"), (name,), about=f"resolve {name}", writes=False, root=False
     )
-    lines = host.run(here).text.splitlines()
-    own, found = (
-        _parsed([line.removeprefix("own ") for line in lines if line.startswith("own ")]),
-        _parsed(lines),
-    )
-    others_say: set[str] = set()
+    lines = host.run(command).text.splitlines()
+    own = _parsed(line.removeprefix("own ") for line in lines if line.startswith("own "))
+    found = _parsed(lines)
     if found and all(map(words.is_loopback, found)):
-        others = {other: each for other, each in session.fleet.hosts.items() if other != host.name}
-        told, _ = answered(
-            session.fleet.spread(others, lambda other: other.run(there).text.splitlines()), "resolve"
-        )
-        others_say = others_say.union(*map(_parsed, told.values()))
-    usable = sorted((found | others_say) & own)
+        found |= own & _resolved_by_others(session, host, name)
+    usable = sorted(found & own)
     if before in usable:
         return before
     usable = [address for address in usable if ":" not in address] or usable
     if len(usable) == 1:
         return usable[0]
-    problem = _undecided(host.name, name, found.union(usable), own)
+    problem = _undecided(host.name, name, found, own)
     if usable or before not in own:
         raise problem
     session.ui.tell(f"{problem.message}; using {before}, the address in its certificate")
     return before
 
 
-def _parsed(lines: Collection[str]) -> set[str]:
+def _resolved_by_others(session: Session, host: Host, name: str) -> set[str]:
+    about = f"resolve {name}"
+    command = Command(
+        scripts.load("preflight/resolve"), (name,), about=about, writes=False, root=False, timeout=10
+    )
+    others = {other: each for other, each in session.fleet.hosts.items() if other != host.name}
+    told, _ = answered(session.fleet.spread(others, lambda other: other.run(command).text), about)
+    return _parsed(line for text in told.values() for line in text.splitlines())
+
+
+def _parsed(lines: Iterable[str]) -> set[str]:
     """Read the addresses with which lines begin."""
     return set(map(str, addresses(line.partition(" ")[0] for line in lines)))
 
