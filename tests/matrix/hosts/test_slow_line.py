@@ -23,12 +23,13 @@ MOST = 30_000
 def test_an_observation_takes_at_most_30_kb_from_a_host(
     lab_factory: LabFactory, version: str, metrics: str
 ) -> None:
-    """That of a safety check, which also opens the connections; and that of a wait for new certificates."""
+    """That of a safety check, and that of a wait for new certificates. As in a task, one for the plan came before."""
     lab = lab_factory(version=version)
     drive.edit(lab, settings=f"{{metrics: {metrics}}}")
     drive.deploy(lab)
     with slow_line(lab, round_trip=0, bits=1e9) as line, session(lab.inventory, "test") as opened:
         hosts = opened.fleet.hosts
+        opened.observe()
         for dials in (AllLinks(hosts), AllLinks(hosts, shown=hosts)):
             line.received.clear()
             now = opened.observe(dials=dials)
