@@ -31,7 +31,7 @@ from .timing import Sample, Stopwatch
 
 SHORT = 3
 """How often the quick ones are measured in a round: they vary the most."""
-NEWER, OLDER = releases.FOR_TESTS[0], "3.5.33"
+NEWER, OLDER = releases.FOR_TESTS[:2]
 READY = 'date -d "$(systemctl show -P ActiveEnterTimestamp --timestamp=us+utc etcd)" +%s.%N'
 """When a node's etcd was ready the last time, in seconds since 1970."""
 AWAY = """at() { systemctl show -P "Active$1TimestampMonotonic" etcd; }; echo $(($(at Enter) - $(at Exit)))"""

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
+from ..desired.etcd import versions
+from ..newer_patches import Published
 from ..operations.status.versions import Versions
 from .tables import Cell, Table
 
 
-def versions_table(found: Versions) -> Table:
+def versions_table(found: Versions, site: Published) -> Table:
     """Show one row for each node, then the advisories, then what to do."""
     newest = ", ".join(map(str, found.newest))
     rows: list[tuple[Cell | str, ...]] = []
@@ -28,17 +32,36 @@ def versions_table(found: Versions) -> Table:
         )
         for hit in found.hits
     ]
-    if not found.hits and not any(node.odd for node in found.nodes):
+    after += [
+        Cell(f"etcd {version} is newer than the built-in list, so its problems are not known", "yellow")
+        for version in found.unlisted
+    ]
+    if not after and not any(node.odd for node in found.nodes):
         after.append(Cell("no advisory in the built-in list affects this cluster", "green"))
     return Table(
         ("NODE", "RUNNING", "INVENTORY", "ERROR"),
         tuple(rows),
-        before=(Cell(f"{found.cluster}; newest known patch of each minor version: {newest}", "bold"),),
-        after=(*after, *(Cell(f"→ {line}", "yellow") for line in found.way)),
+        before=(
+            Cell(f"{found.cluster}; newest patches in the built-in list of {found.date}: {newest}", "bold"),
+        ),
+        after=(*after, *_published(site), *(Cell(f"→ {line}", "yellow") for line in found.way)),
     )
 
 
-def versions_document(found: Versions) -> dict[str, object]:
+def _published(site: Published) -> Iterator[Cell]:
+    for version in site.newer:
+        needs = "" if version.line in versions.lines() else ", and it needs a newer etcdctl-remote"
+        yield Cell(
+            f"{site.url} has etcd {version}: it may fix problems that the built-in list lacks{needs}",
+            "yellow",
+        )
+    if site.error:
+        yield Cell(f"cannot tell whether newer patches exist: {site.error}", "yellow")
+    elif not site.newer:
+        yield Cell(f"no newer patch was found at {site.url}")
+
+
+def versions_document(found: Versions, site: Published) -> dict[str, object]:
     """Put all of it into one document."""
     return {
         "cluster": found.cluster,
@@ -48,6 +71,13 @@ def versions_document(found: Versions) -> dict[str, object]:
             for node in found.nodes
         ],
         "newest": {version.line: str(version) for version in found.newest},
+        "table_date": found.date,
+        "newer_than_table": list(map(str, found.unlisted)),
+        "published": {
+            "url": site.url,
+            "newer": {version.line: str(version) for version in site.newer},
+            "error": site.error,
+        },
         "advisories": [
             {
                 "name": hit.advisory.name,

@@ -32,7 +32,7 @@ def up(
     name: str = "lab",
     shape: Shape | None = None,
     state: Path = DEFAULT_STATE,
-    version: str = "3.6.14",
+    version: str = "3.6.18",
     say: Say = quiet,
 ) -> Lab:
     """Start a lab, or return the existing one of this name if it has the same shape.

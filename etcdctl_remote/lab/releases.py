@@ -1,7 +1,7 @@
 """etcd releases for the lab and the tests, from the first source that gives them.
 
-Laid out as the official site does: `v3.6.14/etcd-v3.6.14-linux-amd64.tar.gz` beside
-`v3.6.14/SHA256SUMS`. Kept in the user's cache, outside the checkout, and checked at each use.
+Laid out as the official site does: `v3.6.18/etcd-v3.6.18-linux-amd64.tar.gz` beside
+`v3.6.18/SHA256SUMS`. Kept in the user's cache, outside the checkout, and checked at each use.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ from ..desired.inventory.model import ReleaseSpec, Version
 from ..errors import Failed, Problem
 from .machine import Say, arch, debian_mirror, need, quiet, sh
 
-BUILT_WITH_GO = ("3.5.33", "3.6.14", "3.7.1")
+BUILT_WITH_GO = ("3.5.37", "3.6.18", "3.7.5")
 DEBIAN_SUITES = {"3.4.23": "bookworm", "3.5.16": "trixie", "3.5.30": "forky"}
 """Which Debian suite packages which etcd."""
-FOR_TESTS = ("3.6.14", "3.5.33", "3.7.1", "3.4.23")
+FOR_TESTS = ("3.6.18", "3.5.37", "3.7.5", "3.4.23")
 """One of each minor version; the one that most tests need comes first."""
 PROGRAMS = ("etcd", "etcdctl", "etcdutl")
 OFFICIAL_SECONDS = 3.0

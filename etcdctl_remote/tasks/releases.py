@@ -23,15 +23,20 @@ def versions(context: Context, inventory: str = "", output: str = "text") -> Non
 
     Shows the version that each member runs, the version in the inventory, the
     newest known versions, the advisories that affect this cluster, and the
-    upgrade that fixes them. Changes nothing.
+    upgrade that fixes them. Asks the release site whether newer patches exist,
+    for at most 3 s. Changes nothing.
 
     Example: `etcdctl-remote versions`
     """
+    from .. import newer_patches
     from ..console.versions import versions_document, versions_table
     from ..operations.status.versions import looked_up
 
-    found = look("versions", looked_up, inventory, output)
-    screen(output).result(versions_table(found), versions_document(found))
+    found, release = look(
+        "versions", lambda opened: (looked_up(opened), opened.cluster.release), inventory, output
+    )
+    site = newer_patches.ask(release, found.unlisted)
+    screen(output).result(versions_table(found, site), versions_document(found, site))
 
 
 @changing
@@ -48,7 +53,7 @@ def upgrade(context: Context, asked: ChangeFlags, to: str = "", pause: bool = Fa
     With one or two members, or for a version with serious known bugs, you must
     type the cluster's name or give --confirm CLUSTER.
 
-    Example: `etcdctl-remote upgrade --to 3.6.14`
+    Example: `etcdctl-remote upgrade --to 3.6.18`
     """
     from ..desired.etcd.upgrade_path import asked_for
     from ..desired.inventory.reader import load

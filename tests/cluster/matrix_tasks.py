@@ -14,7 +14,7 @@ from . import drive
 from .killing import CUT, KILLED
 
 BASE = ("n1", "n2", "n3")
-VERSION, NEXT = "3.6.14", "3.7.1"
+VERSION, NEXT = "3.6.18", "3.7.5"
 LINE = VERSION.rpartition(".")[0]
 HEALTHY = """n=0; until systemctl is-active -q etcd && etcdctl.sh --command-timeout=2s endpoint health >/dev/null 2>&1
 do n=$((n+1)); [ $n -lt 150 ] || exit 1; sleep 0.2; done"""

@@ -135,7 +135,7 @@ def test_members_that_hold_different_data_are_found(begin: Callable[..., Alone],
 
 def test_what_cannot_be_compared_is_told(begin: Callable[..., Alone]) -> None:
     """One has compacted further than the others are: nobody is kept from going on by that."""
-    members = {f"n{i}": begin("3.6.14", f"n{i}") for i in (1, 2)}
+    members = {f"n{i}": begin("3.6.18", f"n{i}") for i in (1, 2)}
     for value in "abc":
         members["n1"].ask("put", "greeting", value)
     members["n1"].ask("compact", "4")
@@ -147,7 +147,7 @@ def test_what_cannot_be_compared_is_told(begin: Callable[..., Alone]) -> None:
 def test_v2_data_is_found_by_etcds_own_tool(begin: Callable[..., Alone], programs: Release) -> None:
     """Of 3.4 with `enable-v2`: none, and then one key, in a snapshot or in the log alone."""
     member = begin("3.4.23", "n1", "--enable-v2=true", "--snapshot-count=5")
-    etcdutl = str(programs("3.5.33") / "etcdutl")
+    etcdutl = str(programs("3.5.37") / "etcdutl")
     local: Any = Local("n1")
     step = CheckV2Store("n1", "root", etcdutl, str(member.data))
     for number in range(20):

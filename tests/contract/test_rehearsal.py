@@ -78,7 +78,7 @@ def test_what_each_line_takes(tmp_path: Path, programs: Release, version: str) -
     ("version", "wanted", "code", "why"),
     [
         (
-            "3.6.14",
+            "3.6.18",
             {"cipher-suites": "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"},
             1,
             "missing an HTTP/2-required",
@@ -90,17 +90,17 @@ def test_what_each_line_takes(tmp_path: Path, programs: Release, version: str) -
             "missing an HTTP/2-required",
         ),
         (
-            "3.5.33",
+            "3.5.37",
             {"cipher-suites": SOME, "tls-max-version": "TLS1.2"},
             MEMBERS,
             "no cipher suite supported by both",
         ),
         ("3.4.23", {"peer-cert-allowed-cn": "etcd-peer-n1,b"}, MEMBERS, "certificate authentication failed"),
-        ("3.5.33", {"peer-cert-allowed-cn": "etcd-peer-n1,b"}, 0, ""),
-        ("3.7.1", {"client-cert-allowed-hostname": "a"}, CLIENTS, "certificate authentication failed"),
-        ("3.5.33", {"quota-backend-bytes": "4096"}, CLIENTS, "database space exceeded"),
-        ("3.6.14", {"log-level": "loud"}, 1, "unrecognized level"),
-        ("3.6.14", {"auth-token": "jwt,pub-key=/nowhere,sign-method=RS256"}, 1, "/nowhere: no such file"),
+        ("3.5.37", {"peer-cert-allowed-cn": "etcd-peer-n1,b"}, 0, ""),
+        ("3.7.5", {"client-cert-allowed-hostname": "a"}, CLIENTS, "certificate authentication failed"),
+        ("3.5.37", {"quota-backend-bytes": "4096"}, CLIENTS, "database space exceeded"),
+        ("3.6.18", {"log-level": "loud"}, 1, "unrecognized level"),
+        ("3.6.18", {"auth-token": "jwt,pub-key=/nowhere,sign-method=RS256"}, 1, "/nowhere: no such file"),
     ],
 )
 def test_what_it_dies_of(
@@ -118,7 +118,7 @@ def test_members_that_run_with_other_terms(tmp_path: Path, programs: Release) ->
         asked = threading.Thread(target=_old, args=(door, tmp_path), daemon=True)
         asked.start()
         urls = [f"https://127.0.0.1:{free_port()}", f"https://127.0.0.1:{door.getsockname()[1]}"]
-        code, text = trial(tmp_path, programs("3.6.14"), "3.6.14", {"tls-min-version": "TLS1.3"}, urls)
+        code, text = trial(tmp_path, programs("3.6.18"), "3.6.18", {"tls-min-version": "TLS1.3"}, urls)
         asked.join(PATIENCE)
     assert (code, "protocol version" in said(text)) == (OTHERS, True), text
 

@@ -28,7 +28,7 @@ def quiet(done: int, total: int) -> None:
     """Tell nobody."""
 
 
-@pytest.mark.parametrize("version", ["3.4.23", "3.7.1"])
+@pytest.mark.parametrize("version", ["3.4.23", "3.7.5"])
 def test_a_log_on_a_disk_of_its_own(version: str, programs: Release, tmp_path: Path) -> None:
     """What the snapshot has is there, and what came later after an undo."""
     release, data, log, config = programs(version), *(tmp_path / name for name in ("data", "disk", "config"))

@@ -34,7 +34,7 @@ from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.contract
 
-RELEASES = ("3.4.23", "3.5.16", "3.6.14", "3.7.1")
+RELEASES = ("3.4.23", "3.5.16", "3.6.18", "3.7.5")
 """Of each line one; the first two ignore lists where `listen-client-http-urls` is set, which it never is."""
 
 

@@ -18,6 +18,8 @@ from tests.cluster import drive
 pytestmark = pytest.mark.cluster
 
 MAIN = drive.PROGRAM[1:]
+KNOWN = "3.5.16"
+"""An etcd that the released commit knows, and that Debian has: it need not be built."""
 LOOKING = ("plan", "status", "health", "members", "versions", "alarms", "certs", "backup.list", "audit")
 SLOWER = {"settings": "{heartbeat-interval: 200, election-timeout: 2000}"}
 ENDS = (
@@ -59,9 +61,9 @@ def test_every_task_flag_and_key_is_still_offered(python: Sequence[str]) -> None
     assert before - now == set()
 
 
-def test_its_cluster_needs_no_restart(lab3: Lab, python: Sequence[str]) -> None:
+def test_its_cluster_needs_no_restart(lab_factory: drive.Factory, python: Sequence[str]) -> None:
     """Only `etcdctl.sh` changes and no member restarts; documents keep their fields, and its backup restores."""
-    former = (*python, *MAIN)
+    lab3, former = lab_factory(version=KNOWN), (*python, *MAIN)
     drive.must(lab3, "deploy", "-y", program=former)
     drive.put(lab3.nodes[0], "before", "kept")
     drive.must(lab3, "backup", program=former)

@@ -14,12 +14,12 @@ pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 
 def test_to_3_6_and_back(lab_factory: drive.Factory, release: Release, tmp_path: Path) -> None:
     """One member at a time, and the inventory follows."""
-    release("3.6.14")
-    lab = lab_factory(3, version="3.5.33")
+    release("3.6.18")
+    lab = lab_factory(3, version="3.5.37")
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
     with clients.writing_on(lab, tmp_path) as seen:
-        for task, to, version in (("upgrade", "3.6.14", "3.6.14"), ("downgrade", "3.5", "3.5.33")):
+        for task, to, version in (("upgrade", "3.6.18", "3.6.18"), ("downgrade", "3.5", "3.5.37")):
             drive.must(lab, task, "--to", to, "-y")
             assert set(proof.running(lab).values()) == {version}
             assert f'version: "{version}"' in lab.inventory.read_text(encoding="utf-8")

@@ -19,6 +19,10 @@ HIDDEN = "#21815"
 
 KILLED = "#14685"
 """The bug that lets a member diverge if it is killed during a defragmentation."""
+UNSYNCED = "defrag rename"
+"""The bug that lets a crash of the host bring back the database from before a defragmentation."""
+OLD_LOG = "3.5 log entries"
+"""The bug that makes 3.7 crash at start on what 3.5 wrote into the log."""
 
 
 @dataclass(frozen=True)
@@ -26,7 +30,7 @@ class Advisory:
     """One problem of some releases."""
 
     name: str
-    """A CVE, a GHSA, or the thread that describes it."""
+    """A CVE, a GHSA, the thread that describes it, or else a few words."""
     what: str
     ranges: tuple[tuple[str, str], ...]
     """The first and the last affected patch, one pair for each minor version."""
@@ -165,10 +169,39 @@ ADVISORIES: tuple[Advisory, ...] = (
         "3.7.0",
     ),
     _bug(
+        "snapshot rename",
+        "a snapshot received from the leader can be lost in a crash of the host, and the member may then not start",
+        f"3.4.0-{NEVER} 3.5.0-3.5.34 3.6.0-3.6.14 3.7.0-3.7.1",
+        "3.5.35 3.6.15 3.7.2",
+        "etcd's source, SaveDBFrom",
+    ),
+    _bug(
+        "message order",
+        "each batch of raft messages is sent in reverse order",
+        "3.7.0-3.7.2",
+        "3.7.3",
+        "etcd's source, processMessages",
+    ),
+    _bug(
+        OLD_LOG,
+        "etcd crashes at start if its log still has entries of 3.5; etcdctl-remote avoids this when it changes the version",
+        "3.7.0-3.7.3",
+        "3.7.4",
+        "etcd's source, legacyv2",
+    ),
+    _bug(
+        UNSYNCED,
+        "a crash of the host after a defragmentation can bring back the old database; `defrag` syncs the directory, "
+        "but etcdctl does not",
+        f"3.4.0-{NEVER} 3.5.0-3.5.36 3.6.0-3.6.17 3.7.0-3.7.4",
+        "3.5.37 3.6.18 3.7.5",
+        "etcd's source, fsyncDBDir",
+    ),
+    _bug(
         "end of life",
         "etcd 3.4 gets no more fixes",
         f"3.4.0-{NEVER}",
-        "3.5.33",
+        "3.5.37",
         "CHANGELOG-3.4 (June 2026)",
     ),
     _hole(
@@ -221,6 +254,21 @@ ADVISORIES: tuple[Advisory, ...] = (
         f"3.4.0-{NEVER} 3.5.0-3.5.32 3.6.0-3.6.13 3.7.0",
         "3.5.33 3.6.14 3.7.1",
     ),
+    _hole(
+        "auth under NOSPACE",
+        "once a NOSPACE alarm is raised, deletes and changes to users and roles need no permission",
+        f"3.4.0-{NEVER} 3.5.0-3.5.35",
+        "3.5.36",
+        "etcd's source, newApplierV3Capped",
+    ),
+    # 3.7.5 has the same change, but the decoder of 3.7 already takes an empty field for an absent one.
+    _hole(
+        "empty range_end",
+        "a request with an empty range_end needs permission for one key, but reads or deletes all keys from there on",
+        f"3.4.0-{NEVER} 3.5.0-3.5.36 3.6.0-3.6.17",
+        "3.5.37 3.6.18",
+        "etcd's source, mkGteRange",
+    ),
 )
 
 
@@ -230,14 +278,19 @@ def cost(version: Version) -> str:
     return f"etcd {version} should be avoided: {'; '.join(bad)}" if bad else ""
 
 
+def has(name: str, version: Version) -> bool:
+    """Whether a version has the problem of that name."""
+    return any(each.name == name and each.hits(version) for each in ADVISORIES)
+
+
 def hides_status(version: Version) -> bool:
     """Whether a version denies `endpoint status` to users without the root role when auth is enabled."""
-    return any(each.name == HIDDEN and each.hits(version) for each in ADVISORIES)
+    return has(HIDDEN, version)
 
 
 def diverges_when_killed(version: Version) -> bool:
     """Whether a member of this version may diverge if it is killed during a defragmentation."""
-    return any(each.name == KILLED and each.hits(version) for each in ADVISORIES)
+    return has(KILLED, version)
 
 
 def known(version: Version) -> tuple[str, ...]:

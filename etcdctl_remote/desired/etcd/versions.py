@@ -15,8 +15,8 @@ from typing import Any
 from ..inventory.model import Version
 from .advisories import ADVISORIES
 
-SAFE: dict[str, str] = {"3.5": "3.5.33", "3.6": "3.6.14", "3.7": "3.7.1"}
-"""The first patch of each maintained minor version without a known vulnerability (CVE-2026-73500, July 2026)."""
+SAFE: dict[str, str] = {"3.5": "3.5.37", "3.6": "3.6.18", "3.7": "3.7.1"}
+"""The first patch of each maintained minor version without a known vulnerability."""
 
 
 @cache
@@ -36,6 +36,16 @@ def lines() -> tuple[str, ...]:
 def newest(line: str | None = None) -> Version:
     """Return the newest known patch of a minor version, by default of the newest one."""
     return Version.parse(table()["newest"][line or lines()[-1]])
+
+
+def date() -> str:
+    """Return the day on which the versions, flags and advisories were last compared with etcd's."""
+    return str(table()["date"])
+
+
+def listed(version: Version) -> bool:
+    """Whether the table covers a version. Of a newer one, nothing is known."""
+    return version.line in lines() and version <= newest(version.line)
 
 
 def wanted(text: str) -> Version:

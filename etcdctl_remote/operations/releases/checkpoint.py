@@ -1,15 +1,19 @@
-"""Make every 3.6 member write a snapshot of its log, before the first one runs 3.7.
+"""Make every member write a snapshot of its log, before the first one runs 3.7.0 to 3.7.3.
 
-3.7 reads the log from the last snapshot on, and crashes on entries that 3.5 wrote ("unmarshal should never fail":
-seen with 3.5.33, 3.6.14 and 3.7.1). A quiet cluster writes no snapshot for 10,000 entries, but etcd writes one
-when a downgrade starts. So a downgrade to 3.5 is started and cancelled at once.
+Those read the log from the last snapshot on, and crash on entries that 3.5 wrote ("unmarshal should never fail":
+seen with 3.7.1). Later patches skip such entries but leave them in the log, so the way back from there needs the
+snapshot too. A quiet cluster writes no snapshot for 10,000 entries, but etcd writes one when a downgrade starts. So a
+downgrade is started and cancelled at once.
 """
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import replace
 
-from ...errors import Failed, Interrupted, Locked, Problem, Unreachable
+from ...desired.etcd import advisories
+from ...desired.inventory.model import Version
+from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, unchanged
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade
@@ -18,20 +22,37 @@ from ..session import Session
 from .steps import GO_ON, ReleaseChange, newest_etcdctl
 
 
-def plan(change: ReleaseChange, now: ClusterState) -> Plan:
-    """Plan to start the downgrade, wait for the snapshots, and cancel the downgrade."""
+def needed(release: Version, running: Collection[Version]) -> bool:
+    """Whether a checkpoint comes before `release`; Refused if it does, but members run two minor versions."""
+    if not advisories.has(advisories.OLD_LOG, release):
+        return False
+    if any(advisories.has(advisories.OLD_LOG, version) for version in running):
+        return False  # it was made before that member started
+    if min(running).line != max(running).line:
+        raise unchanged(
+            Refused(
+                f"etcd {release} may not be able to read the members' logs, which cannot be prepared during an upgrade",
+                f"finish with `upgrade --to {max(running)}`, then run `downgrade --to {release}`",
+            )
+        )
+    return True
+
+
+def plan(change: ReleaseChange, now: ClusterState, runs: Version) -> Plan:
+    """Plan to start a downgrade from the version that `runs`, wait for the snapshots, and cancel the downgrade."""
+    below = f"{runs.major}.{runs.minor - 1}"
     cluster, nodes = change.cluster, change.nodes
     node, etcdctl = newest_etcdctl(cluster, now)
-    title = "start a downgrade to 3.5, only to make every member write a snapshot"
-    begin = EnableDowngrade(node, "3.5", etcdctl, title)
+    title = f"start a downgrade to {below}, only to make every member write a snapshot"
+    begin = EnableDowngrade(node, below, etcdctl, title)
     wait = tuple(AwaitSnapshot(name, cluster.paths.data, now.furthest) for name in nodes)
     end = CancelDowngrade(node, etcdctl, "cancel the downgrade: no member is downgraded")
     stages = (
-        Stage("Start a checkpoint", (begin,), until=agreed_on("3.5", nodes), dials=nodes),
+        Stage("Start a checkpoint", (begin,), until=agreed_on(below, nodes), dials=nodes),
         Stage("Wait for the snapshots", wait),
-        Stage("Finish the checkpoint", (end,), until=agreed_on("3.6", nodes), dials=nodes),
+        Stage("Finish the checkpoint", (end,), until=agreed_on(runs.line, nodes), dials=nodes),
     )
-    return Plan(f"checkpoint {cluster.name} on 3.6", stages)
+    return Plan(f"checkpoint {cluster.name} on {runs.line}", stages)
 
 
 def execute(session: Session, todo: Plan) -> None:
@@ -49,7 +70,7 @@ def execute(session: Session, todo: Plan) -> None:
         except Problem as second:
             kind = Unreachable if isinstance(problem, Unreachable) else Failed
             raise kind(
-                f"{problem.message}; the downgrade to 3.5, started only to make the members write snapshots, "
+                f"{problem.message}; the downgrade, started only to make the members write snapshots, "
                 f"could not be cancelled: {second.message}",
                 f"{GO_ON}, and cancels the downgrade first. `status` shows whether the downgrade is still in progress",
                 problem.hosts,

@@ -10,7 +10,7 @@ Dangers, and what is done about them:
 - Older patches stored the member list incompletely where 3.6 reads it: all members run 3.5.32 or newer first,
   and then write the list again (`RewriteMembers`).
 - 3.6 does not start on data of the v2 API: the preparation looks for it.
-- 3.7 cannot read what 3.5 wrote into the log: the members write a snapshot first (`checkpoint`).
+- 3.7.0 to 3.7.3 cannot read what 3.5 wrote into the log: the members write a snapshot first (`checkpoint`).
 - With etcd's auth on, some versions deny us the status of their members: refused (`auth_check`).
 - The run is killed: the next one sees what each member runs, and continues if all are healthy.
 """
@@ -118,8 +118,8 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
         want = change.desired(release)
         if _enters_3_6(release, before):
             stages += _listing_anew(then).stages
-        if _enters_3_7(release, before):
-            stages += checkpoint.plan(change, then).stages
+        if checkpoint.needed(release, before):
+            stages += checkpoint.plan(change, then, max(before)).stages
         restarts = rolling(want, then).stages
         stages += [replace(stage, title=f"etcd {release}: {stage.title}") for stage in restarts]
         then, before = as_deployed(want, then), [release]
@@ -148,7 +148,8 @@ def _notes(change: ReleaseChange, now: ClusterState) -> Iterator[str]:
     running, target = running_releases(change.cluster, now), change.releases[-1]
     for release, why in upgrade_path.stop_overs(running, change.releases).items():
         yield f"intermediate version {release}, because {why}"
-    if target > (known := versions.newest(target.line)):
+    if not versions.listed(target):
+        known = versions.newest(target.line)
         yield f"etcd {target} is newer than etcdctl-remote knows ({known}), so its known issues cannot be listed"
     yield from filter(None, (advisories.cost(target), *advisories.known(target)))
     yield "the leader restarts last; the order changes if another member becomes the leader"
@@ -168,16 +169,13 @@ def _enter_line(session: Session, change: ReleaseChange, release: Version) -> No
         await_cluster_version(session, change, max(running))
     if _enters_3_6(release, running):
         session.execute(_listing_anew(now))
-    if _enters_3_7(release, running):
-        checkpoint.execute(session, checkpoint.plan(change, observe_serving(session, change, release)))
+    if checkpoint.needed(release, running):
+        now = observe_serving(session, change, release)
+        checkpoint.execute(session, checkpoint.plan(change, now, max(running)))
 
 
 def _enters_3_6(release: Version, running: Collection[Version]) -> bool:
     return release.line == "3.6" and any(version.line == "3.5" for version in running)
-
-
-def _enters_3_7(release: Version, running: Collection[Version]) -> bool:
-    return release.line == "3.7" and all(version.line == "3.6" for version in running)
 
 
 def _listing_anew(now: ClusterState) -> Plan:

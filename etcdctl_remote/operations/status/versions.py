@@ -39,6 +39,10 @@ class Versions:
     hits: tuple[Hit, ...]
     way: tuple[str, ...]
     """What to do, one line each. Empty if there is nothing to do, or if no version could be seen."""
+    unlisted: tuple[Version, ...]
+    """The versions in use or in the inventory that are newer than the table. No advisory does not mean clean."""
+    date: str
+    """Of the built-in table."""
 
     @property
     def running(self) -> dict[str, Version]:
@@ -75,6 +79,8 @@ def looked_up(session: Session) -> Versions:
         advisories.affecting(concerned),
         tuple(f"{name} {unreleased_advice(link, release)}" for name, release in odd.items())
         or _ways(running, now, cluster),
+        tuple(sorted(each for each in {*running.values(), cluster.version} if not versions.listed(each))),
+        versions.date(),
     )
 
 

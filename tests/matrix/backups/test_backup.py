@@ -219,9 +219,9 @@ def _refused_if_damaged(lab: Lab, name: str, folder: Path) -> None:
     assert "of another.db" in str(refused(good, name="another.db"))
 
     path.write_bytes(good)
-    manifest.write_text(json.dumps(told | {"version": "3.7.1"}), "utf-8")
+    manifest.write_text(json.dumps(told | {"version": "3.7.5"}), "utf-8")
     done = drive.run(lab, "restore", "--from", str(path), "--confirm", lab.name)
-    assert (done.code, "was saved by etcd 3.7.1" in done.err) == (2, True), done
+    assert (done.code, "was saved by etcd 3.7.5" in done.err) == (2, True), done
     lie = {"content": told["content"] | {"keys": told["content"]["keys"] + 1}}
     path.write_bytes(good)
     manifest.write_text(json.dumps(told | lie), "utf-8")
@@ -381,7 +381,7 @@ def _recovery_killed(lab: Lab) -> None:
         proof.alike(lab.nodes)
 
 
-@pytest.mark.parametrize(("version", "members"), [("3.4.23", 1), ("3.5.33", 5), ("3.7.1", 3)])
+@pytest.mark.parametrize(("version", "members"), [("3.4.23", 1), ("3.5.37", 5), ("3.7.5", 3)])
 def test_other_releases_and_sizes(
     lab_factory: drive.Factory, tmp_path: Path, version: str, members: int
 ) -> None:

@@ -140,9 +140,9 @@ def refuses_what_etcd_would_not_take(lab: Lab) -> None:
     execute(lab.nodes[2], 'install -d -o etcd -g etcd -m 750 /var/log/etcd; touch "$1"', log)
     with drive.untouched(lab, "/var/lib/etcd"):
         drive.edit(lab, settings="{cipher-suites: [FOO]}", service="{LimitCORE: 4096}")
-        drive.fails(lab, 4, "n1: etcd 3.6.14 would not start", "FOO", "nothing was stopped")
+        drive.fails(lab, 4, "n1: etcd 3.6.18 would not start", "FOO", "nothing was stopped")
         drive.edit(lab, settings=f"{{log-outputs: [stderr, {log}]}}")
-        done = drive.fails(lab, 4, f"n3: etcd 3.6.14 would not start: the user etcd cannot write to {log}")
+        done = drive.fails(lab, 4, f"n3: etcd 3.6.18 would not start: the user etcd cannot write to {log}")
         assert "n1: etcd" not in done.err
 
 

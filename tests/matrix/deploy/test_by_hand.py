@@ -14,7 +14,7 @@ from tests.cluster import drive
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 
-NEWER = "3.7.1"
+NEWER = "3.7.5"
 BIN = "/usr/local/bin/etcd"
 
 # A restore by hand: from a snapshot, under a new token.
@@ -62,7 +62,7 @@ def test_by_hand(lab_factory: drive.Factory, programs: Callable[[str], Path]) ->
     for task in ("deploy", "plan"):
         done = drive.fails(lab, 4, "nothing was changed", task=task)
         drive.tells(
-            done, "n1:", f"runs etcd {NEWER}", "asks for 3.6.14", f"set version {NEWER} in the inventory"
+            done, "n1:", f"runs etcd {NEWER}", "asks for 3.6.18", f"set version {NEWER} in the inventory"
         )
     assert (is_link(node), drive.pids(lab)) == (False, running)
     drive.edit(lab, version=f'"{NEWER}"')

@@ -54,9 +54,9 @@ class Kind:
 
 
 KINDS = (
-    Kind("debian12", "3.6.14", 5),
-    Kind("debian13", "3.5.33"),
-    Kind("debian12", "3.7.1"),
+    Kind("debian12", "3.6.18", 5),
+    Kind("debian13", "3.5.37"),
+    Kind("debian12", "3.7.5"),
     Kind("debian13", "3.4.23", 1),
 )
 """Each release, each Debian and each size."""

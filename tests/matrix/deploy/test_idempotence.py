@@ -33,7 +33,7 @@ def test_planning_a_first_deploy_touches_nothing(lab3: Lab) -> None:
     assert "+Type=notify" in unit
     assert "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START" in unit
     assert "PRIVATE KEY" not in found.out + text.out
-    for word in ("install etcd 3.6.14", "start etcd", "+Type=notify"):
+    for word in ("install etcd 3.6.18", "start etcd", "+Type=notify"):
         assert word in text.out
         assert word in in_checkout.out
 

@@ -30,10 +30,10 @@ def refused(lab: Lab, *said: str) -> None:
 
 def test_membership_and_version_are_other_tasks(lab3: Lab, release: Callable[[str], Path]) -> None:
     """Members come, go and are upgraded by tasks of their own; the release comes from a mirror, once."""
-    archive = release("3.6.14")
+    archive = release("3.6.18")
     sums = archive.with_name("SHA256SUMS").read_text("utf-8")
     (pin,) = [line.split()[0] for line in sums.splitlines() if line.endswith(archive.name)]
-    mirror = Mirror({f"/v3.6.14/{archive.name}": archive.read_bytes()})
+    mirror = Mirror({f"/v3.6.18/{archive.name}": archive.read_bytes()})
     server = serve(mirror)
     try:
         drive.edit(lab3, release=f"{{url: '{mirror.url}', sha256: {{'{archive.name}': {pin}}}}}")
@@ -41,7 +41,7 @@ def test_membership_and_version_are_other_tasks(lab3: Lab, release: Callable[[st
         cache = {"XDG_CACHE_HOME": str(lab3.state / "cache")}
         done = drive.run(lab3, "deploy", "-y", env=cache)
         assert done.code == 0, done
-        drive.tells(done, f"downloading {mirror.url}/v3.6.14/{archive.name}")
+        drive.tells(done, f"downloading {mirror.url}/v3.6.18/{archive.name}")
         assert "nothing to do" in drive.run(lab3, "deploy", "-y", env=cache).out
         assert mirror.asked == [archive.name]
     finally:
@@ -58,4 +58,4 @@ def test_membership_and_version_are_other_tasks(lab3: Lab, release: Callable[[st
         refused(lab3, "m1:", "is member n1, not m1", "put the old name back")
         only(lab3, "n1", "n2")
         drive.edit(lab3, version='"3.6.13"', release="{}")
-        refused(lab3, "n1:", "runs etcd 3.6.14, but the inventory asks for 3.6.13", "`downgrade --to 3.6.13`")
+        refused(lab3, "n1:", "runs etcd 3.6.18, but the inventory asks for 3.6.13", "`downgrade --to 3.6.13`")

@@ -73,7 +73,7 @@ def beside_members(lab: Lab) -> None:
         first, DROPIN, "ExecStartPre=/bin/sh -c 'echo started >>/tmp/hook'\nInaccessiblePaths=/etc/etcd/pki"
     )
     with drive.untouched(lab, "/var/lib/etcd"):
-        drive.fails(lab, 4, "n1: etcd 3.6.14 would not start", "nothing was stopped")
+        drive.fails(lab, 4, "n1: etcd 3.6.18 would not start", "nothing was stopped")
         assert execute(first, "ls /alarmed 2>/dev/null || :") == ""
     execute(first, DROPIN, "ExecStartPre=+/bin/sh -c 'echo started >>/hook'")
     drive.deploy(lab)

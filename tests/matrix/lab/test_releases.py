@@ -36,8 +36,8 @@ def test_the_same_programs_make_the_same_bytes(tmp_path: Path) -> None:
         tree = tmp_path / number / "tree"
         tree.mkdir(parents=True)
         (tree / "etcd").write_bytes(b"program")
-        releases._pack(releases.archive_name("3.6.14"), tree, tmp_path / number, "Made up.")
-        sums.append(releases._sha256(tmp_path / number / releases.archive_name("3.6.14")))
+        releases._pack(releases.archive_name("3.6.18"), tree, tmp_path / number, "Made up.")
+        sums.append(releases._sha256(tmp_path / number / releases.archive_name("3.6.18")))
     assert sums[0] == sums[1]
 
 

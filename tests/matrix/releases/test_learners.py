@@ -37,7 +37,7 @@ class Trio:
     running: dict[str, subprocess.Popen[bytes]] = field(default_factory=dict)
 
     def etcdctl(self, node: str) -> tuple[str, ...]:
-        return f"{self.programs('3.5.33')}/etcdctl", f"--endpoints={self.clients[node]}"
+        return f"{self.programs('3.5.37')}/etcdctl", f"--endpoints={self.clients[node]}"
 
     def ask(self, *words: str, node: str = "n1") -> str:
         done = subprocess.run([*self.etcdctl(node), *words], capture_output=True, text=True, check=False)
@@ -107,7 +107,7 @@ class Trio:
 
 @pytest.fixture
 def trio(tmp_path: Path, programs: Release) -> Iterator[Trio]:
-    """Two that joined one on 3.5.16, all brought to 3.5.33, the oldest last."""
+    """Two that joined one on 3.5.16, all brought to 3.5.37, the oldest last."""
     found = Trio(tmp_path, programs)
     try:
         found.start("n1", "3.5.16")
@@ -116,7 +116,7 @@ def trio(tmp_path: Path, programs: Release) -> Iterator[Trio]:
             found.join(node, "3.5.16")
         for node in ("n2", "n3", "n1"):
             found.stop(node)
-            found.start(node, "3.5.33")
+            found.start(node, "3.5.37")
             assert found.serves(node), found.log(node).read_text()[-2000:]
         yield found
     finally:
@@ -128,10 +128,10 @@ def trio(tmp_path: Path, programs: Release) -> Iterator[Trio]:
 def test_3_6_starts_once_the_members_are_listed_anew(trio: Trio) -> None:
     """Without that it ends on the database of who restarted last; the list of 3.5 shows nothing of it."""
     trio.stop("n1")
-    trio.start("n1", "3.6.14")
+    trio.start("n1", "3.6.18")
     assert not trio.serves("n1")
     assert TOO_MANY in trio.log("n1").read_text(encoding="utf-8")
-    trio.start("n1", "3.5.33")
+    trio.start("n1", "3.5.37")
     assert trio.serves("n1")
     before = trio.members()
     assert not any(each.get("isLearner") for each in before)
@@ -139,6 +139,6 @@ def test_3_6_starts_once_the_members_are_listed_anew(trio: Trio) -> None:
     for node in NAMES:
         assert trio.members(node) == before
         trio.stop(node)
-        trio.start(node, "3.6.14")
+        trio.start(node, "3.6.18")
         assert trio.serves(node), trio.log(node).read_text()[-2000:]
         assert trio.members(node) == before

@@ -24,7 +24,7 @@ def test_from_3_4_to_3_7_and_back_to_3_5(
     lab_factory: drive.Factory, release: Release, tmp_path: Path, record_property: Tell
 ) -> None:
     """One command over all lines while applications write, then back a line at a time: nobody loses a thing."""
-    for version in ("3.5.33", "3.6.14", "3.7.1"):
+    for version in ("3.5.37", "3.6.18", "3.7.5"):
         release(version)
     lab = lab_factory(3, version="3.4.23", disks=MEMORY)
     for node in lab.nodes:
@@ -37,16 +37,16 @@ def test_from_3_4_to_3_7_and_back_to_3_5(
     clients.equip(lab, folder)
     since = time.time()
     with clients.writing(lab, folder, retry=True, pause=PACE) as found:
-        drive.must(lab, "upgrade", "--to", "3.7.1", "-y", program=drive.FIRST)
+        drive.must(lab, "upgrade", "--to", "3.7.5", "-y", program=drive.FIRST)
     proof.nothing_lost(lab, found)
     proof.same_everywhere(lab)
-    assert set(proof.running(lab).values()) == {"3.7.1"}
+    assert set(proof.running(lab).values()) == {"3.7.5"}
     gone = proof.stops(lab, since)
     assert len(gone) == 9, "each member restarts once a release"
     each = ", ".join(f"{stop.seconds:.2f}" for stop in gone)
     record_property(TOLD, f"upgrade: stop to ready {each} s; {clients.told(found)}")
     text = lab.inventory.read_text(encoding="utf-8")
-    assert 'version: "3.7.1"' in text
+    assert 'version: "3.7.5"' in text
     assert f"settings: {SETTINGS}" in text
     assert "--corrupt-check-time=5m" in execute(lab.nodes[0], "cat /etc/systemd/system/etcd.service")
     drive.settle_nothing(lab)
@@ -57,16 +57,16 @@ def test_from_3_4_to_3_7_and_back_to_3_5(
 def back(lab: Lab, folder: Path, record_property: Tell) -> None:
     """One line at a time, and never two, nor to 3.4; killed in between, the same command goes on."""
     refused(lab, 4, "one minor version at a time", "downgrade", "--to", "3.5")
-    refused(lab, 4, "3.6.14 is older", "downgrade", "--to", "3.6.14")
+    refused(lab, 4, "3.6.18 is older", "downgrade", "--to", "3.6.18")
     with clients.writing(lab, folder, retry=True, pause=PACE) as found:
         killed(lab, "restart etcd", "downgrade", "--to", "3.6")
-        assert sorted(proof.running(lab).values()) == ["3.6.14", "3.7.1", "3.7.1"]
+        assert sorted(proof.running(lab).values()) == ["3.6.18", "3.7.5", "3.7.5"]
         drive.must(lab, "downgrade", "--to", "3.6", "-y")
         killed(lab, "enable the downgrade to 3.5", "downgrade", "--to", "3.5")
         drive.must(lab, "downgrade", "--to", "3.5", "-y")
     proof.nothing_lost(lab, found)
     proof.same_everywhere(lab)
-    assert set(proof.running(lab).values()) == {"3.5.33"}
+    assert set(proof.running(lab).values()) == {"3.5.37"}
     record_property(TOLD, f"downgrade: {clients.told(found)}")
     text = lab.inventory.read_text(encoding="utf-8")
     assert f"settings: {SETTINGS}" in text
@@ -76,16 +76,16 @@ def back(lab: Lab, folder: Path, record_property: Tell) -> None:
 
 # A release that takes its settings, and ends on real data. Were it newer than `.complete`, it would be unpacked anew.
 BROKEN = r"""
-cd /opt/etcd/v3.6.14 && mv etcd etcd.real && cat >etcd <<'EOF' && chmod 755 etcd
+cd /opt/etcd/v3.6.18 && mv etcd etcd.real && cat >etcd <<'EOF' && chmod 755 etcd
 #!/bin/sh
 case "$*" in *--data-dir=/var/lib/etcd*) echo "broken on purpose" >&2; exit 1 ;; esac
 exec "$0.real" "$@"
 EOF
 touch .complete
 """
-MENDED = "cd /opt/etcd/v3.6.14 && mv -T etcd.real etcd"
+MENDED = "cd /opt/etcd/v3.6.18 && mv -T etcd.real etcd"
 LAME = r"""
-cd /opt/etcd/v3.6.14 && mv etcd etcd.real && printf '#!/bin/sh\nexit 3\n' >etcd && chmod 755 etcd
+cd /opt/etcd/v3.6.18 && mv etcd etcd.real && printf '#!/bin/sh\nexit 3\n' >etcd && chmod 755 etcd
 touch .complete
 """
 
@@ -98,7 +98,7 @@ def test_a_release_that_fails_is_taken_back(
 
     3.5.16 keeps whom it removed and promoted badly (etcd-io/etcd#19557, #20793): nobody is back afterwards.
     """
-    for version in ("3.5.33", "3.6.14"):
+    for version in ("3.5.37", "3.6.18"):
         release(version)
     lab = lab_factory(3, version="3.5.16", disks=MEMORY)
     drive.deploy(lab)
@@ -110,30 +110,30 @@ def test_a_release_that_fails_is_taken_back(
     assert any("`upgrade --to" in line for line in known["way_out"])
     folder = tmp_path / "clients"
     clients.equip(lab, folder)
-    words = ("upgrade", "--to", "3.6.14")
+    words = ("upgrade", "--to", "3.6.18")
     with clients.writing(lab, folder, retry=True, pause=PACE) as found:
         paused = drive.must(lab, *words, "--pause", "-y")
         assert "(paused: run the same command to continue)" in paused.out, paused
-        assert sorted(proof.running(lab).values()) == ["3.5.16", "3.5.16", "3.5.33"]
+        assert sorted(proof.running(lab).values()) == ["3.5.16", "3.5.16", "3.5.37"]
         killed(lab, "restart etcd", *words)
-        assert sorted(proof.running(lab).values()) == ["3.5.16", "3.5.33", "3.5.33"]
+        assert sorted(proof.running(lab).values()) == ["3.5.16", "3.5.37", "3.5.37"]
         drive.fails(lab, 4, "upgrade --to", task="deploy")
         execute(lab.nodes[1], LAME)
-        refused(lab, 4, "n2: etcd 3.6.14 would not start", *words)
+        refused(lab, 4, "n2: etcd 3.6.18 would not start", *words)
         execute(lab.nodes[1], f"{MENDED}; {BROKEN}")
         done = drive.run(lab, *words, "-y")
         assert done.code == 1, done
         assert (
-            "n2 was rolled back to 3.5.33 and is healthy. It did not come back with etcd 3.6.14" in done.err
+            "n2 was rolled back to 3.5.37 and is healthy. It did not come back with etcd 3.6.18" in done.err
         ), done
-        assert proof.running(lab)["n2"] == "3.5.33"
-        assert 'version: "3.5.33"' in lab.inventory.read_text(encoding="utf-8")
+        assert proof.running(lab)["n2"] == "3.5.37"
+        assert 'version: "3.5.37"' in lab.inventory.read_text(encoding="utf-8")
         execute(lab.nodes[1], MENDED)
         drive.must(lab, *words, "-y")
     proof.nothing_lost(lab, found)
     proof.same_everywhere(lab)
     assert [proof.listed(node) for node in lab.nodes] == [voters] * 3
-    assert set(proof.running(lab).values()) == {"3.6.14"}
+    assert set(proof.running(lab).values()) == {"3.6.18"}
     drive.settle_nothing(lab)
 
 
@@ -142,34 +142,34 @@ def test_a_member_that_a_killed_run_left_down(
     lab_factory: drive.Factory, release: Release, tmp_path: Path
 ) -> None:
     """On the way up it is replaced. On the way down etcd takes no new member, so the next run puts it back."""
-    release("3.6.14")
-    lab = lab_factory(3, version="3.5.33", disks=MEMORY)
+    release("3.6.18")
+    lab = lab_factory(3, version="3.5.37", disks=MEMORY)
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
-    up, down = ("upgrade", "--to", "3.6.14"), ("downgrade", "--to", "3.5")
+    up, down = ("upgrade", "--to", "3.6.18"), ("downgrade", "--to", "3.5")
     with clients.writing(lab, tmp_path, retry=True, pause=PACE) as found:
         drive.must(lab, *up, "--pause", "-y")
-        node = left_down(lab, "3.6.14", *up)
+        node = left_down(lab, "3.6.18", *up)
         done = drive.run(lab, *up, "-y")
         assert done.code == 4, done
         assert f"`replace-node --name {node.name}`" in done.err, done
         drive.must(lab, "replace-node", "--name", node.name, "-y")
         execute(node, MENDED)
         drive.must(lab, *up, "-y")
-        assert set(proof.running(lab).values()) == {"3.6.14"}
+        assert set(proof.running(lab).values()) == {"3.6.18"}
 
-        node = left_down(lab, "3.5.33", *down)
+        node = left_down(lab, "3.5.37", *down)
         done = drive.run(lab, "replace-node", "--name", node.name, "-y")
         assert done.code == 4, done
-        assert "etcd 3.6.14 cannot join while a downgrade to 3.5 is in progress" in done.err, done
+        assert "etcd 3.6.18 cannot join while a downgrade to 3.5 is in progress" in done.err, done
         done = drive.run(lab, *down, "-y")
         assert done.code == 1, done
         assert (
-            "was rolled back to 3.6.14 and is healthy. It did not come back with etcd 3.5.33" in done.err
+            "was rolled back to 3.6.18 and is healthy. It did not come back with etcd 3.5.37" in done.err
         ), done
-        execute(node, MENDED.replace("3.6.14", "3.5.33"))
+        execute(node, MENDED.replace("3.6.18", "3.5.37"))
         drive.must(lab, *down, "-y")
-        assert set(proof.running(lab).values()) == {"3.5.33"}
+        assert set(proof.running(lab).values()) == {"3.5.37"}
     proof.nothing_lost(lab, found)
     proof.same_everywhere(lab)
     drive.settle_nothing(lab)
@@ -180,7 +180,7 @@ def left_down(lab: Lab, version: str, *words: str) -> Node:
     steps = [each for stage in drive.document(lab, *words, "--dry-run")["stages"] for each in stage["steps"]]
     name = next(each["host"] for each in steps if each["step"] == "restart etcd")
     node = next(node for node in lab.nodes if node.name == name)
-    execute(node, BROKEN.replace("3.6.14", version))
+    execute(node, BROKEN.replace("3.6.18", version))
     killed(lab, "restart etcd", *words)
     return node
 

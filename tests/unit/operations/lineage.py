@@ -58,7 +58,7 @@ class Lineage(World):
     """The line of the cluster version."""
     downgrade: str = ""
     unread: set[str] = field(default_factory=set)
-    """Members with entries of 3.5 or older in the log since their last snapshot: 3.7 cannot read them."""
+    """Members with entries of 3.5 or older in the log since their last snapshot: 3.7.0 to 3.7.3 cannot read them."""
     v2: set[str] = field(default_factory=set)
     """Members with data of the v2 API."""
     learners: set[str] = field(default_factory=set)
@@ -110,7 +110,8 @@ class Lineage(World):
             return "v2 data"
         if new.line == "3.6" and name in self.learners:
             return "too many learner members in cluster"
-        return "unmarshal should never fail" if new.line == "3.7" and name in self.unread else ""
+        crashes = new.line == "3.7" and new.patch < 4 and name in self.unread
+        return "unmarshal should never fail" if crashes else ""
 
     @staticmethod
     def _linked(machine: Machine) -> Version:

@@ -37,9 +37,25 @@ def test_no_advisory_of_flags_that_are_never_set(release: str) -> None:
     assert not names & {"GHSA-3wh4-j44w-pg92", "#20071", "#20896"}
 
 
+@pytest.mark.parametrize(
+    ("name", "affected", "sound"),
+    [
+        (advisories.UNSYNCED, "3.4.45 3.5.36 3.6.17 3.7.4", "3.5.37 3.6.18 3.7.5"),
+        ("empty range_end", "3.4.45 3.5.36 3.6.17", "3.5.37 3.6.18 3.7.0"),
+        ("auth under NOSPACE", "3.4.45 3.5.35", "3.5.36 3.6.0"),
+        ("snapshot rename", "3.4.45 3.5.34 3.6.14 3.7.1", "3.5.35 3.6.15 3.7.2"),
+        ("message order", "3.7.0 3.7.2", "3.6.18 3.7.3"),
+        (advisories.OLD_LOG, "3.7.0 3.7.3", "3.6.18 3.7.4"),
+    ],
+)
+def test_defects_found_in_the_source_end_where_it_changes(name: str, affected: str, sound: str) -> None:
+    hit = [each for each in f"{affected} {sound}".split() if advisories.has(name, Version.parse(each))]
+    assert hit == affected.split()
+
+
 def test_who_is_hit_and_where_it_is_fixed() -> None:
     """The nearest release of the same line if there is one, else of the next that has it."""
-    hits = advisories.affecting({"n1": Version(3, 5, 16), "n2": Version(3, 5, 33)})
+    hits = advisories.affecting({"n1": Version(3, 5, 16), "n2": Version(3, 5, 37)})
     found = {hit.advisory.name: hit for hit in hits}
     assert found["#20650"].nodes == ("n1",)
     assert found["#20650"].fixed == "3.5.23"
@@ -47,4 +63,4 @@ def test_who_is_hit_and_where_it_is_fixed() -> None:
     assert found["#18667"].fixed == "3.7.0"
     assert hits[0].advisory.security, "holes come first"
     (eol,) = [h for h in advisories.affecting({"n": Version(3, 4, 45)}) if h.advisory.name == "end of life"]
-    assert eol.fixed == "3.5.33"
+    assert eol.fixed == "3.5.37"

@@ -119,11 +119,11 @@ def test_corruption_checks_are_spelled_for_each_release() -> None:
     """A gate where gates exist, so that 3.6 → 3.7 changes no flag; the experimental flag before."""
     spelled = {version: settings.resolve(versions.wanted(version)) for version in LINES}
     gates = "CompactHashCheck=true,InitialCorruptCheck=true"
-    assert spelled["3.6.14"]["feature-gates"] == gates
-    assert spelled["3.6.14"] == spelled["3.7.1"]
-    assert spelled["3.5.33"]["experimental-initial-corrupt-check"] == "true"
-    assert spelled["3.5.33"]["experimental-compact-hash-check-enabled"] == "true"
-    assert "feature-gates" not in spelled["3.5.33"]
+    assert spelled["3.6.18"]["feature-gates"] == gates
+    assert spelled["3.6.18"] == spelled["3.7.5"]
+    assert spelled["3.5.37"]["experimental-initial-corrupt-check"] == "true"
+    assert spelled["3.5.37"]["experimental-compact-hash-check-enabled"] == "true"
+    assert "feature-gates" not in spelled["3.5.37"]
     assert spelled["3.4.45"]["experimental-initial-corrupt-check"] == "true"
     assert "experimental-compact-hash-check-enabled" not in settings.resolve(versions.wanted("3.5.4"))
 

@@ -64,9 +64,9 @@ def test_null_under_an_old_name_takes_our_default_back() -> None:
 def test_there_and_back() -> None:
     """What was renamed on the way up is found again on the way down."""
     old = {"experimental-corrupt-check-time": "5m", "experimental-enable-lease-checkpoint": "true"}
-    new = settings.translated(old, Version(3, 7, 1))
+    new = settings.translated(old, Version(3, 7, 5))
     assert new == {"corrupt-check-time": "5m", "feature-gates": {"LeaseCheckpoint": "true"}}
-    assert settings.translated(new, Version(3, 5, 33)) == old
+    assert settings.translated(new, Version(3, 5, 37)) == old
 
 
 INVENTORY = """\
@@ -89,9 +89,9 @@ def test_all_mistakes_of_all_stops_at_once(tmp_path: Path) -> None:
     path.write_text(INVENTORY, encoding="utf-8")
     reader.load(path)
     assert reader.mistakes_at(path, NEWEST[1:]) == [
-        f"{path}:5:3: etcd 3.6.14: `enable-v2` was removed in etcd 3.6; remove it",
-        f"{path}:6:3: etcd 3.5.33: capnslog was removed in 3.5; expected zap",
-        f"{path}:10:38: etcd 3.5.33: `debug` was removed in etcd 3.5; use `log-level` instead",
+        f"{path}:5:3: etcd 3.6.18: `enable-v2` was removed in etcd 3.6; remove it",
+        f"{path}:6:3: etcd 3.5.37: capnslog was removed in 3.5; expected zap",
+        f"{path}:10:38: etcd 3.5.37: `debug` was removed in etcd 3.5; use `log-level` instead",
     ]
 
 
@@ -105,12 +105,12 @@ def test_a_cluster_at_another_release(tmp_path: Path) -> None:
     for version in (cluster.version, *NEWEST):
         text = path.read_text("utf-8").replace("3.4.23", str(version))
         assert settings.at_release(cluster, version).nodes == reader.parse(text, path).nodes
-    assert settings.at_release(cluster, Version(3, 7, 1)).node("n1").settings["corrupt-check-time"] == "5m"
+    assert settings.at_release(cluster, Version(3, 7, 5)).node("n1").settings["corrupt-check-time"] == "5m"
 
 
 def test_an_older_release_gets_no_setting_that_it_lacks(tmp_path: Path) -> None:
     """A member that is put back has to start, whatever the inventory asks of the newer release."""
-    text = "cluster: demo\nversion: 3.6.14\nnodes: {n1: 10.0.0.1}\n"
+    text = "cluster: demo\nversion: 3.6.18\nnodes: {n1: 10.0.0.1}\n"
     plain = reader.parse(text, tmp_path / "inventory.yaml")
     newer = "settings: {max-learners: 2, feature-gates: {SetMemberLocalAddr: true}}"
     cluster = reader.parse(text + newer, plain.source)

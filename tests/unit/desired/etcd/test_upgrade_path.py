@@ -76,12 +76,12 @@ def test_every_half_done_upgrade_is_gone_on_with() -> None:
 def test_why_a_way_stops_over() -> None:
     """Where nobody asked for a release, it is said what it is for."""
     running = {"n1": Version(3, 5, 30)}
-    way = upgrade_path.stop_overs(running, upgrade_path.upward(running, Version(3, 7, 1)))
-    assert [str(stop) for stop in way] == ["3.5.33", "3.6.14"]
-    assert way[Version(3, 5, 33)].startswith(
+    way = upgrade_path.stop_overs(running, upgrade_path.upward(running, Version(3, 7, 5)))
+    assert [str(stop) for stop in way] == ["3.5.37", "3.6.18"]
+    assert way[Version(3, 5, 37)].startswith(
         "every member must run 3.5.32 or newer before the next minor version: older patches"
     )
-    assert way[Version(3, 6, 14)] == "etcd upgrades one minor version at a time"
+    assert way[Version(3, 6, 18)] == "etcd upgrades one minor version at a time"
 
 
 def test_the_issue() -> None:
@@ -89,11 +89,11 @@ def test_the_issue() -> None:
     newest = tuple(map(versions.newest, ("3.5", "3.6", "3.7")))
     assert upgrade_path.upward({"n1": Version(3, 4, 23)}, newest[-1]) == newest
     assert upgrade_path.upward({"n1": Version(3, 5, 16)}, newest[-1]) == newest
-    assert upgrade_path.upward({"n1": Version(3, 5, 33), "n2": Version(3, 6, 14)}, newest[-1]) == newest[1:]
+    assert upgrade_path.upward({"n1": Version(3, 5, 37), "n2": Version(3, 6, 18)}, newest[-1]) == newest[1:]
     assert upgrade_path.upward({"n1": Version(3, 6, 10)}, newest[-1]) == newest[1:]
 
 
-@pytest.mark.parametrize("text", ["3.8.0", "3.6", "newest", "3.6.14-rc.1", ""])
+@pytest.mark.parametrize("text", ["3.8.0", "3.6", "newest", "3.6.18-rc.1", ""])
 def test_no_release_that_is_known(text: str) -> None:
     """Wrong usage, with what is known."""
     with pytest.raises(UsageError, match="--to"):
@@ -109,7 +109,7 @@ def test_a_patch_that_came_after_our_table() -> None:
     assert upgrade_path.upward({"n1": new}, versions.newest("3.7")) == (versions.newest("3.7"),)
 
 
-@pytest.mark.parametrize("text", ["3.3", "3.6.14", "4", "", "3.8"])
+@pytest.mark.parametrize("text", ["3.3", "3.6.18", "4", "", "3.8"])
 def test_a_downgrade_goes_to_a_line(text: str) -> None:
     with pytest.raises(UsageError, match="--to"):
         upgrade_path.line_of(text)
@@ -118,13 +118,13 @@ def test_a_downgrade_goes_to_a_line(text: str) -> None:
 @pytest.mark.parametrize(
     ("running", "line", "said"),
     [
-        ("3.7.1 3.7.1", "3.6", True),
-        ("3.7.1 3.6.14", "3.6", True),
-        ("3.6.14 3.6.14", "3.6", False),
-        ("3.6.14 3.5.33", "3.5", True),
-        ("3.7.1 3.7.1", "3.5", "one minor version at a time"),
-        ("3.5.33 3.5.33", "3.4", "from 3.5 to 3.4 is not supported"),
-        ("3.5.33 3.5.33", "3.6", "is an upgrade"),
+        ("3.7.5 3.7.5", "3.6", True),
+        ("3.7.5 3.6.18", "3.6", True),
+        ("3.6.18 3.6.18", "3.6", False),
+        ("3.6.18 3.5.37", "3.5", True),
+        ("3.7.5 3.7.5", "3.5", "one minor version at a time"),
+        ("3.5.37 3.5.37", "3.4", "from 3.5 to 3.4 is not supported"),
+        ("3.5.37 3.5.37", "3.6", "is an upgrade"),
     ],
 )
 def test_downward(running: str, line: str, said: bool | str) -> None:

@@ -15,7 +15,7 @@ def test_lines_are_ordered_as_numbers() -> None:
     assert (versions.after("3.4"), versions.after("3.7")) == ("3.5", None)
 
 
-@pytest.mark.parametrize("text", ["3.6.14", "v3.6.14", "3.6.99"])
+@pytest.mark.parametrize("text", ["3.6.18", "v3.6.18", "3.6.99"])
 def test_known_lines_are_accepted_newer_patches_too(text: str) -> None:
     """A patch we have not heard of does not add or remove flags."""
     assert versions.wanted(text).line == "3.6"
@@ -28,7 +28,7 @@ def test_known_lines_are_accepted_newer_patches_too(text: str) -> None:
         ("2.3.8", r"etcd 2\.3 is not known"),
         ("3.6", r'has no patch number; expected a full version such as "3\.6'),
         ("latest", r"is not a version number; expected X\.Y\.Z"),
-        ("3.6.14-rc.1", "is not a version number"),
+        ("3.6.18-rc.1", "is not a version number"),
     ],
 )
 def test_anything_else_is_refused(text: str, said: str) -> None:
@@ -42,5 +42,5 @@ def test_advice() -> None:
     for line in ("3.5", "3.6", "3.7"):
         assert versions.advice(versions.newest(line)) == ()
     assert any("corrupts data" in text for text in versions.advice(Version(3, 5, 16)))
-    assert any("use 3.5.33 or newer" in text for text in versions.advice(Version(3, 5, 30)))
+    assert any("use 3.5.37 or newer" in text for text in versions.advice(Version(3, 5, 30)))
     assert any("no more fixes" in text for text in versions.advice(Version(3, 4, 45)))

@@ -22,7 +22,9 @@ from tests.unit.operations.releases.test_upgrade import NEWEST, Found, downgrade
 from tests.unit.operations.rotating import Town, restarts
 from tests.unit.operations.world import Crash
 
-OLD, NEW = Version(3, 5, 33), Version(3, 6, 14)
+OLD, NEW = Version(3, 5, 37), Version(3, 6, 18)
+EARLY = Version(3, 7, 3)
+"""Needs a checkpoint."""
 
 
 def cut_off(town: Town, node: str, run: Callable[[], object], kind: type = RestartEtcd) -> None:
@@ -57,9 +59,9 @@ def dies_after(town: Town, node: str, other: str) -> None:
 @pytest.mark.parametrize("node", ["n2", "n3"])
 def test_a_member_that_a_killed_run_left_down_is_to_be_replaced(at: Found, node: str) -> None:
     """Later runs touch nothing and name the task; a member that is mended on its host needs none."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     there = world(town)
-    there.broken = {(node, "3.6.14")}
+    there.broken = {(node, "3.6.18")}
     cut_off(town, node, lambda: upgrade(town, NEW))
     there.done.clear()
     for run in (lambda: upgrade(town, NEW), lambda: downgrade(town, "3.5")):
@@ -75,11 +77,11 @@ def test_a_member_that_a_killed_run_left_down_is_to_be_replaced(at: Found, node:
 
 def test_the_last_member_is_put_back_and_not_replaced(at: Found) -> None:
     """Its removal would raise the cluster version for good, and its host would get the failing release again."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     there = world(town)
-    there.broken = {("n1", "3.6.14")}
+    there.broken = {("n1", "3.6.18")}
     cut_off(town, "n1", lambda: upgrade(town, NEW))
-    with pytest.raises(Failed, match=r"n1 was rolled back to 3\.5\.33 and is healthy\. It did not come back"):
+    with pytest.raises(Failed, match=r"n1 was rolled back to 3\.5\.37 and is healthy\. It did not come back"):
         upgrade(town, NEW)
     downgrade(town, "3.5")
     whole(town, OLD)
@@ -88,9 +90,9 @@ def test_the_last_member_is_put_back_and_not_replaced(at: Found) -> None:
 @pytest.mark.parametrize("risen", [False, True])
 def test_the_last_member_is_replaced_if_the_old_release_cannot_help(at: Found, risen: bool) -> None:
     """It fails with that one too, or the cluster has agreed on the new line."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     there = world(town)
-    there.broken = {("n1", "3.6.14"), ("n1", "3.5.33")}
+    there.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
     cut_off(town, "n1", lambda: upgrade(town, NEW))
     there.agreed = NEW.line if risen else OLD.line
     with pytest.raises(Refused if risen else Failed) as error:
@@ -100,7 +102,7 @@ def test_the_last_member_is_replaced_if_the_old_release_cannot_help(at: Found, r
 
 def test_a_release_that_has_cost_the_quorum_is_taken_back(at: Found) -> None:
     """It fails on two of three members after their turns: `replace-node` could only refuse."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     there = world(town)
     for _ in range(2):
         upgrade(town, NEW, pause=True)
@@ -109,7 +111,7 @@ def test_a_release_that_has_cost_the_quorum_is_taken_back(at: Found) -> None:
         there.stop(name)
         there.start(name)
     assert not there.has_quorum()
-    with pytest.raises(Failed, match=r"n2 was rolled back to 3\.5\.33 and is healthy\. It did not come back"):
+    with pytest.raises(Failed, match=r"n2 was rolled back to 3\.5\.37 and is healthy\. It did not come back"):
         upgrade(town, NEW)
     assert there.has_quorum()
 
@@ -117,14 +119,14 @@ def test_a_release_that_has_cost_the_quorum_is_taken_back(at: Found) -> None:
 @pytest.mark.parametrize(("size", "node"), [(2, "n2"), (2, "n1"), (1, "n1")])
 def test_without_a_quorum_to_replace_it_a_later_run_puts_it_back(at: Found, size: int, node: str) -> None:
     """By the same command; `n1` leads, and so is the last."""
-    town = at("3.5.33", size=size)
+    town = at("3.5.37", size=size)
     there = world(town)
-    there.broken = {(node, "3.6.14")}
+    there.broken = {(node, "3.6.18")}
     cut_off(town, node, lambda: upgrade(town, NEW))
     assert not there.machines[node].ready
     assert [str(step) for stage in upgrade(town, NEW, dry_run=True).stages for step in stage.steps]
     with pytest.raises(
-        Failed, match=rf"{node} was rolled back to 3\.5\.33 and is healthy\. It did not come back"
+        Failed, match=rf"{node} was rolled back to 3\.5\.37 and is healthy\. It did not come back"
     ):
         upgrade(town, NEW)
     assert all(machine.ready for machine in there.machines.values())
@@ -136,7 +138,7 @@ def test_without_a_quorum_to_replace_it_a_later_run_puts_it_back(at: Found, size
 @pytest.mark.parametrize("size", [1, 3])
 def test_who_was_only_stopped_is_not_put_back(at: Found, size: int) -> None:
     """The cluster may have agreed on the new line since, and nobody is there to tell."""
-    town = at("3.5.33", size=size)
+    town = at("3.5.37", size=size)
     there = world(town)
     cut_off(town, "n1", lambda: upgrade(town, NEW))
     for name in there.machines:
@@ -144,7 +146,7 @@ def test_who_was_only_stopped_is_not_put_back(at: Found, size: int) -> None:
     with pytest.raises(Refused, match="not every member of demo is healthy") as error:
         upgrade(town, NEW)
     assert "run `start` to start stopped members" in error.value.hint
-    assert "v3.6.14/" in (there.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
+    assert "v3.6.18/" in (there.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
     for name in there.machines:
         there.start(name)
     upgrade(town, NEW)
@@ -153,15 +155,15 @@ def test_who_was_only_stopped_is_not_put_back(at: Found, size: int) -> None:
 
 def test_who_comes_up_with_neither_release_keeps_the_new_one(at: Found) -> None:
     """A member alone whose disk is full, say: etcd of the old line would refuse its data for ever."""
-    town = at("3.5.33", size=1)
+    town = at("3.5.37", size=1)
     there = world(town)
-    there.broken = {("n1", "3.6.14"), ("n1", "3.5.33")}
+    there.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
     cut_off(town, "n1", lambda: upgrade(town, NEW))
     with pytest.raises(
-        Failed, match=r"n1 did not come back with etcd 3\.6\.14: .*; the rollback to 3\.5\.33 failed too: "
+        Failed, match=r"n1 did not come back with etcd 3\.6\.18: .*; the rollback to 3\.5\.37 failed too: "
     ):
         upgrade(town, NEW)
-    assert "v3.6.14/" in (there.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
+    assert "v3.6.18/" in (there.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
     there.broken = set()
     there.start("n1")
     upgrade(town, NEW)
@@ -169,7 +171,7 @@ def test_who_comes_up_with_neither_release_keeps_the_new_one(at: Found) -> None:
 
 
 @pytest.mark.parametrize(("size", "node"), [(2, "n2"), (3, "n2"), (3, "n1")])
-@pytest.mark.parametrize(("start", "older"), [("3.7.1", NEW), ("3.6.14", OLD)])
+@pytest.mark.parametrize(("start", "older"), [("3.7.5", NEW), ("3.6.18", OLD)])
 def test_after_a_killed_downgrade_a_later_run_puts_it_back(
     at: Found, size: int, node: str, start: str, older: Version
 ) -> None:
@@ -190,14 +192,14 @@ def test_after_a_killed_downgrade_a_later_run_puts_it_back(
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
 def test_who_dies_between_two_turns_is_told_with_who_runs_what(at: Found, task: str) -> None:
     """It gets no other release out of its turn; something was changed, so exit 1; `start` leads on."""
-    town = at("3.5.33" if task == "upgrade" else "3.7.1")
+    town = at("3.5.37" if task == "upgrade" else "3.7.5")
     dies_after(town, "n3", "n2")
     with pytest.raises(Failed) as error:
         upgrade(town, NEW) if task == "upgrade" else downgrade(town, "3.6")
     there = world(town)
     old = str(there.runs["n3"])
     assert not isinstance(error.value, Refused)
-    assert "etcd 3.6.14 on n2" in error.value.message
+    assert "etcd 3.6.18 on n2" in error.value.message
     assert f"etcd {old} on n1 n3" in error.value.message
     assert "nothing was changed" not in error.value.message
     assert "`start`" in error.value.hint
@@ -211,7 +213,7 @@ def test_who_dies_between_two_turns_is_told_with_who_runs_what(at: Found, task: 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
 def test_what_does_not_last_ends_the_run(at: Found, task: str) -> None:
     """Somebody changes a directory back each time: no run goes on for ever, holding the lock."""
-    town = at("3.5.33" if task == "upgrade" else "3.7.1")
+    town = at("3.5.37" if task == "upgrade" else "3.7.5")
     there = world(town)
     original = there.settle
 
@@ -228,11 +230,11 @@ def test_what_does_not_last_ends_the_run(at: Found, task: str) -> None:
     assert len(steps(town, "restart etcd")) == 3
 
 
-@pytest.mark.parametrize(("start", "target"), [("3.7.1", "3.7.1"), ("3.6.14", "3.6.14")])
+@pytest.mark.parametrize(("start", "target"), [("3.7.5", "3.7.5"), ("3.6.18", "3.6.18")])
 def test_a_downgrade_that_restarted_nobody_is_given_up(at: Found, start: str, target: str) -> None:
     """One that was announced, or the checkpoint before 3.7: all run what is asked for, and yet something is to be done."""
     town = at(start)
-    run = (lambda: downgrade(town, "3.6")) if start == "3.7.1" else (lambda: upgrade(town))
+    run = (lambda: downgrade(town, "3.6")) if start == "3.7.5" else (lambda: upgrade(town, EARLY))
     cut_off(town, "n1", run, EnableDowngrade)
     assert world(town).downgrade
     (way,) = [line for line in looked_up(town.session()).way if "in progress" in line]
@@ -245,7 +247,7 @@ def test_a_downgrade_that_restarted_nobody_is_given_up(at: Found, start: str, ta
 
 
 @pytest.mark.parametrize(
-    ("start", "target"), [("3.5.33", NEW), ("3.4.45", OLD), ("3.6.12", NEWEST), ("3.6.20", NEWEST)]
+    ("start", "target"), [("3.5.37", NEW), ("3.4.45", OLD), ("3.6.12", NEWEST), ("3.6.20", NEWEST)]
 )
 def test_an_upgrade_is_given_up_while_the_cluster_is_of_the_old_line(
     at: Found, start: str, target: Version
@@ -265,8 +267,8 @@ def test_an_upgrade_is_given_up_while_the_cluster_is_of_the_old_line(
 
 def test_a_deploy_amid_a_checkpoint_does_its_work_and_tells_of_it(at: Found) -> None:
     """All run one release: it may have to mend the very member for which `upgrade` would not go on."""
-    town = at("3.6.14")
-    cut_off(town, "n1", lambda: upgrade(town), EnableDowngrade)
+    town = at("3.6.18")
+    cut_off(town, "n1", lambda: upgrade(town, EARLY), EnableDowngrade)
     source = town.cluster.source
     source.write_text(source.read_text().replace("settings: {}", "settings: {snapshot-count: 5000}"))
     world(town).stop("n2")
@@ -280,21 +282,21 @@ def test_a_deploy_amid_a_checkpoint_does_its_work_and_tells_of_it(at: Found) -> 
 
 def test_no_member_is_replaced_during_a_downgrade(at: Found) -> None:
     """etcd would let the old member go and reject the new one; after the cancellation nothing is refused."""
-    town = at("3.7.1")
+    town = at("3.7.5")
     cut_off(town, "n1", lambda: downgrade(town, "3.6"), EnableDowngrade)
     want = DesiredState(town.cluster, town.held, {})
     with pytest.raises(Refused) as error:
         refuse_unfit_hosts(want, town.world.observe(), ["n2"])
-    assert "cancel it with `upgrade --to 3.7.1`" in error.value.hosts["n2"]
+    assert "cancel it with `upgrade --to 3.7.5`" in error.value.hosts["n2"]
     upgrade(town)
     refuse_unfit_hosts(want, town.world.observe(), ["n2"])
 
 
 def test_a_bad_patch_is_taken_back(at: Found) -> None:
     """By what `deploy`, `versions` and `upgrade` name."""
-    town, good = at("3.6.14"), Version(3, 6, 13)
+    town, good = at("3.6.18"), Version(3, 6, 13)
     source = town.cluster.source
-    source.write_text(source.read_text().replace("3.6.14", "3.6.13"))
+    source.write_text(source.read_text().replace("3.6.18", "3.6.13"))
     reloaded(town)
     with pytest.raises(Refused) as refused:
         town.deploy()
@@ -304,7 +306,7 @@ def test_a_bad_patch_is_taken_back(at: Found) -> None:
         assert "`downgrade --to 3.6.13`" in said
     agreed = consent(town.shown, confirm="demo")
     todo = up.upgrade(town.session(), agreed, up.Request(good, older_patch=True))
-    assert todo.title == "downgrade demo: 3.6.14 → 3.6.13"
+    assert todo.title == "downgrade demo: 3.6.18 → 3.6.13"
     whole(town, good)
     with pytest.raises(Refused, match="is an upgrade"):
         up.upgrade(town.session(), agreed, up.Request(NEW, older_patch=True))
@@ -325,21 +327,21 @@ def fails_at(town: Town, node: str, kind: type, problem: Problem) -> None:
 
 def test_a_command_that_fails_in_the_middle_says_who_runs_what_and_how_to_go_on(at: Found) -> None:
     """systemd refuses a restart: the host is about to reboot."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     refused = CommandFailed("n3", "restart etcd.service", 4, "Transaction is destructive.")
     fails_at(town, "n3", RestartEtcd, refused)
     with pytest.raises(Failed) as caught:
         upgrade(town, NEW)
     assert str(caught.value) == (
         "n3: restart etcd.service: exit 4: Transaction is destructive.; "
-        "current state: etcd 3.5.33 on n1 n3, etcd 3.6.14 on n2\n"
+        "current state: etcd 3.5.37 on n1 n3, etcd 3.6.18 on n2\n"
         "  → run the same command again: it continues where it stopped"
     )
 
 
 def test_a_host_lost_between_two_restarts_is_not_told_as_no_change(at: Found) -> None:
     """One member runs the new release by then."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     there = world(town)
     original = there._do
 
@@ -352,23 +354,23 @@ def test_a_host_lost_between_two_restarts_is_not_told_as_no_change(at: Found) ->
     with pytest.raises(Unreachable) as caught:
         upgrade(town, NEW)
     assert caught.value.message == (
-        "not every host could be checked; current state: etcd 3.5.33 on n1, etcd 3.6.14 on n2, n3 is unreachable"
+        "not every host could be checked; current state: etcd 3.5.37 on n1, etcd 3.6.18 on n2, n3 is unreachable"
     )
 
 
 def test_a_downgrade_that_was_announced_is_named_though_all_run_what_they_ran(at: Found) -> None:
     """The members take no newer release until it is over, or given up."""
-    town = at("3.7.1")
+    town = at("3.7.5")
     fails_at(town, "n2", RestartEtcd, CommandFailed("n2", "restart etcd.service", 1, "no"))
     with pytest.raises(
-        Failed, match=r"current state: etcd 3.7.1 on n1 n2 n3, and a downgrade to 3.6\S* is in progress"
+        Failed, match=r"current state: etcd 3.7.5 on n1 n2 n3, and a downgrade to 3.6\S* is in progress"
     ):
         downgrade(town, "3.6")
 
 
 def test_what_ends_before_anything_was_changed_is_told_as_it_is(at: Found) -> None:
     """A gate that closes at the first stage: exit 4, nothing to go on from."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     refused = Refused("n1: no", "mend it")
     fails_at(town, "n1", InstallRelease, refused)
     with pytest.raises(Refused) as caught:
@@ -380,8 +382,8 @@ def test_taking_a_downgrade_back_restarts_nobody(at: Found, monkeypatch: pytest.
     """So nobody is refused for links that a restart would cut."""
     asked: list[frozenset[str]] = []
     monkeypatch.setattr(road, "refuse_unreachable_peers", lambda *given: asked.append(frozenset(given[-1])))
-    town = at("3.6.14")
-    cut_off(town, "n1", lambda: upgrade(town), EnableDowngrade)
+    town = at("3.6.18")
+    cut_off(town, "n1", lambda: upgrade(town, EARLY), EnableDowngrade)
     upgrade(town, NEW)
     assert world(town).downgrade == ""
     upgrade(town)

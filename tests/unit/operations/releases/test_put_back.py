@@ -40,10 +40,10 @@ def heavy(town: Town, node: str) -> None:
 @pytest.mark.parametrize("node", ["n2", "n3", "n1"])
 def test_what_was_never_deployed_is_not_put_back(at: Found, node: str) -> None:
     """The member serves again with the files it had; the mended inventory comes with its next turn."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     heavy(town, node)
     with pytest.raises(
-        Failed, match=rf"{node} was rolled back to 3\.5\.33 and is healthy\. It did not come back"
+        Failed, match=rf"{node} was rolled back to 3\.5\.37 and is healthy\. It did not come back"
     ):
         upgrade(town, NEW)
     assert all(machine.ready for machine in town.world.machines.values())
@@ -55,15 +55,15 @@ def test_what_was_never_deployed_is_not_put_back(at: Found, node: str) -> None:
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
 def test_a_mended_inventory_reaches_a_member_of_two(at: Found, task: str) -> None:
     """A killed run has overwritten its files: it stays down until the inventory is mended."""
-    town = at("3.5.33", size=2)
+    town = at("3.5.37", size=2)
     heavy(town, "n2")
     cut_off(town, "n2", lambda: upgrade(town, NEW))
-    with pytest.raises(Failed, match=r"the rollback to 3\.5\.33 failed too") as first:
+    with pytest.raises(Failed, match=r"the rollback to 3\.5\.37 failed too") as first:
         upgrade(town, NEW)
     assert "fix the inventory. Then run the same command again" in first.value.hint
     edit(town, HEAVY, "max-concurrent-streams: 900")
     run = (lambda: upgrade(town, NEW)) if task == "upgrade" else (lambda: downgrade(town, "3.5"))
-    with pytest.raises(Failed, match=r"was rolled back to 3\.5\.33 and is healthy"):
+    with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37 and is healthy"):
         run()
     run()
     assert set(world(town).runs.values()) == {NEW if task == "upgrade" else OLD}
@@ -86,7 +86,7 @@ def test_a_release_written_in_advance_is_not_gone_to_by_putting_back(at: Found, 
 
 def test_who_was_stopped_gets_nothing_new(at: Found) -> None:
     """`start` starts it with what it served with; what was edited since comes with its turn."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     edit(town, "settings: {}", "settings: {max-concurrent-streams: 900}")
     town.world.stop("n2")
     with pytest.raises(Refused, match="not every member") as error:
@@ -116,16 +116,16 @@ def raised(town: Town) -> None:
 
 def test_a_member_alone_keeps_a_line_it_has_agreed_on(at: Found) -> None:
     """With the old one it never comes up again: it gets the new one back, and says who serves truthfully."""
-    town = at("3.5.33", size=1)
+    town = at("3.5.37", size=1)
     raised(town)
     with pytest.raises(
-        Failed, match=r"n1 did not come back with etcd 3\.6\.14: .*; the rollback to 3\.5\.33 failed too: "
+        Failed, match=r"n1 did not come back with etcd 3\.6\.18: .*; the rollback to 3\.5\.37 failed too: "
     ) as error:
         upgrade(town, NEW)
     assert "`logs --node n1`" in error.value.hint
-    assert "v3.6.14/" in (world(town).machines["n1"].paths["/usr/local/bin/etcd"].target or "")
+    assert "v3.6.18/" in (world(town).machines["n1"].paths["/usr/local/bin/etcd"].target or "")
     world(town).broken = set()
-    with pytest.raises(Failed, match=r"it is now healthy on 3\.6\.14"):
+    with pytest.raises(Failed, match=r"it is now healthy on 3\.6\.18"):
         upgrade(town, NEW)
     upgrade(town, NEW)
     assert set(world(town).runs.values()) == {NEW}
@@ -142,18 +142,18 @@ def patch(town: Town, version: Version) -> None:
 @pytest.mark.parametrize("ahead", [False, True])
 def test_a_killed_step_to_an_older_patch_is_taken_back(at: Found, size: int, ahead: bool) -> None:
     """To the inventory's release; if that was changed meanwhile, the refusal says what belongs there."""
-    town, older = at("3.6.14", size=size), Version(3, 6, 13)
+    town, older = at("3.6.18", size=size), Version(3, 6, 13)
     there = world(town)
     there.broken = {("n1", "3.6.13")}
     cut_off(town, "n1", lambda: patch(town, older))
     if ahead:
-        edit(town, "3.6.14", "3.6.13")
+        edit(town, "3.6.18", "3.6.13")
         with pytest.raises(Refused) as error:
             patch(town, older)
         assert "must be the last version that all members ran" in error.value.hint
-        edit(town, "3.6.13", "3.6.14")
+        edit(town, "3.6.13", "3.6.18")
     with pytest.raises(
-        Failed, match=r"n1 was rolled back to 3\.6\.14 .* did not come back with etcd 3\.6\.13"
+        Failed, match=r"n1 was rolled back to 3\.6\.18 .* did not come back with etcd 3\.6\.13"
     ):
         patch(town, older)
     assert there.machines["n1"].ready
@@ -183,7 +183,7 @@ def test_who_falls_after_an_upgrade_has_ended_keeps_its_release(at: Found) -> No
 
 def test_a_unit_that_no_etcd_was_started_with_is_not_put_back(at: Found) -> None:
     """Somebody edited it and restarted nobody: it has our digest, and a flag that was never tried."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     there = world(town)
     unit = there.machines["n2"].paths[UNIT_PATH]
     edited = (unit.text or "").replace("  --name=n2", "  --name=n2 \\\n  --max-concurrent-streams=7")
@@ -192,7 +192,7 @@ def test_a_unit_that_no_etcd_was_started_with_is_not_put_back(at: Found) -> None
         unit, text=edited, sha256=hashlib.sha256(edited.encode()).hexdigest()
     )
     there.broken, there.poison = {("n2", str(NEW))}, "--max-concurrent-streams=7"
-    with pytest.raises(Failed, match=r"n2 was rolled back to 3\.5\.33 and is healthy\. It did not come back"):
+    with pytest.raises(Failed, match=r"n2 was rolled back to 3\.5\.37 and is healthy\. It did not come back"):
         upgrade(town, NEW)
     assert there.machines["n2"].ready
 
@@ -200,7 +200,7 @@ def test_a_unit_that_no_etcd_was_started_with_is_not_put_back(at: Found) -> None
 @pytest.mark.parametrize("halting", ["reboot", ""], ids=["announced", "unannounced"])
 def test_a_host_that_goes_down_in_its_restart(at: Found, halting: str) -> None:
     """It is seen once more, without its etcd, and then no more: the run ends with a message, and the next goes on."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     there = world(town)
     do, observe, looks = there._do, there.observe, []
 

@@ -26,7 +26,9 @@ from tests.unit.operations.lineage import Lineage, reloaded
 from tests.unit.operations.rotating import Town
 from tests.unit.operations.world import Crash
 
-NEWEST = Version(3, 7, 1)
+NEWEST = Version(3, 7, 5)
+EARLY = Version(3, 7, 3)
+"""The last release that crashes on log entries of 3.5."""
 Found = Callable[..., Town]
 
 
@@ -68,7 +70,7 @@ def steps(town: Town, word: str) -> list[str]:
 
 @pytest.mark.parametrize(
     ("start", "stops"),
-    [("3.4.23", 3), ("3.5.16", 3), ("3.5.33", 2), ("3.6.10", 2), ("3.6.14", 1), ("3.7.0", 1)],
+    [("3.4.23", 3), ("3.5.16", 3), ("3.5.37", 2), ("3.6.10", 2), ("3.6.18", 1), ("3.7.0", 1)],
 )
 def test_any_distance_in_one_run(at: Found, start: str, stops: int) -> None:
     """Every release of the way is run by all members, one restart each; what is shown is what is done."""
@@ -107,24 +109,24 @@ def test_a_dry_run_changes_nothing(at: Found) -> None:
     assert (town.world.done, town.cluster.source.read_bytes()) == ([], before)
 
 
-@pytest.mark.parametrize("start", ["3.4.23", "3.6.14"])
-def test_killed_after_any_step_and_run_again(at: Found, start: str) -> None:
+@pytest.mark.parametrize(("start", "target"), [("3.4.23", NEWEST), ("3.6.18", EARLY)], ids=str)
+def test_killed_after_any_step_and_run_again(at: Found, start: str, target: Version) -> None:
     """The same command reaches the same end; the inventory never says what was not so."""
-    steps_ = upgrade(at(start), dry_run=True).changes
-    for budget in range(0, steps_, 4 if start == "3.6.14" else 11):
+    steps_ = upgrade(at(start), target, dry_run=True).changes
+    for budget in range(0, steps_, 4 if start == "3.6.18" else 11):
         town = at(start)
         town.world.forget(budget)
         with pytest.raises(Crash):
-            upgrade(town)
+            upgrade(town, target)
         town.world.forget()
         runs = set(map(str, world(town).runs.values()))
         assert reloaded(town).cluster.version in world(town).runs.values() or len(runs) == 1
-        upgrade(town)
+        upgrade(town, target)
         assert world(town).ends == [], budget
-        whole(town, NEWEST)
+        whole(town, target)
 
 
-@pytest.mark.parametrize(("start", "agreed"), [("3.5.33", "3.4"), ("3.6.14", "3.5")])
+@pytest.mark.parametrize(("start", "agreed"), [("3.5.37", "3.4"), ("3.6.18", "3.5")])
 def test_killed_before_the_members_agreed(
     at: Found, monkeypatch: pytest.MonkeyPatch, start: str, agreed: str
 ) -> None:
@@ -140,7 +142,7 @@ def test_killed_before_the_members_agreed(
 
 def test_members_go_one_a_run_with_a_pause(at: Found) -> None:
     """Each run ends well after one restart; the last one ends the upgrade."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     for number in range(1, 7):
         upgrade(town, pause=True)
         assert len(steps(town, "restart etcd")) == number
@@ -150,16 +152,16 @@ def test_members_go_one_a_run_with_a_pause(at: Found) -> None:
 @pytest.mark.parametrize("node", ["n1", "n2", "n3"])
 def test_a_release_that_fails_on_a_node_is_taken_back_there(at: Found, node: str) -> None:
     """It serves as before; the run says so, and the next one goes on."""
-    town = at("3.5.33")
-    world(town).broken = {(node, "3.6.14")}
+    town = at("3.5.37")
+    world(town).broken = {(node, "3.6.18")}
     with pytest.raises(
-        Failed, match=rf"{node} was rolled back to 3\.5\.33 .* did not come back with etcd 3\.6\.14"
+        Failed, match=rf"{node} was rolled back to 3\.5\.37 .* did not come back with etcd 3\.6\.18"
     ) as error:
         upgrade(town)
     assert "run the same command again" in error.value.hint
-    assert str(world(town).runs[node]) == "3.5.33"
+    assert str(world(town).runs[node]) == "3.5.37"
     assert all(machine.ready for machine in town.world.machines.values())
-    assert reloaded(town).cluster.version == Version(3, 5, 33)
+    assert reloaded(town).cluster.version == Version(3, 5, 37)
     world(town).broken, world(town).ends = set(), []
     upgrade(town)
     whole(town, NEWEST)
@@ -167,23 +169,23 @@ def test_a_release_that_fails_on_a_node_is_taken_back_there(at: Found, node: str
 
 def test_a_member_alone_is_put_back_too(at: Found) -> None:
     """Nobody else could tell, and nobody else could have agreed."""
-    town = at("3.5.33", size=1)
-    world(town).broken = {("n1", "3.6.14")}
-    with pytest.raises(Failed, match=r"was rolled back to 3\.5\.33 and is healthy"):
+    town = at("3.5.37", size=1)
+    world(town).broken = {("n1", "3.6.18")}
+    with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37 and is healthy"):
         upgrade(town)
     assert town.world.machines["n1"].ready
 
 
 def test_a_checkpoint_that_fails_leaves_no_downgrade(at: Found) -> None:
     """Whoever gives up then has a cluster of 3.6, not one on its way to 3.5."""
-    town = at("3.6.14")
+    town = at("3.6.18")
     world(town).mute = True
     with pytest.raises(CommandFailed, match="no snapshot within 15 s"):
-        upgrade(town)
+        upgrade(town, EARLY)
     assert (world(town).downgrade, steps(town, "restart etcd")) == ("", [])
     world(town).mute = False
-    upgrade(town)
-    whole(town, NEWEST)
+    upgrade(town, EARLY)
+    whole(town, EARLY)
 
 
 @pytest.mark.parametrize(
@@ -206,32 +208,70 @@ def test_who_cannot_take_a_downgrade_back_says_so(problem: Problem, tries: int, 
     with pytest.raises(kind) as caught:
         checkpoint.execute(Broken(), Plan("checkpoint", (Stage("Begin", ()), Stage("End", ()))))  # type: ignore[arg-type]
     assert len(ran) == tries
-    assert ("the downgrade to 3.5" in caught.value.message) == (tries == 2)
+    assert ("could not be cancelled" in caught.value.message) == (tries == 2)
 
 
-def test_without_a_checkpoint_3_7_would_not_start(at: Found, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_without_a_checkpoint_an_early_3_7_would_not_start(
+    at: Found, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """What 3.5 wrote lately is in the log: the fake knows it, and the member is put back."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     monkeypatch.setattr(checkpoint, "plan", lambda *args: Plan("none"))
-    with pytest.raises(Failed, match=r"was rolled back to 3\.6\.14"):
-        upgrade(town)
-    assert [end.partition(" ")[2] for end in world(town).ends] == ["3.7.1: unmarshal should never fail"]
+    with pytest.raises(Failed, match=r"was rolled back to 3\.6\.18"):
+        upgrade(town, EARLY)
+    assert [end.partition(" ")[2] for end in world(town).ends] == ["3.7.3: unmarshal should never fail"]
+
+
+@pytest.mark.parametrize(("target", "checkpoints"), [(EARLY, 1), (Version(3, 7, 4), 0), (NEWEST, 0)])
+def test_only_an_early_3_7_gets_a_checkpoint(at: Found, target: Version, checkpoints: int) -> None:
+    town = at("3.5.37")
+    upgrade(town, target)
+    assert (len(steps(town, "start a downgrade to 3.5")), world(town).ends) == (checkpoints, [])
+    whole(town, target)
+
+
+def back_to_early(town: Town, *, pause: bool = False) -> Plan:
+    agreed = consent(town.shown, confirm=town.cluster.name)
+    return up.upgrade(reloaded(town).session(), agreed, up.Request(EARLY, pause, older_patch=True))
+
+
+def test_going_back_to_an_early_3_7_makes_the_skipped_checkpoint_once(at: Found) -> None:
+    """The entries of 3.5 are still in the log."""
+    town = at("3.5.37")
+    upgrade(town)
+    back_to_early(town, pause=True)
+    back_to_early(town)
+    assert (len(steps(town, "start a downgrade to 3.6")), world(town).ends) == (1, [])
+    whole(town, EARLY)
+
+
+def test_a_half_done_upgrade_is_finished_before_going_back_to_an_early_3_7(at: Found) -> None:
+    """No checkpoint is possible while members run two minor versions."""
+    town = at("3.6.18")
+    upgrade(town, pause=True)
+    town.world.done.clear()
+    with pytest.raises(Refused, match=r"`upgrade --to 3\.7\.5`, then run `downgrade --to 3\.7\.3`"):
+        back_to_early(town)
+    assert town.world.done == []
+    upgrade(town)
+    back_to_early(town)
+    whole(town, EARLY)
 
 
 def test_members_are_listed_anew_before_3_6_reads_them(at: Found, monkeypatch: pytest.MonkeyPatch) -> None:
     """Once, when all run the newest 3.5; without it the first member would not come back."""
     town = at("3.5.16")
-    upgrade(town, Version(3, 6, 14))
+    upgrade(town, Version(3, 6, 18))
     done = [step for _, step in town.world.done]
     (anew,) = [number for number, step in enumerate(done) if "refresh the member list" in step]
     assert done[:anew].count("restart etcd") == 3
-    whole(town, Version(3, 6, 14))
-    town = at("3.5.33")
+    whole(town, Version(3, 6, 18))
+    town = at("3.5.37")
     monkeypatch.setattr(up, "_listing_anew", lambda now: Plan("none"))
-    with pytest.raises(Failed, match=r"was rolled back to 3\.5\.33"):
+    with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37"):
         upgrade(town)
     assert [end.partition(" ")[2] for end in world(town).ends] == [
-        "3.6.14: too many learner members in cluster"
+        "3.6.18: too many learner members in cluster"
     ]
 
 
@@ -255,11 +295,11 @@ def test_settings_are_refused_before_anything(at: Found) -> None:
 def test_settings_change_their_names_on_the_way(at: Found) -> None:
     """Each release gets the name it knows, and only `version` changes in the inventory."""
     town = at(
-        "3.5.33", settings="experimental-corrupt-check-time: 5m, experimental-enable-lease-checkpoint: true"
+        "3.5.37", settings="experimental-corrupt-check-time: 5m, experimental-enable-lease-checkpoint: true"
     )
     before = town.cluster.source.read_text()
     upgrade(town)
-    assert town.cluster.source.read_text() == before.replace("3.5.33", "3.7.1")
+    assert town.cluster.source.read_text() == before.replace("3.5.37", "3.7.5")
     unit = town.world.machines["n1"].unit
     assert "--corrupt-check-time=5m" in unit
     assert "LeaseCheckpoint=true" in unit
@@ -267,14 +307,14 @@ def test_settings_change_their_names_on_the_way(at: Found) -> None:
 
 
 def test_going_back_is_not_an_upgrade(at: Found) -> None:
-    town = at("3.6.14")
+    town = at("3.6.18")
     with pytest.raises(Refused, match="is older"):
-        upgrade(town, Version(3, 5, 33))
+        upgrade(town, Version(3, 5, 37))
     assert town.world.done == []
 
 
 def test_a_member_that_does_not_serve_is_mended_first(at: Found) -> None:
-    town = at("3.5.33")
+    town = at("3.5.37")
     town.world.stop("n2")
     with pytest.raises(Refused, match="not every member"):
         upgrade(town)
@@ -283,8 +323,8 @@ def test_a_member_that_does_not_serve_is_mended_first(at: Found) -> None:
 
 def test_line_by_line_back(at: Found) -> None:
     """3.7 to 3.6 to 3.5, and no further."""
-    town = at("3.7.1")
-    for line, version in (("3.6", Version(3, 6, 14)), ("3.5", Version(3, 5, 33))):
+    town = at("3.7.5")
+    for line, version in (("3.6", Version(3, 6, 18)), ("3.5", Version(3, 5, 37))):
         downgrade(town, line)
         whole(town, version)
         assert not downgrade(town, line)
@@ -297,7 +337,7 @@ def test_line_by_line_back(at: Found) -> None:
 def test_a_downgrade_that_was_killed_goes_on(at: Found) -> None:
     """After any step."""
     for budget in range(0, 60, 3):
-        town = at("3.7.1")
+        town = at("3.7.5")
         town.world.forget(budget)
         try:
             downgrade(town, "3.6")
@@ -307,12 +347,12 @@ def test_a_downgrade_that_was_killed_goes_on(at: Found) -> None:
         else:
             assert budget > 10
             return
-        whole(town, Version(3, 6, 14))
+        whole(town, Version(3, 6, 18))
 
 
 def test_an_upgrade_takes_a_downgrade_back(at: Found) -> None:
     """Also one that is half done."""
-    town = at("3.7.1")
+    town = at("3.7.5")
     town.world.forget(14)
     with pytest.raises(Crash):
         downgrade(town, "3.6")
@@ -325,7 +365,7 @@ def test_an_upgrade_takes_a_downgrade_back(at: Found) -> None:
 @pytest.mark.parametrize("size", [1, 2, 5])
 def test_any_size(at: Found, size: int) -> None:
     """One or two members stop answering for a moment, and it was agreed to by name."""
-    town = at("3.5.33", size=size)
+    town = at("3.5.37", size=size)
     upgrade(town)
     assert set(world(town).runs.values()) == {NEWEST}
     assert town.world.machines["n1"].log == town.world.acknowledged
@@ -333,21 +373,21 @@ def test_any_size(at: Found, size: int) -> None:
 
 def test_too_late_to_put_back(at: Found) -> None:
     """Once the cluster has agreed on the new line the old release is not tried: the way out is said."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     there = world(town)
-    there.broken = {("n3", "3.6.14")}
+    there.broken = {("n3", "3.6.18")}
     there.unread = set()
     original = there.settle
 
     def settle_and_agree() -> None:
         original()
-        if Version(3, 6, 14) in there.runs.values():
+        if Version(3, 6, 18) in there.runs.values():
             there.agreed = "3.6"
 
     there.settle = settle_and_agree  # type: ignore[method-assign]
     with pytest.raises(
-        Failed, match=r"cannot be rolled back to 3\.5\.33: the cluster version is already 3\.6\.0"
+        Failed, match=r"cannot be rolled back to 3\.5\.37: the cluster version is already 3\.6\.0"
     ) as error:
         upgrade(town)
     assert "`replace-node --name n3`" in error.value.hint
-    assert not any("3.5.33" in end for end in there.ends)
+    assert not any("3.5.37" in end for end in there.ends)

@@ -25,7 +25,7 @@ from tests.unit.operations.rotating import Town
 @pytest.mark.parametrize("target", ["3.5.0", "3.5.2", "3.6.0"])
 def test_a_release_to_be_avoided_takes_the_name_of_the_cluster(at: Found, target: str) -> None:
     """And the plan says what breaks; nothing is done for a `--yes`."""
-    town = at("3.5.33" if target == "3.6.0" else "3.4.45")
+    town = at("3.5.37" if target == "3.6.0" else "3.4.45")
     wanted = up.Request(Version.parse(target))
     with pytest.raises(UsageError, match="nobody to ask"):
         up.upgrade(town.session(), consent(town.shown), wanted)
@@ -39,18 +39,18 @@ def test_a_release_to_be_avoided_takes_the_name_of_the_cluster(at: Found, target
 
 def test_what_is_known_of_the_target_is_told(at: Found) -> None:
     """Where there is nothing to avoid, too; going back brings back what was mended."""
-    notes = upgrade(at("3.5.33"), Version(3, 6, 13), dry_run=True).notes
+    notes = upgrade(at("3.5.37"), Version(3, 6, 13), dry_run=True).notes
     assert any("known issue in etcd 3.6.13: " in note and "CVE-2026-73500" in note for note in notes)
     assert any("(#18667, fixed in 3.7.0)" in note for note in notes)
-    assert any("(#18667, fixed in 3.7.0)" in note for note in downgrade(at("3.7.1"), "3.6").notes)
+    assert any("(#18667, fixed in 3.7.0)" in note for note in downgrade(at("3.7.5"), "3.6").notes)
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
 def test_an_inventory_that_could_not_follow_is_refused_before_anything(at: Found, task: str) -> None:
     """With its line: the cluster is as it was, and the file."""
-    town = at("3.6.14")
+    town = at("3.6.18")
     source = town.cluster.source
-    source.write_text(source.read_text().replace('version: "3.6.14"', "version: >-\n  3.6.14"))
+    source.write_text(source.read_text().replace('version: "3.6.18"', "version: >-\n  3.6.18"))
     before = source.read_bytes()
     with pytest.raises(
         UsageError, match=rf"{source}:3: cannot edit this line.*nothing was changed on any host"
@@ -61,10 +61,10 @@ def test_an_inventory_that_could_not_follow_is_refused_before_anything(at: Found
 
 def test_gates_go_down_and_up_again(at: Found) -> None:
     """The units follow, and `deploy` has nothing to do."""
-    town = at("3.6.14", settings="feature-gates: {LeaseCheckpoint: true}")
+    town = at("3.6.18", settings="feature-gates: {LeaseCheckpoint: true}")
     downgrade(town, "3.5")
     assert "--experimental-enable-lease-checkpoint=true" in town.world.machines["n1"].unit
-    whole(town, Version(3, 5, 33))
+    whole(town, Version(3, 5, 37))
     upgrade(town)
     assert "LeaseCheckpoint=true" in town.world.machines["n1"].unit
     whole(town, NEWEST)
@@ -73,7 +73,7 @@ def test_gates_go_down_and_up_again(at: Found) -> None:
 def test_a_log_that_is_rotated_is_rehearsed_with_a_file(at: Found) -> None:
     """etcd rotates nothing else; its own log is not written to."""
     log = "log-outputs: /var/log/etcd/etcd.log, enable-log-rotation: true"
-    whole(town := at("3.6.14", settings=log), Version(3, 6, 14))
+    whole(town := at("3.6.18", settings=log), Version(3, 6, 18))
     upgrade(town)
     whole(town, NEWEST)
 
@@ -93,7 +93,7 @@ def test_members_on_two_patches_are_saved_too(at: Found) -> None:
     """Somebody patched one of them by hand: no snapshot was ever made."""
     town = at("3.5.16")
     by_hand(town, "n2", "3.5.17")
-    upgrade(town, Version(3, 5, 33))
+    upgrade(town, Version(3, 5, 37))
     assert len(world(town).snapshots) == 1
     done = [step for _, step in town.world.done]
     assert done.index(f"save a snapshot to {world(town).snapshots[0]}") < done.index("restart etcd")
@@ -101,21 +101,21 @@ def test_members_on_two_patches_are_saved_too(at: Found) -> None:
 
 def test_a_course_that_goes_on_keeps_its_snapshot_and_says_so(at: Found) -> None:
     """One a release of the way and no more, however often it pauses; a day later it is an old one."""
-    town = at("3.5.33")
-    upgrade(town, Version(3, 6, 14), pause=True)
-    todo = upgrade(town, Version(3, 6, 14), pause=True)
+    town = at("3.5.37")
+    upgrade(town, Version(3, 6, 18), pause=True)
+    todo = upgrade(town, Version(3, 6, 18), pause=True)
     (path,) = world(town).snapshots
     assert any(f"keeping the snapshot taken at its start ({path})" in note for note in todo.notes)
     old = Path(path).name.replace(Path(path).name[:8], "20200102")
     Path(path).rename(Path(path).with_name(old))
-    todo = upgrade(town, Version(3, 6, 14))
+    todo = upgrade(town, Version(3, 6, 18))
     assert len(world(town).snapshots) == 2
     assert not any("snapshot taken at its start" in note for note in todo.notes)
 
 
 def test_a_downgrade_that_goes_on_keeps_its_snapshot_without_the_journal(at: Found) -> None:
     """The members and the folder of snapshots say all that is needed."""
-    town = at("3.7.1")
+    town = at("3.7.5")
     cut_off(town, "n2", lambda: downgrade(town, "3.6"))
     town.cluster.source.with_suffix(".journal.jsonl").unlink(missing_ok=True)
     downgrade(town, "3.6")
@@ -142,7 +142,7 @@ def test_members_that_disagree_on_who_is_one_end_an_upgrade(at: Found) -> None:
 
 def test_without_a_leader_in_sight_somebody_else_is_asked(at: Found) -> None:
     """Whoever has applied most; where nobody can be asked it is refused."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     now = town.world.observe()
     blind = {name: _seen(host, leader=1, raft_index=999) for name, host in now.hosts.items()}
     blind["n2"] = _seen(blind["n2"], raft_applied=999)
@@ -160,7 +160,7 @@ def _seen(host: HostState, **what: Any) -> HostState:
 
 def test_what_was_edited_and_never_deployed_is_told(at: Found) -> None:
     """It comes with the restarts; where nothing was edited, nothing is said."""
-    town = at("3.6.14")
+    town = at("3.6.18")
     told = "also apply the inventory changes made since the last `deploy` (n1, n2, n3)"
     assert not [note for note in upgrade(town, dry_run=True).notes if told in note]
     source = town.cluster.source
@@ -177,12 +177,12 @@ def seen_as(town: Town, change: Callable[[HostState], HostState]) -> None:
 
 def test_nothing_begins_while_an_alarm_is_raised(at: Found) -> None:
     """But what has begun goes on."""
-    town = at("3.5.33")
-    upgrade(town, Version(3, 6, 14), pause=True)
+    town = at("3.5.37")
+    upgrade(town, Version(3, 6, 18), pause=True)
     alarm = ("memberID:77 alarm:NOSPACE ",)
     seen_as(town, lambda host: _seen(host, errors=alarm) if host.endpoint else host)
-    upgrade(town, Version(3, 6, 14))
-    assert set(world(town).runs.values()) == {Version(3, 6, 14)}
+    upgrade(town, Version(3, 6, 18))
+    assert set(world(town).runs.values()) == {Version(3, 6, 18)}
     with pytest.raises(Refused, match="the alarm NOSPACE is active; nothing was changed") as error:
         upgrade(town, NEWEST)
     assert error.value.hosts == {"4d": "NOSPACE"}
@@ -190,27 +190,27 @@ def test_nothing_begins_while_an_alarm_is_raised(at: Found) -> None:
 
 def test_members_that_have_parted_are_refused(at: Found) -> None:
     """Before anything is stopped or told to etcd; what has begun goes on."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     town.parted["n3"] = "a stray key"
     with pytest.raises(Refused, match="the members hold different data at revision") as error:
-        upgrade(town, Version(3, 6, 14))
+        upgrade(town, Version(3, 6, 18))
     assert (
         "`replace-node --name n3 --confirm demo` to copy the data from the other members" in error.value.hint
     )
     assert set(error.value.hosts) == {"n1", "n2", "n3"}
-    assert set(world(town).runs.values()) == {Version(3, 5, 33)}
+    assert set(world(town).runs.values()) == {Version(3, 5, 37)}
     town.parted["n2"] = "another"
     with pytest.raises(Refused) as error:
-        upgrade(town, Version(3, 6, 14))
+        upgrade(town, Version(3, 6, 18))
     assert "no majority agrees" in error.value.hint
 
 
 def test_the_data_of_a_big_database_is_not_compared(at: Found) -> None:
     """No member takes a write while it hashes; the plan says so, and what does it by hand."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     town.parted["n3"] = "a stray key"
     seen_as(town, lambda host: _seen(host, db_size=3 << 30) if host.endpoint else host)
-    todo = upgrade(town, Version(3, 6, 14))
+    todo = upgrade(town, Version(3, 6, 18))
     assert any(
         "the members' data is not compared: the database is large (3 GiB)" in note for note in todo.notes
     )
@@ -218,7 +218,7 @@ def test_the_data_of_a_big_database_is_not_compared(at: Found) -> None:
 
 def test_a_release_that_would_hide_its_members_is_refused(at: Found) -> None:
     """With etcd's auth on, before anybody stops, a dry run too; who is to be made a root user is said."""
-    town = at("3.5.33")
+    town = at("3.5.37")
     town.rootless = {"n2", "n3"}
     for dry_run in (True, False):
         with pytest.raises(Refused, match=r"etcd 3\.6\.5 denies `endpoint status`") as error:
@@ -227,7 +227,7 @@ def test_a_release_that_would_hide_its_members_is_refused(at: Found) -> None:
             name: f"etcdctl-{name} does not have the root role (user name not found)" for name in ("n2", "n3")
         }
         assert "user grant-role etcdctl-n2 root`. Do the same for etcdctl-n3" in error.value.hint
-        assert error.value.hint.endswith("; or choose etcd 3.6.14, which does not have this problem")
+        assert error.value.hint.endswith("; or choose etcd 3.6.18, which does not have this problem")
     assert town.world.done == []
-    upgrade(town, Version(3, 6, 14))
-    assert set(world(town).runs.values()) == {Version(3, 6, 14)}
+    upgrade(town, Version(3, 6, 18))
+    assert set(world(town).runs.values()) == {Version(3, 6, 18)}

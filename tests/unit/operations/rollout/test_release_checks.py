@@ -113,7 +113,7 @@ def test_another_link_is_mended_where_the_answer_is_as_wanted(tmp_path: Path) ->
 
 @pytest.mark.parametrize(
     ("odd", "best"),
-    [("3.7.0-rc.1", "etcd 3.7.1"), ("4.0.0-pre", "a released version of the same minor version")],
+    [("3.7.0-rc.1", "etcd 3.7.5"), ("4.0.0-pre", "a released version of the same minor version")],
 )
 @pytest.mark.parametrize("any_release", [True, False])
 def test_what_is_no_release_is_named(tmp_path: Path, odd: str, best: str, any_release: bool) -> None:

@@ -5,12 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from dataclasses import replace
+from datetime import date
 
 import pytest
 
 from etcdctl_remote.console.versions import versions_document, versions_table
 from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import ConnectionLost, Refused, Unreachable
+from etcdctl_remote.newer_patches import Published
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.status.versions import looked_up
@@ -24,6 +26,7 @@ from tests.unit.operations.world import World
 Found = Callable[..., Town]
 
 CLEAN = "to fix all advisories in the built-in list: "
+SITE = Published("https://mirror.example")
 
 
 def test_the_way_out(at: Found) -> None:
@@ -32,15 +35,15 @@ def test_the_way_out(at: Found) -> None:
     found = looked_up(town.session())
     assert found.running == dict.fromkeys(("n1", "n2", "n3"), Version(3, 4, 23))
     assert found.way == (
-        "to fix known security holes: `upgrade --to 3.5.33`",
-        f"{CLEAN}`upgrade --to 3.7.1`, which goes through 3.5.33, 3.6.14",
+        "to fix known security holes: `upgrade --to 3.5.37`",
+        f"{CLEAN}`upgrade --to 3.7.5`, which goes through 3.5.37, 3.6.18",
     )
     assert any(hit.advisory.security for hit in found.hits)
-    document = versions_document(found)
-    assert document["newest"] == {"3.4": "3.4.45", "3.5": "3.5.33", "3.6": "3.6.14", "3.7": "3.7.1"}
-    assert "CVE-2026-73500" in str(versions_table(found))
+    document = versions_document(found, SITE)
+    assert document["newest"] == {"3.4": "3.4.45", "3.5": "3.5.37", "3.6": "3.6.18", "3.7": "3.7.5"}
+    assert "CVE-2026-73500" in str(versions_table(found, SITE))
     agreed = consent(town.shown, dry_run=False, confirm=town.cluster.name)
-    up.upgrade(reloaded(town).session(), agreed, up.Request(Version(3, 7, 1)))
+    up.upgrade(reloaded(town).session(), agreed, up.Request(Version(3, 7, 5)))
     after = looked_up(reloaded(town).session())
     assert (after.hits, after.way) == ((), ())
 
@@ -48,9 +51,9 @@ def test_the_way_out(at: Found) -> None:
 @pytest.mark.parametrize(
     ("running", "way"),
     [
-        (("3.6.14", "3.6.14", "3.6.14"), f"{CLEAN}`upgrade --to 3.7.1`"),
-        (("3.6.14", "3.7.1", "3.7.1"), f"{CLEAN}`upgrade --to 3.7.1`"),
-        (("3.5.33", "3.5.33", "3.5.33"), f"{CLEAN}`upgrade --to 3.7.1`, which goes through 3.6.14"),
+        (("3.6.18", "3.6.18", "3.6.18"), f"{CLEAN}`upgrade --to 3.7.5`"),
+        (("3.6.18", "3.7.5", "3.7.5"), f"{CLEAN}`upgrade --to 3.7.5`"),
+        (("3.5.37", "3.5.37", "3.5.37"), f"{CLEAN}`upgrade --to 3.7.5`, which goes through 3.6.18"),
     ],
 )
 def test_an_advisory_of_the_newest_of_a_line_has_a_way_out(
@@ -68,7 +71,7 @@ def test_an_advisory_of_the_newest_of_a_line_has_a_way_out(
 @pytest.mark.parametrize(
     ("start", "target", "said"),
     [
-        ("3.6.14", "3.7.1", "`upgrade --to 3.7.1` (or `downgrade --to 3.6`)"),
+        ("3.6.18", "3.7.5", "`upgrade --to 3.7.5` (or `downgrade --to 3.6`)"),
         ("3.6.12", "3.7.0", "`upgrade --to 3.7.0` (or `downgrade --to 3.6`)"),
         ("3.6.12", "3.6.13", "`upgrade --to 3.6.13` (or `downgrade --to 3.6.12`)"),
     ],
@@ -89,7 +92,7 @@ def test_a_paused_upgrade_is_gone_on_with(at: Found, start: str, target: str, sa
 
 def test_a_line_that_is_younger_than_the_program(at: Found) -> None:
     """Nothing is known of its releases, and that is said."""
-    town = at("3.7.1")
+    town = at("3.7.5")
     assert isinstance(town.world, Lineage)
     town.world.runs["n2"] = Version(3, 8, 0)
     assert looked_up(town.session()).way[-1] == (
@@ -100,7 +103,7 @@ def test_a_line_that_is_younger_than_the_program(at: Found) -> None:
 @pytest.mark.parametrize("all_of_them", [False, True])
 def test_what_is_no_release_is_shown_as_it_is(at: Found, all_of_them: bool) -> None:
     """A release candidate that somebody put there: nothing is known of it, and what to do comes first."""
-    town, odd = at("3.6.14"), "3.7.0-rc.1"
+    town, odd = at("3.6.18"), "3.7.0-rc.1"
     names = ("n1", "n2", "n3") if all_of_them else ("n2",)
     original = town.world._host
 
@@ -114,13 +117,13 @@ def test_what_is_no_release_is_shown_as_it_is(at: Found, all_of_them: bool) -> N
     assert [node.odd for node in found.nodes if node.runs is None] == [odd] * len(names)
     assert [line.partition(",")[0] for line in found.way] == [f"{name} runs etcd {odd}" for name in names]
     assert not {name for hit in found.hits for name in hit.nodes}.intersection(names)
-    document = versions_document(found)["nodes"]
+    document = versions_document(found, SITE)["nodes"]
     assert isinstance(document, list)
     assert [node["runs"] for node in document if node["node"] in names] == [odd] * len(names)
-    assert odd in str(versions_table(found))
+    assert odd in str(versions_table(found, SITE))
     agreed = consent(town.shown, dry_run=True)
     with pytest.raises(Refused) as caught:
-        up.upgrade(reloaded(town).session(), agreed, up.Request(Version(3, 7, 1)))
+        up.upgrade(reloaded(town).session(), agreed, up.Request(Version(3, 7, 5)))
     assert set(caught.value.hosts) == set(names)
 
 
@@ -145,6 +148,36 @@ def test_who_is_not_seen_is_in_no_advisory() -> None:
     assert [node.error for node in found.nodes] == ["", "no route to host", ""]
     assert found.way == (), "n2 may run"
     stopped = Town(cluster(3), World({name: Machine(name, "") for name in ("n1", "n2", "n3")}))
-    assert looked_up(stopped.session()).way == (
-        f"{CLEAN}set `version` to 3.7.1 in the inventory (no member runs)",
+    assert looked_up(stopped.session()).way[-1] == (
+        f"{CLEAN}set `version` to 3.7.5 in the inventory (no member runs)"
     )
+
+
+@pytest.mark.parametrize(("runs", "clean"), [("3.7.5", True), ("3.7.6", False), ("3.8.0", False)])
+def test_a_version_newer_than_the_table_is_never_called_clean(at: Found, runs: str, clean: bool) -> None:
+    """Also if only one member runs it."""
+    town = at("3.7.5")
+    assert isinstance(town.world, Lineage)
+    town.world.runs["n2"] = Version.parse(runs)
+    found = looked_up(town.session())
+    text, document = str(versions_table(found, SITE)), versions_document(found, SITE)
+    assert ("no advisory" in text) is clean
+    assert (f"etcd {runs} is newer than the built-in list" in text) is not clean
+    assert document["newer_than_table"] == ([] if clean else [runs])
+    assert f"list of {date.fromisoformat(str(document['table_date']))}" in text
+
+
+def test_the_answer_of_the_release_site_is_shown(at: Found) -> None:
+    """A site that did not answer is never taken for one without news."""
+    found = looked_up(at("3.7.5").session())
+    assert "no newer patch was found at https://mirror.example" in str(versions_table(found, SITE))
+    partly = replace(SITE, newer=(Version(3, 7, 7),), error="the server answered 503")
+    assert versions_document(found, partly)["published"] == {
+        "url": SITE.url,
+        "newer": {"3.7": "3.7.7"},
+        "error": "the server answered 503",
+    }
+    assert "has etcd 3.7.7" in str(versions_table(found, partly))
+    text = str(versions_table(found, replace(partly, newer=())))
+    assert "cannot tell whether newer patches exist: the server answered 503" in text
+    assert "no newer patch" not in text

@@ -1,0 +1,49 @@
+"""Log entries of 3.5 on the way to 3.7: skipped from 3.7.4 on, and put behind a snapshot for earlier patches."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.lab.releases import BUILT_WITH_GO
+from tests.cluster import drive, proof
+from tests.conftest import Release
+
+pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+
+OLD, _, NEW = BUILT_WITH_GO
+EARLY = "3.7.1"
+
+
+def change(lab: Lab, task: str, to: str) -> list[str]:
+    """Change the version without loss, and return the steps that started a downgrade."""
+    plan = drive.document(lab, task, "--to", to, "--dry-run")
+    drive.must(lab, task, "--to", to, "-y")
+    assert set(proof.running(lab).values()) == {to}
+    assert {drive.get(node, "before") for node in lab.nodes} == {"kept"}
+    drive.settle_nothing(lab)
+    steps = [each["step"] for stage in plan["stages"] for each in stage["steps"]]
+    return [step.partition(",")[0] for step in steps if step.startswith("start a downgrade")]
+
+
+@pytest.fixture
+def lab(lab_factory: drive.Factory, release: Release) -> Lab:
+    """A cluster on 3.5 that has never written a snapshot."""
+    for version in (*BUILT_WITH_GO, EARLY):
+        release(version)
+    made = lab_factory(3, version=OLD)
+    drive.deploy(made)
+    drive.put(made.nodes[0], "before", "kept")
+    return made
+
+
+def test_a_late_3_7_needs_no_checkpoint_but_the_way_back_to_an_early_one_does(lab: Lab) -> None:
+    assert change(lab, "upgrade", NEW) == []
+    for node in lab.nodes:
+        assert "dropping legacy v2 WAL request" in execute(node, "journalctl -u etcd -o cat")
+    assert change(lab, "downgrade", EARLY) == ["start a downgrade to 3.6"]
+
+
+def test_an_early_3_7_gets_its_checkpoint(lab: Lab) -> None:
+    assert change(lab, "upgrade", EARLY) == ["start a downgrade to 3.5"]

@@ -1,0 +1,30 @@
+"""`versions` on real nodes, with a release site on loopback."""
+
+from __future__ import annotations
+
+import pytest
+
+from etcdctl_remote.desired.etcd import versions
+from etcdctl_remote.lab.releases import archive_name
+from tests.cluster import drive
+from tests.conftest import NEWEST
+from tests.unit.mirror import Mirror, serve
+
+pytestmark = pytest.mark.cluster
+
+
+def test_versions_reports_what_the_site_has_and_ends_well_without_it(lab_factory: drive.Factory) -> None:
+    lab, newer = lab_factory(1), f"3.6.{versions.newest('3.6').patch + 1}"
+    assert "the inventory has `release.archive`" in drive.must(lab, "versions").out
+    site = Mirror({f"/v{newer}/SHA256SUMS": f"{'0' * 64}  etcd-v{newer}-linux-amd64.tar.gz\n".encode()})
+    with serve(site) as server:
+        try:
+            drive.edit(lab, release=f"{{url: {site.url}, sha256: {{{archive_name(NEWEST)}: {'a' * 64}}}}}")
+            published = drive.document(lab, "versions")["published"]
+            done = drive.must(lab, "versions")
+        finally:
+            server.shutdown()
+    assert published == {"url": site.url, "newer": {"3.6": newer}, "error": ""}
+    assert f"{site.url} has etcd {newer}" in done.out
+    done = drive.must(lab, "versions")
+    assert list(drive.lines_with(done.out, "cannot tell whether newer patches exist", "Connection refused"))
