@@ -7,6 +7,7 @@ Deleted and compacted keys leave free pages; the file never shrinks by itself. D
 - A full disk: there must be free space for the copy. Copies left by interrupted runs are removed.
 - Before 3.5.23 and 3.6.5, a snapshot that arrives meanwhile corrupts data. Only a lagging member gets one, and a
   lagging member is not defragmented.
+- Before 3.5.37, 3.6.18 and 3.7.5, a crash of the host can undo the rename of the new file: the directory is synced.
 - An interrupted run: etcd finishes its copy. The next run checks each member again.
 """
 

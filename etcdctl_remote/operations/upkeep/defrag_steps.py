@@ -123,7 +123,9 @@ def step(host: HostState, known: DefragLimits) -> Defragment:
         raise Failed(f"{host.node} does not report the size of its database", "see `status`")
     used = host.endpoint.db_in_use
     stalls = defrag_time.estimate(host.node, used, known.seen).seconds
-    return Defragment(host.node, host.told.argv, host.told.data, host.endpoint.db_size, used, stalls)
+    version = host.endpoint.version
+    sync = not version or advisories.has(advisories.UNSYNCED, Version.leading(version))
+    return Defragment(host.node, host.told.argv, host.told.data, host.endpoint.db_size, used, stalls, sync)
 
 
 def steps(todo: Plan) -> list[Defragment]:

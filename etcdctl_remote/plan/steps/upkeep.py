@@ -61,6 +61,8 @@ class Defragment:
     """Bytes in use: so many are copied."""
     stall: float
     """Seconds that it may take."""
+    sync: bool = False
+    """Whether this etcd renames the new file into place without syncing the directory."""
     diff: str = ""
 
     def __str__(self) -> str:
@@ -72,6 +74,9 @@ class Defragment:
         words = (*self.etcdctl, f"--command-timeout={PATIENT}s", "defrag")
         command = Command(scripts.load("etcdctl/change"), words, about="defragment", timeout=PATIENT + 30.0)
         asked(host, command, "check `health` and `logs`, then run the task again")
+        if self.sync:
+            about = "sync the directory of the defragmented database"
+            host.run(Command(scripts.load("data/sync_database"), (self.data,), about=about))
 
     def refuse_full(self, found: database_copies.DatabaseCopies) -> None:
         """Refuse if the copy would not fit. etcd 3.4 would exit, and all versions leave half a copy on the full disk."""

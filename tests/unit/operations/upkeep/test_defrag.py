@@ -9,7 +9,7 @@ import pytest
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.operations.upkeep.defrag import Thresholds, defrag
-from etcdctl_remote.operations.upkeep.defrag_steps import DefragLimits, observe_databases
+from etcdctl_remote.operations.upkeep.defrag_steps import DefragLimits, observe_databases, steps
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.upkeep import Defragment, RemoveCopies
 from tests.unit.operations.certificates.test_store import consent
@@ -49,6 +49,16 @@ def test_everybody_shrinks_the_leader_last(found: Found, size: int) -> None:
     assert world.leading == (["n1"] if size == 1 else [])
     assert "n1: 400 MiB → 100 MiB; unavailable for 1.0 s" in town.told
     assert not run(town)
+
+
+@pytest.mark.parametrize(
+    ("version", "sync"),
+    [("3.5.16+dfsg", True), ("3.6.17", True), ("3.6.18", False), ("3.7.4", True), ("3.7.5", False)],
+)
+def test_the_directory_is_synced_where_etcd_does_not(found: Found, version: str, sync: bool) -> None:
+    town = found(3)
+    stored(town, n1=ragged(), n2=ragged(), n3=ragged()).version = version
+    assert [step.sync for step in steps(run(town, dry_run=True))] == [sync] * 3
 
 
 def test_only_who_is_worth_it(found: Found) -> None:

@@ -116,6 +116,20 @@ def test_a_defragmentation_looks_for_room_first(tmp_path: Path, etcdctl: Program
     assert calls(tmp_path) == ["--command-timeout=3600s defrag"]
 
 
+@runs("data/sync_database")
+def test_a_directory_that_cannot_be_synced_fails_the_defragmentation(
+    tmp_path: Path, etcdctl: Program
+) -> None:
+    """The sync comes after etcd's rename, and only where it is asked for."""
+    place = data(tmp_path)
+    run(Defragment("n1", etcdctl("exit 0"), str(place), 100, 100, 1.0, sync=True))
+    takes_it_away = etcdctl(f"mv {place}/member/snap {place}/away")
+    run(Defragment("n1", takes_it_away, str(place), 100, 100, 1.0))
+    (place / "away").rename(place / "member/snap")
+    with pytest.raises(CommandFailed, match=r"(?s)sync the directory.*member/snap"):
+        run(Defragment("n1", takes_it_away, str(place), 100, 100, 1.0, sync=True))
+
+
 def test_how_much_room_is_enough() -> None:
     """For the copy and the next piece of the log; what goes first counts as free."""
     step = Defragment("n1", (), "/data", 900, 500, 1.0)
