@@ -14,7 +14,7 @@ PARTS := plans $(sort $(notdir $(wildcard tests/matrix/*)))
 PART ?= $(PARTS)
 ON_NODES := $(patsubst %,tests/matrix/%,$(filter-out plans gate faults,$(PART)))
 
-.PHONY: help demo test ready lint unit contract journeys matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench lock clean
+.PHONY: help demo test ready lint unit contract journeys matrix matrix-nodes matrix-alone matrix-faults matrix-gate matrix-plans bench versions lock clean
 help:
 	@echo "make demo      start three local nodes with an etcd cluster"
 	@echo "make test      run what every change must pass: lint and tests, about a quarter of an hour"
@@ -24,6 +24,7 @@ help:
 	@echo "make journeys  run the common tasks on lab nodes"
 	@echo "make matrix    run more tests: PART=certificates for one part (see CONTRIBUTING.md); all parts take hours"
 	@echo "make bench     measure the speed on lab nodes, compared with plain ssh"
+	@echo "make versions  show the etcd releases that the built-in table lacks, and their changed flags"
 	@echo "make lock      regenerate requirements.lock"
 	@echo "make clean     remove the demo, the environment and all caches of this checkout"
 
@@ -93,6 +94,10 @@ matrix-plans:
 bench:
 	@scripts/setup test
 	$(BIN)/python -m bench
+
+versions:
+	@scripts/setup tools
+	@$(BIN)/python scripts/versions.py
 
 lock:
 	@scripts/setup tools
