@@ -4,7 +4,7 @@
 # `etcdctl-remote init --schema` prints a JSON Schema for editors that use yaml-language-server.
 
 cluster: demo                       # letters, digits, . _ -; cannot be changed later
-version: "3.6.14"                   # the etcd version, in quotes
+version: "3.6.18"                   # the etcd version, in quotes
 
 nodes:                              # by member name; use an odd number of nodes
   kube-node1: 172.27.129.105        # the short form: the address that etcd binds and advertises, or a DNS name
@@ -39,7 +39,7 @@ release:
   url: https://github.com/etcd-io/etcd/releases/download
   archive: releases/etcd-v{version}-linux-{arch}.tar.gz   # a local file instead of the download
   sha256:
-    etcd-v3.6.14-linux-amd64.tar.gz: "0000000000000000000000000000000000000000000000000000000000000000"
+    etcd-v3.6.18-linux-amd64.tar.gz: "0000000000000000000000000000000000000000000000000000000000000000"
 
 # etcd's flags, without the dashes. If etcd renamed a flag, use either name. null gives etcd's own
 # default. You cannot set names, URLs, certificates or initial-*.
@@ -60,7 +60,7 @@ service:
 
 # Paths on the hosts. config, data and wal must be directories for etcd alone, and not under /run.
 paths:
-  bin: /usr/local/bin               # symbolic links into /opt/etcd/v3.6.14
+  bin: /usr/local/bin               # symbolic links into /opt/etcd/v3.6.18
   config: /etc/etcd                 # certificates and etcdctl.env
   data: /var/lib/etcd               # created with mode 0700 if missing
   wal: /var/lib/etcd-wal            # the write-ahead log on its own disk; default: inside data

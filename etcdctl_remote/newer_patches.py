@@ -62,7 +62,7 @@ def ask(release: ReleaseSpec, in_use: Collection[Version], seconds: float = SECO
                 version = replace(version, patch=version.patch + 1)
             errors[first] = ""
         except Problem as problem:
-            errors[first] = problem.message.removesuffix("; nothing was changed")
+            errors[first] = problem.message
 
     # No timeout covers a name lookup or a trickling answer, so the threads may be left behind.
     threads = [threading.Thread(target=search, args=(first,), daemon=True) for first in firsts]

@@ -16,7 +16,7 @@ from .running import ChangeFlags, change, changing, consent_on, screen, show_pla
 @helps(
     cluster="the cluster's name (required)",
     node="a node, as NAME=ADDRESS; repeat the flag for each node (required)",
-    version="the etcd version, for example 3.6.14 (default: the newest that etcdctl-remote knows)",
+    version="the etcd version, for example 3.6.18 (default: the newest that etcdctl-remote knows)",
     user="the SSH user (default: from your OpenSSH configuration)",
     inventory="the file to write; it must not exist (default: inventory.yaml)",
     schema="print the inventory's JSON Schema for editors, and write no file",

@@ -305,7 +305,7 @@ class Inventory(Section):
     """An etcd cluster that `etcdctl-remote` deploys and manages."""
 
     cluster: Name = Field(description="the cluster's name, used in its certificates, journal and token")
-    version: Release_ = Field(description='the etcd version in quotes, such as "3.6.14"')
+    version: Release_ = Field(description='the etcd version in quotes, such as "3.6.18"')
     nodes: dict[Name, Member] = Field(
         description="the members by name, each with an address or a map", min_length=1, max_length=50
     )

@@ -195,7 +195,7 @@ def release_url(text: str) -> str:
         raise ValueError(f"{text!r} is not a URL; expected https://host/path")
     if text.rstrip("/").endswith(".tar.gz"):
         raise ValueError(
-            "this is the URL of one archive; expected the URL of the folder with all versions, the part before v3.6.14/"
+            "this is the URL of one archive; expected the URL of the folder with all versions, the part before v3.6.18/"
         )
     return text.rstrip("/")
 

@@ -210,7 +210,7 @@ def test_the_example(tmp_path: Path) -> None:
     start, end = text.index("  kube-node2:"), text.index("\n  kube-node3:")
     assert path.read_text() == text[:start] + text[end:]
     assert editing.set_version(path, Version(3, 6, 13))
-    assert path.read_text() == (text[:start] + text[end:]).replace('version: "3.6.14"', 'version: "3.6.13"')
+    assert path.read_text() == (text[:start] + text[end:]).replace('version: "3.6.18"', 'version: "3.6.13"')
 
 
 def test_comments_on_lines_of_their_own_stay(file: Callable[[str], Path]) -> None:

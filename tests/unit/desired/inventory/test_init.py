@@ -92,7 +92,7 @@ def test_init_lists_every_mistake() -> None:
     with pytest.raises(UsageError) as caught:
         init.new_inventory("de mo", ["n1", "n2=host:22", "N3=10.0.0.1", "n3=10.0.0.1"], version="3.9.0")
     assert caught.value.message.splitlines() == [
-        "--version: etcd 3.9 is not known; expected one of 3.4.45, 3.5.33, 3.6.14, 3.7.1",
+        "--version: etcd 3.9 is not known; expected one of 3.4.45, 3.5.37, 3.6.18, 3.7.5",
         "--node n1: expected NAME=ADDRESS",
         "--node n2=host:22: 'host:22' is not a host name; expected an IP address or a DNS name, without port",
         "--cluster: 'de mo' is not a valid name; expected 1 to 63 letters, digits, `.`, `_` or `-`",

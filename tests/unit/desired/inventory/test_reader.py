@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec, KeepSpec, Version
 from etcdctl_remote.errors import UsageError
 
-HEAD = 'cluster: demo\nversion: "3.6.14"\n'
+HEAD = 'cluster: demo\nversion: "3.6.18"\n'
 NODES = "nodes: {n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}\n"
 
 
@@ -28,7 +28,7 @@ def mistakes(text: str) -> list[str]:
 def test_the_smallest_inventory() -> None:
     """Name, release and addresses are enough; everything else has a default."""
     found = parse(HEAD + "ssh: {user: ops}\n" + NODES)
-    assert found.version == Version(3, 6, 14)
+    assert found.version == Version(3, 6, 18)
     assert [(node.name, node.address, node.host, node.ssh.user) for node in found.nodes] == [
         ("n1", "10.0.0.1", "10.0.0.1", "ops"),
         ("n2", "10.0.0.2", "10.0.0.2", "ops"),
@@ -139,9 +139,9 @@ def test_sections_with_everything_commented_out() -> None:
     ("text", "line"),
     [
         ("version: 3.10\n", "1:10: '3.10' is not a version number; expected X.Y.Z, for example "),
-        ("version: 3.6\n", "1:10: '3.6' has no patch number; expected a full version such as \"3.6.14\""),
+        ("version: 3.6\n", "1:10: '3.6' has no patch number; expected a full version such as \"3.6.18\""),
         ("cluster: 36\n", '1:10: `cluster` is 36; expected text: write it in quotes, "36"'),
-        ('version: "3.6"\n', "1:10: '3.6' has no patch number; expected a full version such as \"3.6.14\""),
+        ('version: "3.6"\n', "1:10: '3.6' has no patch number; expected a full version such as \"3.6.18\""),
         ('version: "3.8.0"\n', "1:10: etcd 3.8 is not known; expected one of"),
         ("cluster: de/mo\n", "1:10: 'de/mo' is not a valid name; expected 1 to 63 letters"),
         ("clutser: demo\n", "1:1: unknown key `clutser`; did you mean `cluster`?"),
@@ -151,11 +151,11 @@ def test_sections_with_everything_commented_out() -> None:
             "1:33: unknown key `user`; move it under `ssh` (at the top level, `user` is the system user",
         ),
         (
-            "nodes: {n1: {address: 10.0.0.1, version: 3.6.14}}\n",
+            "nodes: {n1: {address: 10.0.0.1, version: 3.6.18}}\n",
             "1:33: unknown key `version`; move it to the top",
         ),
         (
-            "release: {url: 'https://a.b/etcd/v3.6.14/etcd-v3.6.14-linux-amd64.tar.gz'}\n",
+            "release: {url: 'https://a.b/etcd/v3.6.18/etcd-v3.6.18-linux-amd64.tar.gz'}\n",
             "1:16: this is the URL of one archive",
         ),
         ("ssh_user: ops\n", "1:1: unknown key `ssh_user`; write it as `user` under `ssh`"),
@@ -338,7 +338,7 @@ def test_a_mistake_has_a_place_and_a_way_out(text: str, line: str) -> None:
     """Each mistake is one line: file, line, column, what is wrong, what was expected."""
     rest = {
         "cluster": "cluster: demo\n",
-        "version": 'version: "3.6.14"\n',
+        "version": 'version: "3.6.18"\n',
         "nodes": "nodes: {n9: 10.9.9.9}\n",
     }
     whole = text + "".join(value for key, value in rest.items() if not text.startswith(key))
@@ -349,7 +349,7 @@ def test_a_mistake_has_a_place_and_a_way_out(text: str, line: str) -> None:
 def test_all_mistakes_at_once_in_the_order_of_the_file() -> None:
     """Syntax of keys, schema, checks across nodes and etcd's flags speak in one breath."""
     found = mistakes(
-        'cluster: "a b"\nversion: "3.6.14"\nshh: {}\nnodes:\n  n1: 10.0.0.1\n  n1: 10.0.0.9\n  n2: 10.0.0.1\n'
+        'cluster: "a b"\nversion: "3.6.18"\nshh: {}\nnodes:\n  n1: 10.0.0.1\n  n1: 10.0.0.9\n  n2: 10.0.0.1\n'
         "settings:\n  debug: true\nservice:\n  ExecReload: x\nports: {client: x}\n"
     )
     assert [line.split(":")[1] for line in found] == ["1", "3", "6", "7", "9", "11", "12"]
@@ -360,7 +360,7 @@ def test_missing_keys_are_named() -> None:
     found = mistakes("{}")
     assert found == [
         "inv.yaml:1:1: `cluster` is missing; expected the cluster's name, used in its certificates, journal and token",
-        'inv.yaml:1:1: `version` is missing; expected the etcd version in quotes, such as "3.6.14"',
+        'inv.yaml:1:1: `version` is missing; expected the etcd version in quotes, such as "3.6.18"',
         "inv.yaml:1:1: `nodes` is missing; expected the members by name, each with an address or a map",
     ]
 
@@ -411,7 +411,7 @@ def test_aliases_and_merge_keys_work() -> None:
         ("nodes: {a: 10.0.0.1, b: 10.0.0.2}\n", "2 members tolerate no more failures than 1"),
         ("user: root\n", "etcd does not need root"),
         ("settings: {unsafe-no-fsync: true}\n", "`unsafe-no-fsync: true` loses data"),
-        ('version: "3.6.9"\n', "has known vulnerabilities; use 3.6.14 or newer"),
+        ('version: "3.6.9"\n', "has known vulnerabilities; use 3.6.18 or newer"),
         ('version: "3.4.45"\n', "etcd 3.4 gets no more fixes"),
         (
             "nodes: {a: {address: 10.0.0.1, settings: {election-timeout: 5000}}, b: 10.0.0.2, c: 10.0.0.3}\n",
@@ -421,7 +421,7 @@ def test_aliases_and_merge_keys_work() -> None:
 )
 def test_what_is_allowed_but_unwise_is_a_warning(text: str, warning: str) -> None:
     """Warnings have a place too, and stop nothing."""
-    rest = {"cluster": "cluster: demo\n", "version": 'version: "3.6.14"\n', "nodes": NODES}
+    rest = {"cluster": "cluster: demo\n", "version": 'version: "3.6.18"\n', "nodes": NODES}
     whole = text + "".join(value for key, value in rest.items() if not text.startswith(key))
     found = parse(whole).warnings
     assert any(warning in line and line.startswith("/somewhere/inventory.yaml:1:") for line in found), found

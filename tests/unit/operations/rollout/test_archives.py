@@ -35,14 +35,14 @@ def test_all_that_the_way_needs_is_named_at_once(tmp_path: Path, dry_run: bool) 
     """With the reason for what nobody asked for."""
     nowhere = ReleaseSpec(archive=f"{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz")
     running = dict.fromkeys(("n1", "n2"), Version(3, 5, 30))
-    stops = upgrade_path.upward(running, Version(3, 6, 14))
+    stops = upgrade_path.upward(running, Version(3, 6, 18))
     now = ClusterState({"n1": HostState("n1", arch="amd64"), "n2": HostState("n2", arch="arm64")})
     why = upgrade_path.stop_overs(running, stops)
     with pytest.raises(UsageError) as caught:
         all_archives(session(nowhere, []), stops, now, dry_run, why)
     message = caught.value.message
     assert message.startswith(
-        "intermediate version 3.5.33 is required because every member must run 3.5.32 or newer before"
+        "intermediate version 3.5.37 is required because every member must run 3.5.32 or newer before"
     )
     assert [f"etcd-v{stop}-linux-{arch}" in message for stop in stops for arch in ("amd64", "arm64")] == [
         True
