@@ -12,14 +12,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ... import scripts
 from ...desired.inventory import editing
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...observed.matching import member_of
 from ...observed.state import ClusterState
 from ...plan.step import Plan
-from ...remote.host import Command
 from ..consent import Consent
 from ..rollout import apply, membership
 from ..rollout.desired_state import DesiredState
@@ -72,14 +70,7 @@ def refuse_non_voter(cluster: ClusterSpec, now: ClusterState, name: str) -> None
 
 def _refuse_absent(session: Session, name: str, address: str, old: str) -> None:
     """Refuse an address that the host does not have."""
-    command = Command(
-        scripts.load("observe/has_address"),
-        (address,),
-        about="look for the address",
-        writes=False,
-        root=False,
-    )
-    if session.fleet.hosts[name].run(command).text.split() == ["absent"]:
+    if relocate.lacks_address(session, name, address):
         raise Refused(
             f"{name} does not have the address {address}; nothing was changed",
             f"add it on that host with `sudo ip addr add {address}/PREFIX dev INTERFACE` and in its network configuration; "

@@ -62,11 +62,32 @@ def relocate(session: Session, consent: Consent, folder: Path, name: str) -> Pla
     refuse_wiped(want, now)
     going = frozenset(each for each in _misplaced(session.cluster, now) if name in ("", each))
     if not going:
+        _refuse_outdated(session, now, name)
         who = name or "every member"
         return Plan(
             f"move {who}", notes=(Fact(f"{who} already has the address given in {cluster.source.name}"),)
         )
     return one_by_one(session, consent, survey(session, now, going))
+
+
+def _refuse_outdated(session: Session, now: ClusterState, name: str) -> None:
+    """Refuse if a member is unhealthy because its host has lost the address that the inventory still gives it."""
+    unwell = [
+        node for node in session.cluster.nodes if name in ("", node.name) and not now.hosts[node.name].well
+    ]
+    if lost := {node.name: node.bind for node in unwell if lacks_address(session, node.name, node.bind)}:
+        raise Refused(
+            f"{session.cluster.source.name} has an old address for {', '.join(lost)}; nothing was changed",
+            "write the host's new address into the node's `address`, then run `readdress`",
+            {each: f"does not have the address {address}" for each, address in lost.items()},
+        )
+
+
+def lacks_address(session: Session, name: str, address: str) -> bool:
+    """Whether a host reports that it does not have an address."""
+    script = scripts.load("observe/has_address")
+    command = Command(script, (address,), about="look for the address", writes=False, root=False)
+    return session.fleet.hosts[name].run(command).text.split() == ["absent"]
 
 
 def _members(cluster: ClusterSpec, now: ClusterState) -> tuple[NodeSpec, ...]:

@@ -165,3 +165,12 @@ def test_a_bind_mount_is_accepted_under_both_names(lab: Lab) -> None:
     finally:
         for node in lab.nodes:
             execute(node, f"umount -l {DATA} || true")
+
+
+def test_data_that_all_hosts_moved_without_a_link_is_found_by_the_inventory(lab: Lab) -> None:
+    """The units still name the old directory, which is gone."""
+    for node in lab.nodes:
+        execute(node, f"systemctl stop etcd; mkdir /mnt/ssd; mv {DATA} {SSD}")
+    drive.edit(lab, paths=f"{{data: {SSD}}}")
+    assert obedient.obey(lab) == ["deploy"]
+    assert_well(lab, *lab.nodes)

@@ -76,8 +76,11 @@ def test_a_member_that_cannot_bind_its_old_address_comes_back(named: Lab, first:
 
 
 def test_a_member_that_still_runs_at_its_old_address_is_restarted(named: Lab) -> None:
-    """The address changed under the process."""
-    renumber(named, "n2")
+    """The address changed under the process. While the inventory has the old one, `readdress` says so."""
+    two, new = named.node("n2"), renumber(named, "n2")
+    drive.edit_node(named, "n2", f"{{host: {new['n2']}, address: {two.address}, advertise: {name_of(two)}}}")
+    drive.fails(named, 4, f"n2: does not have the address {two.address}", task="readdress")
+    publish(named, new)
     obedient.obey(named)
     assert_well(named)
 
