@@ -14,6 +14,7 @@ from ...pki.generation import Due
 from ..rollout import membership
 from ..rollout.check_settings import refuse_unstartable
 from ..rollout.desired_state import DesiredState
+from ..rollout.misplaced_data import at_home
 from ..rollout.safety_checks import refuse_unfit_hosts
 from ..session import Session
 
@@ -84,18 +85,20 @@ def only(now: ClusterState, names: Collection[str]) -> ClusterState:
 def preflight(session: Session, want: DesiredState, now: ClusterState, turnover: Turnover) -> None:
     """Check the hosts, the network between them and the members, and the settings.
 
-    A fault of a node that leaves is no reason to refuse: it may be why the node leaves.
+    A fault of a node that leaves is no reason to refuse: it may be why the node leaves. Nor are healthy
+    members in other directories than the inventory's a reason to refuse a replacement: they are replaced next.
     """
     from ...preflight import checks, unit
 
     cluster = replace(want.cluster, nodes=tuple(n for n in want.cluster.nodes if n.name in now.hosts))
     fleet = replace(session.fleet, hosts={n: h for n, h in session.fleet.hosts.items() if n in now.hosts})
+    elsewhere = [name for name, host in now.hosts.items() if host.serving and not at_home(cluster, host)]
     checks.refuse_failing(
         cluster,
         want.generation,
         fleet,
         checks.Scope(units=unit.customised(cluster, turnover.joining)),
-        cleared=turnover.leaving,
+        cleared=(*turnover.leaving, *elsewhere) if turnover.leaving else (),
         leaving=set(turnover.leaving) - set(turnover.joining),
     )
     refuse_unstartable(session, want, now, turnover.joining)

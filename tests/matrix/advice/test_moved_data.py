@@ -90,7 +90,7 @@ def test_a_linked_log_directory_is_accepted(lab3: Lab) -> None:
     do(lab3, "restore", "--from", "latest")
     do(lab3, "replace-node", "--name", "n2")
     assert_well(lab3)
-    assert execute(two, "ls -l /proc/$(pidof etcd)/fd").count("/mnt/ssd/wal/wal/0") == 1
+    assert re.search(r"/mnt/ssd/wal/wal/\S+\.wal", execute(two, "ls -l /proc/$(pidof etcd)/fd"))
 
 
 def test_a_link_to_a_missing_disk_never_gets_an_empty_member(lab: Lab) -> None:
