@@ -45,8 +45,14 @@ def read(
         for address in _addresses(way, facts)
         if address in far.get(way.source, {})
     }
-    parsed = {name: sockets.parse(table) for name, table in lines.items()}
+    parsed = {name: _live(sockets.parse(table), facts[name]) for name, table in lines.items()}
     return sources(port, opened, parsed, lambda way: _addresses(way, facts)), trips
+
+
+def _live(table: Collection[Socket], facts: Facts) -> list[Socket]:
+    """Drop connections from an address that the host has lost: both kernels list them for minutes."""
+    own = {as_address(text.partition("/")[0]) for _, text in facts.addresses}
+    return [one for one in table if not own or one.local.address in own or one.local.address.is_loopback]
 
 
 def _addresses(way: Connection, facts: Mapping[str, Facts]) -> set[Address]:

@@ -58,7 +58,7 @@ def renumber(lab: Lab, *names: str, then: str = "true") -> dict[str, str]:
 
 def assert_well(lab: Lab) -> None:
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
-    assert drive.document(lab, "readdress", "-y")["stages"] == []
+    assert "every member already has the address" in str(drive.document(lab, "readdress", "-y"))
 
 
 REBOOTED = "systemctl kill -s KILL etcd; systemctl restart --no-block etcd"
@@ -69,8 +69,10 @@ def test_a_member_that_cannot_bind_its_old_address_comes_back(named: Lab, first:
     """Whichever task is tried first. The other members keep running."""
     before = drive.pids(named)
     renumber(named, "n2", then=REBOOTED)
-    commands = obedient.obey(named, *(() if first == "status" else (first,)))
-    assert first != "readdress" or commands == []
+    if first == "readdress":
+        assert "move n2 to n2.etcd.test" in drive.must(named, "readdress", "-y").err
+    else:
+        obedient.obey(named, *(() if first == "status" else (first,)))
     assert {name for name, pid in drive.pids(named).items() if pid != before[name]} == {"n2"}
     assert_well(named)
 
@@ -82,6 +84,7 @@ def test_a_member_that_still_runs_at_its_old_address_is_restarted(named: Lab) ->
     drive.fails(named, 4, f"n2: does not have the address {two.address}", task="readdress")
     publish(named, new)
     obedient.obey(named)
+    drive.must(named, "check")  # the connections from the old address are still listed
     assert_well(named)
 
 
