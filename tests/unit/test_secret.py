@@ -78,7 +78,7 @@ def test_a_login_is_shown_nowhere(text: str, left: str, tmp_path: Path) -> None:
 def test_a_mistake_does_not_quote_a_password(line: str, tmp_path: Path) -> None:
     """Wherever in the inventory an address is wrong."""
     path = tmp_path / "inventory.yaml"
-    path.write_text(f'cluster: demo\nversion: "3.6.14"\nnodes: {{n1: 10.0.0.11}}\n{line}\n')
+    path.write_text(f'cluster: demo\nversion: "3.6.18"\nnodes: {{n1: 10.0.0.11}}\n{line}\n')
     with pytest.raises(UsageError) as caught:
         load(path)
     assert "cret" not in str(caught.value)
@@ -87,7 +87,7 @@ def test_a_mistake_does_not_quote_a_password(line: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "line",
     [
-        'release: {url: "http://me:s3cret@mirror", sha256: {etcd-v3.6.14-linux-amd64.tar.gz: "%s"}}'
+        'release: {url: "http://me:s3cret@mirror", sha256: {etcd-v3.6.18-linux-amd64.tar.gz: "%s"}}'
         % ("0" * 64),
         "service: {Environment: ['HTTPS_PROXY=http://me:s3cret@proxy']}",
     ],
@@ -95,7 +95,7 @@ def test_a_mistake_does_not_quote_a_password(line: str, tmp_path: Path) -> None:
 def test_a_login_that_others_can_read_is_a_warning(line: str, tmp_path: Path) -> None:
     """On the way to the mirror; in the unit, which every user of a host may read."""
     path = tmp_path / "inventory.yaml"
-    path.write_text(f'cluster: demo\nversion: "3.6.14"\nnodes: {{n1: 10.0.0.11}}\n{line}\n')
+    path.write_text(f'cluster: demo\nversion: "3.6.18"\nnodes: {{n1: 10.0.0.11}}\n{line}\n')
     (warning,) = load(path).warnings
     assert re.search("can read (a|the) login", warning)
 

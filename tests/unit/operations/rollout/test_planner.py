@@ -34,6 +34,8 @@ version: "3.6.14"
 nodes: {{{nodes}}}
 settings: {{{settings}}}
 """
+AGED = "has known vulnerabilities"
+"""The warning that the simulated cluster's fixed version gets once the table has newer patches."""
 
 
 def wish(tmp_path: Path, size: int = 3, settings: str = "") -> DesiredState:
@@ -45,6 +47,7 @@ def wish(tmp_path: Path, size: int = 3, settings: str = "") -> DesiredState:
     generation = store.prepare(cluster, datetime(2026, 11, 21, tzinfo=UTC))
     store.save(generation)
     generation = store.prepare(cluster, datetime(2026, 11, 21, tzinfo=UTC))
+    cluster = replace(cluster, warnings=tuple(each for each in cluster.warnings if AGED not in each))
     return DesiredState(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
 
 
