@@ -19,6 +19,7 @@ from ..errors import Failed
 from ..secret import redacted, redacted_all
 from ..std_streams import READER_GONE, abandon, describe
 from .clean import clean, escaped
+from .commands import Commands
 from .style import Paint, columns, is_terminal, painter
 
 
@@ -36,6 +37,7 @@ class Output:
     stdout: TextIO = field(default_factory=lambda: sys.stdout)
     stderr: TextIO = field(default_factory=lambda: sys.stderr)
     environ: Mapping[str, str] = field(default_factory=lambda: os.environ)
+    commands: Commands = field(default_factory=Commands)
     above: Callable[[str], None] | None = None
     """Set while a live display owns the terminal: prints a line above it."""
     leave: Callable[[], None] | None = None
@@ -59,8 +61,9 @@ class Output:
         return self.stdout if self.format == "text" else self.stderr
 
     def emit(self, line: str) -> None:
-        """Write a result line that the caller has already cleaned and coloured."""
-        self._write(self._results, line)
+        """Write a line of a host's log, which the caller has already cleaned and coloured."""
+        if line:
+            self._put(self._results, redacted(line))
 
     def note(self, line: str, style: str = "") -> None:
         """Write a line for the person who watches."""
@@ -87,7 +90,8 @@ class Output:
             self.show(what)
             return
         self.documented = True
-        self._put(self.stdout, escaped(json.dumps(redacted_all(document), indent=2, ensure_ascii=False)))
+        document = redacted_all(self.commands.completed_all(document))
+        self._put(self.stdout, escaped(json.dumps(document, indent=2, ensure_ascii=False)))
 
     def _render(self, what: str | Renderable, stream: TextIO) -> str:
         if isinstance(what, str):
@@ -96,7 +100,7 @@ class Output:
 
     def _write(self, stream: TextIO, text: str) -> None:
         if text:
-            self._put(stream, redacted(text))
+            self._put(stream, redacted(self.commands.completed(text)))
 
     def _put(self, stream: TextIO, text: str) -> None:
         """Write text whose logins are already redacted."""

@@ -8,7 +8,6 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from .flags import command, helps, inventory_path
-from .inventory_choice import inventory_flag
 from .running import ChangeFlags, change, changing, consent_on, screen, show_plan, user_interface
 
 
@@ -48,8 +47,7 @@ def init(
     out = screen(output)
     for line in load(path).warnings:
         out.warn(line)
-    flag = inventory_flag(path)
-    out.result(f"{path} written. Next: `check{flag}`, then `deploy{flag}`.", {"inventory": str(path)})
+    out.result(f"{path} written. Next: `check`, then `deploy`.", {"inventory": str(path)})
 
 
 @command

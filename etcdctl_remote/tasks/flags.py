@@ -26,6 +26,7 @@ from ..errors import Failed, Interrupted, LeftAtQuestion, Problem, UsageError
 from ..secret import redacted
 from ..std_streams import ensure_streams
 from .inventory_choice import ENVIRONMENT, inventory_path
+from .printed_commands import commands, naming
 
 __all__ = ["ENVIRONMENT", "HELP", "SHORT", "Command", "command", "helps", "inventory_path"]
 
@@ -93,7 +94,7 @@ def reported(output: str, *, changes: bool = False) -> Iterator[None]:
         from ..console.output import Output
 
         problem = _problem(ended, changes)
-        show(Output("json" if output == "json" else "text"), problem)
+        show(Output("json" if output == "json" else "text", commands=commands()), problem)
         raise Exit(code=problem.exit_code) from ended
 
 
@@ -188,7 +189,7 @@ def command(body: Body) -> Command:
         ensure_streams()
         output = str(arguments.get("output", "text"))
         changes = "dry_run" in arguments and not (arguments["dry_run"] or context.config.run.dry)
-        with terminable(), reported(output, changes=changes):
+        with terminable(), naming(arguments.get("inventory", "")), reported(output, changes=changes):
             refuse_flags(arguments)
             choose_output(output)
             if context.config.run.dry:

@@ -13,6 +13,7 @@ ENVIRONMENT = "ETCDCTLREMOTE_INVENTORY"
 FORMER = "ETCDCTL_REMOTE_INVENTORY"
 """The older name. etcdctl reads every `ETCDCTL_…` variable, and warns that it does not know this one."""
 DEFAULT = "inventory.yaml"
+INIT = "init --cluster NAME --node NAME=ADDRESS"
 
 
 def inventory_path(given: str) -> Path:
@@ -30,25 +31,30 @@ def inventory_path(given: str) -> Path:
     except (FileNotFoundError, NotADirectoryError):
         raise UsageError(
             f"{path}: no such file",
-            "go to the folder of your inventory, or give its path with -i; for a new cluster, run `init`",
+            "go to the folder of your inventory, or give its path with -i; for a new cluster, run "
+            f"`{INIT}{inventory_flag(given)}`",
         ) from None
     except OSError as error:
         raise UsageError(f"{path}: cannot be read: {error.strerror}") from error
     except RuntimeError as error:
         raise UsageError(f"{named}: {error}") from error
     if stat.S_ISDIR(mode):
-        raise UsageError(
-            f"{path} is a folder", f"give a file, for example -i {path / DEFAULT}; `init` creates one"
-        )
+        raise UsageError(f"{path} is a folder", f"give a file, for example -i {path / DEFAULT}")
     if stat.S_ISREG(mode):
         _refuse_example(path)
     return path
 
 
-def inventory_flag(path: Path) -> str:
-    """Return the ` -i PATH` that a suggested command needs to use this inventory; "" if it needs none."""
-    chosen = {os.environ[name] for name in (ENVIRONMENT, FORMER) if os.environ.get(name)} or {DEFAULT}
-    return "" if {Path(each) for each in chosen} == {path} else f" -i {shlex.quote(str(path))}"
+def inventory_flag(given: str) -> str:
+    """Return the ` -i PATH` that a printed command needs to use the chosen inventory; "" for the default one.
+
+    A variable may have been set for one command only, so its inventory is named too.
+    """
+    set_ = [os.environ[name] for name in (ENVIRONMENT, FORMER) if os.environ.get(name)]
+    named = [given, *set_] if given else set_
+    if all(os.path.realpath(each) == os.path.realpath(DEFAULT) for each in named):
+        return ""
+    return f" -i {shlex.quote(os.path.expanduser(named[0]))}"  # noqa: PTH111 (Path's raises for an unknown user)
 
 
 def _refuse_example(path: Path) -> None:
@@ -65,5 +71,5 @@ def _refuse_example(path: Path) -> None:
         lab = f"; to use the lab in this folder, give -i {labs[0]}" if labs else ""
         raise UsageError(
             f"{path} is an example, not a real inventory: {host} is an example host name",
-            f"choose your inventory with -i or ${ENVIRONMENT}, or create one with `init --inventory FILE`{lab}",
+            f"choose your inventory with -i or ${ENVIRONMENT}, or create one with `{INIT} -i FILE`{lab}",
         )

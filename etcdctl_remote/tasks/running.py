@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from invoke.context import Context
 
 from .flags import Command, command, inventory_path
+from .printed_commands import commands
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator, Mapping
@@ -91,7 +92,7 @@ def screen(output: str) -> Output:
     """Return the output for the chosen format."""
     from ..console.output import Output
 
-    return Output("json" if output == "json" else "text")
+    return Output("json" if output == "json" else "text", commands=commands())
 
 
 def look(task: str, operation: Callable[[Session], T], inventory: str, output: str) -> T:

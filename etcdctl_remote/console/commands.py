@@ -1,0 +1,44 @@
+"""Make the commands in a message reach the cluster that the message is about.
+
+Messages write a command in backticks, without an inventory: `restart --node n2`. Typed so, it would act on
+inventory.yaml, which may be another cluster. `Output` passes all that it writes through `Commands.completed`.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+_GAP = r"(?:\s|\x1b\[[0-9;]*m)+"
+"""Between two words of a command that a table has wrapped and coloured."""
+_COMMAND = re.compile(rf"(?<![\w`])`(?P<task>[a-z][a-z.-]*)(?P<flags>{_GAP}-[^`]*)?`")
+"""Only flags follow a task. `etcdctl get` is etcd's own program."""
+_INVENTORY = re.compile(r"(?:\s|\dm)(?:-i|--inventory)\b")
+
+
+@dataclass(frozen=True)
+class Commands:
+    """What the printed commands of one run need in order to use its inventory."""
+
+    flag: str = ""
+    """` -i PATH`; empty for the default inventory."""
+    tasks: Collection[str] = ()
+    """The tasks that read an inventory."""
+
+    def completed(self, text: str) -> str:
+        """Add the flag to each command that does not name an inventory itself."""
+        return _COMMAND.sub(self._complete, text) if self.flag else text
+
+    def completed_all(self, document: Any) -> Any:
+        """Do the same to every text of a JSON document."""
+        if isinstance(document, Mapping):
+            return {key: self.completed_all(value) for key, value in document.items()}
+        if isinstance(document, list | tuple):
+            return [self.completed_all(value) for value in document]
+        return self.completed(document) if isinstance(document, str) else document
+
+    def _complete(self, command: re.Match[str]) -> str:
+        lacks = command["task"] in self.tasks and not _INVENTORY.search(command["flags"] or "")
+        return f"{command[0][:-1]}{self.flag}`" if lacks else command[0]
