@@ -21,9 +21,8 @@ def members_table(found: Members) -> Table:
     """Show one row for each member, and for each node that is not a member."""
     after = [Cell(f"{name} is unreachable", "yellow") for name in found.unreachable]
     if not found.told:
-        after.append(
-            Cell("the member list is unknown: no member responds to a linearizable read; see `status`", "red")
-        )
+        what = "this list may be out of date" if found.rows else "the member list is unknown"
+        after.append(Cell(f"{what}: no member responds to a linearizable read; see `status`", "red"))
     return Table(HEADINGS, tuple(_row(row) for row in found.rows), after=tuple(after))
 
 

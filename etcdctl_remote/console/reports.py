@@ -26,6 +26,7 @@ HEADINGS = (
 )
 
 _ROLES = {"leader": "green", "unstarted": "yellow", "not a member": "yellow", "unknown": "yellow"}
+_STATES = {"healthy": "green", "degraded": "yellow", "down": "red", "unknown": "yellow"}
 _RESULTS = {Result.PASS: "green", Result.WARN: "yellow", Result.FAIL: "red"}
 
 
@@ -34,9 +35,20 @@ def status_table(status: Status) -> Table:
     return Table(
         HEADINGS,
         tuple(_status_row(row) for row in status.members),
-        before=(Cell(_headline(status), "bold"),),
+        before=(Cell(_state(status), _STATES[status.state]), Cell(_headline(status), "bold")),
         after=(_tolerance(status), *(Cell(f"→ {line}", "yellow") for line in status.advice)),
     )
+
+
+def _state(status: Status) -> str:
+    if status.state == "unknown":
+        return f"{status.cluster} cannot be checked: it may be healthy or down"
+    if status.tolerates == -1:
+        return f"{status.cluster} is down"
+    if status.alarms:
+        return f"{status.cluster} is {status.state}: writes are refused"
+    needs = f": see {', '.join(status.ailing)} below" if status.ailing else ""
+    return f"{status.cluster} is {status.state}{needs}"
 
 
 def _headline(status: Status) -> str:
@@ -75,12 +87,18 @@ def _tolerance(status: Status) -> Cell:
     tolerates = status.tolerates
     if tolerates is None:
         unseen = [row.node for row in status.members if row.role == "unreachable" and row.node]
-        why = f"{', '.join(unseen)} cannot be reached" if unseen else "etcd's auth denies the request"
+        why = f"{', '.join(unseen)} cannot be reached" if unseen else "the members run, but cannot be asked"
+        if not unseen and any(row.denied for row in status.members):
+            why = "etcd's auth denies the request"
         return Cell(f"cannot tell whether there is a quorum: {why}", "yellow")
     if tolerates < 0:
         return Cell(
             "there is no quorum: the cluster accepts no writes until a majority of the members is healthy",
             "red",
+        )
+    if status.alarms:
+        return Cell(
+            f"the cluster accepts no writes while the alarm {' and '.join(status.alarms)} is active", "red"
         )
     if tolerates == 0:
         return Cell("no spare member: one more failure stops the cluster", "yellow")
@@ -99,6 +117,7 @@ def status_document(status: Status) -> dict[str, object]:
     """Return the JSON shape of `status`; ids are hex strings, null means not seen."""
     return {
         "cluster": status.cluster,
+        "state": status.state,
         "cluster_id": _id(status.cluster_id),
         "version": status.version,
         "leader": status.leader,

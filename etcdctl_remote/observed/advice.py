@@ -16,12 +16,13 @@ from .data_loss import (
     never_deployed,
     quorum_has_data,
     silent,
+    unasked,
     unowned_data,
 )
 from .diagnosis import Diagnosis, Fault, diagnose
 from .quota import NEARLY, quota_of
 from .rows import StatusRow, endpoints
-from .state import ClusterState
+from .state import ClusterState, quorum
 
 LAG = 1000
 """How many raft entries a member must be behind to be reported. A cluster under load is always a few hundred
@@ -49,11 +50,14 @@ def advise(
     found = [each for each in diagnose(cluster, now) if each.row.node not in pending]
     return (
         *_certificates(expired),
+        *_told(found, Fault.COPY),
         *_told(found, Fault.DATA_GONE),
         *_quorum(cluster, now, served),
+        *_unlisted(now, rows),
         *_denied(cluster, now),
         *_told([each for each in found if each.row.node not in mute], Fault.DOWN),
         *(_upkeep(cluster, now, rows, found) if now.has_quorum or now.denied else ()),
+        *_told(found, Fault.RISK),
         *(_even(cluster, now) if (now.has_quorum or now.denied) and not pending else ()),
         *_certificates([row for row in rows if row not in expired]),
     )
@@ -95,7 +99,7 @@ def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[st
         found = ", ".join(f"{id:x} on {' '.join(nodes)}" for id, nodes in now.cluster_ids.items())
         yield f"more than one cluster responds: {found}. Only one of them can be the inventory's cluster"
         yield from (f"{name} {what}" for name, what in others(now).items())
-    if now.has_quorum or now.denied:
+    if now.has_quorum or now.denied or unasked(cluster, now):
         return
     if served:
         yield f"no host shows that it was ever a member, but certs/{cluster.name} records {served}. {BLANK}"
@@ -116,6 +120,17 @@ def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[st
         yield f"there is no leader: {way if wait else advise_start_or_replace(cluster, now)}"
     else:
         yield "no member responds to a linearizable read: writes have stopped until a majority is back"
+
+
+def _unlisted(now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
+    """Without a quorum, name the voters that count for it although the inventory does not have them."""
+    voters = {member.id for member in now.last_members if not member.learner}
+    for row in () if now.has_quorum else rows:
+        if row.node is None and row.id in voters:
+            yield (
+                f"{row.error}, but it is one of {len(voters)} voters, so a quorum needs {quorum(len(voters))}. If it "
+                "exists, start it"
+            )
 
 
 def _denied(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
@@ -171,7 +186,8 @@ def _room(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
             cure = (
                 "run `defrag`"
                 if host.endpoint.db_in_use < NEARLY * limit
-                else "run `compact` and `defrag`; if it stays that full, delete keys or raise the quota"
+                else "delete keys, or raise the quota. If old history fills it, discard that with "
+                f"`compact --revision {host.endpoint.revision}`, then run `defrag`"
             )
             yield f"the database of {node.name} fills {share} % of its quota ({inside} % in use): {cure}"
 

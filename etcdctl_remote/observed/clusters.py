@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
+from ..desired.host.hostspec import UNIT_PATH
 from .state import ClusterState, Data, HostState, quorum
 
 
@@ -50,6 +51,29 @@ def others(now: ClusterState) -> dict[str, str]:
         if id != now.own
         for name in names
     }
+
+
+def copied(now: ClusterState, name: str) -> str:
+    """Say that a host is a clone of another member's host, and how to blank it; empty if it is none.
+
+    Only if the original is healthy and has its data: otherwise the copy may be all that is left.
+    """
+    host = now.hosts.get(name)
+    if not (host and host.told and (marker := host.marker)) or marker.name == name:
+        return ""
+    original = now.hosts.get(marker.name)
+    if not (original and original.marker == marker and original.data is Data.MEMBER and original.serving):
+        return ""
+    told = host.told
+    places = {told.data: "member"} | ({told.wal: "wal"} if told.wal else {})
+    aside = [f"mv -T {path}/{what} {path}/moved-aside.copy" for path, what in places.items()]
+    marks = f"{UNIT_PATH} {told.config}/pki {told.config}/identity {told.config}/member"
+    blank = " && ".join(("systemctl disable --now etcd", *aside, f"rm -r {marks}", "systemctl daemon-reload"))
+    task = "replace-node" if any(member.name == name for member in now.members) else "add-node"
+    return (
+        f"is a copy of {marker.name}: it has the identity, keys and data of that member, and must never run as it. "
+        f"Blank it with `sudo sh -c '{blank}'` on {name}, then run `{task} --name {name}`"
+    )
 
 
 def another(now: ClusterState, host: HostState) -> str:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-import shlex
 from urllib.parse import urlsplit
 
 from ..desired.inventory.model import ClusterSpec
 from ..installed import page
-from .disk import full, unmounted
+from .causes import Kind
+from .disk import unmounted
+from .obstacles import damaged_database, hindrance, obstacles
 from .rows import StatusRow
 from .state import ClusterState, Data, HostState, quorum
 
@@ -22,12 +23,6 @@ BLANK = (
 
 CHECK = "run `check`"
 """The advice when all members are running, so there is none to start."""
-
-FALLS = 2
-"""How often etcd may exit during startup and still come up, for example after a briefly full disk."""
-
-YOUNG = 30.0
-"""A process younger than this many seconds can be in a crash loop. systemd never resets its count of restarts."""
 
 HOLDS = {
     Data.ABSENT: "does not exist",
@@ -131,74 +126,47 @@ def silent(now: ClusterState) -> tuple[str, ...]:
     )
 
 
-def silence(now: ClusterState, node: str) -> str:
-    """Describe a running but unhealthy member, and what to do.
-
-    If the others have a quorum, restarting it by hand is harmless.
-    """
-    host = now.hosts[node]
-    if host.missing:
-        missing = missing_parts(host)
-        return (
-            f"is running but cannot be checked: {missing}. Do not restart it, because it would not come back. "
-            f"Instead, {put_back(host)}"
-        )
-    if room := full(host):
-        return f"is running but unhealthy: {room}"
-    why = host.endpoint_error or host.members_error or f"etcd does not respond ({host.unit.active})"
-    if host.unit.active == "activating" and host.unit.fell > FALLS and (host.unit.age or 0) < YOUNG:
-        return f"keeps exiting and restarting ({host.unit.fell} times so far): `logs --node {node}` shows why"
-    if host.unit.active == "activating":
-        return (
-            f"was started but is not ready: {why}. etcd may be loading a large database, which takes minutes, or "
-            f"waiting for a quorum. Do not restart it. See `logs --node {node}` and `check`"
-        )
-    spare = now.has_quorum and (now.tolerates or 0) >= 0
-    way = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
-    return (
-        f"is running but unhealthy: {why}. See `logs --node {node}`, and fix what `check` finds. If it stays "
-        f"unhealthy, run `sudo systemctl restart --no-block etcd` on {node} ({way})"
-    )
+def unasked(cluster: ClusterSpec, now: ClusterState) -> bool:
+    """Whether a quorum may exist among members that run, but lack the files with which we would ask them."""
+    lacking = sum(bool(now.hosts[name].missing) for name in now.uncertain)
+    return lacking >= quorum(now.size(len(cluster.nodes)))
 
 
-def put_back(host: HostState) -> str:
-    """Advise how to fix a host that lacks something. We never edit the operator's drop-ins."""
-    astray, told = host.astray, host.told
-    if astray is None or told is None:
-        return "run `deploy` to put back what is missing"
-    if not astray.by:
-        return "run `deploy` to fix the unit"
-    file = shlex.quote(astray.by)
-    return (
-        f"correct the directories in that file, or disable it with `sudo mv {file} {file}.off` on {host.node}, "
-        "then run `deploy`"
-    )
+def damaged(host: HostState) -> str:
+    """Describe the damage of a member that is down and cannot start with its data; empty if none is proven."""
+    if host.serving or host.data is not Data.MEMBER:
+        return ""
+    if found := damaged_database(host):
+        return found.seen
+    if obstacles(host):  # on a full disk, etcd reports sound data as damaged
+        return ""
+    return host.failure.seen if host.failure and host.failure.ended and host.failure.kind is Kind.DATA else ""
 
 
-def lacking(host: HostState) -> str:
-    """Describe what is missing, and how to fix it."""
-    return f"{missing_parts(host)}; {put_back(host)}"
+def with_data(now: ClusterState) -> tuple[str, ...]:
+    """Name the hosts whose member can start with its data, as far as is known."""
+    return tuple(name for name, host in now.hosts.items() if host.data is Data.MEMBER and not damaged(host))
 
 
-def missing_parts(host: HostState) -> str:
-    """Describe what an installed etcd lacks to start, or what we lack to query it."""
-    if host.astray and host.told:
-        place = " and ".join(filter(None, (host.told.data, host.told.wal)))
-        return f"{host.astray.by or 'etcd.service'} points etcd to {host.astray.sent}, but its data is in {place}"
-    more = f" and {len(host.missing) - 2} more" if len(host.missing) > 2 else ""
-    return f"{', '.join(host.missing[:2])}{more} {'is' if len(host.missing) == 1 else 'are'} missing"
+def advise_replacement(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
+    """Advise what to do about a member whose data is lost or damaged."""
+    if now.has_quorum or now.denied:
+        return f"replace it with `replace-node --name {name}`"
+    return f"get the quorum back first: {advise_start(cluster, now)}"
 
 
 def quorum_has_data(cluster: ClusterSpec, now: ClusterState) -> bool:
     """Whether enough members for a quorum are known to have their data."""
-    return _alive(cluster, now) >= quorum(now.size(len(cluster.nodes)))
+    return len(_alive(cluster, now)) >= quorum(now.size(len(cluster.nodes)))
 
 
-def _alive(cluster: ClusterSpec, now: ClusterState) -> int:
-    return sum(
-        runs_without_data(cluster, host) or (host.data is Data.MEMBER and not gone(cluster, host))
-        for host in now.hosts.values()
-    )
+def _alive(cluster: ClusterSpec, now: ClusterState) -> list[HostState]:
+    sound = with_data(now)
+    return [
+        host
+        for name, host in now.hosts.items()
+        if runs_without_data(cluster, host) or (name in sound and not gone(cluster, host))
+    ]
 
 
 def peer_of(host: HostState) -> str:
@@ -244,7 +212,12 @@ def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
                 f"longer exist, run {anew} instead"
             )
         return f"run {anew} to move the members to their addresses in the inventory"
-    alive, size = _alive(cluster, now), now.size(len(cluster.nodes))
+    able, size = _alive(cluster, now), now.size(len(cluster.nodes))
+    alive, kept = len(able), {host.node: why for host in able if (why := hindrance(host))}
+    if alive - len(kept) < quorum(size) <= alive:
+        return (
+            f"fix what keeps {', '.join(sorted(kept))} from running. For {min(kept)}: {kept[min(kept)].fix}"
+        )
     task = "run `start`" if now.formed or now.unreachable else "run `deploy`"
     waiting = [name for name, host in now.hosts.items() if host.unit.running and not host.serving]
     if alive >= quorum(size) and len(waiting) >= max(size, alive):
@@ -271,6 +244,6 @@ INSTEAD = "put a blank host at its address or remove it from the inventory"
 
 def advise_recovery(cluster: ClusterSpec, now: ClusterState) -> str:
     """Advise which task brings back a cluster that has permanently lost its quorum."""
-    if any(host.data is Data.MEMBER for host in now.hosts.values()):
+    if with_data(now):
         return f"run `recover --confirm {cluster.name}` to rebuild the cluster from the data that is left"
     return "run `restore --from latest`"

@@ -9,8 +9,9 @@ from dataclasses import dataclass
 from ..desired.host.identity import member_id
 from ..desired.inventory.model import ClusterSpec
 from . import data_loss, matching
-from .clusters import another
-from .disk import full, unmounted
+from .ailments import explained, silence
+from .clusters import another, copied
+from .disk import few_inodes, unmounted
 from .replacement import vacancies
 from .rows import StatusRow, rows
 from .state import ClusterState, Data, HostState, Member
@@ -19,6 +20,8 @@ from .state import ClusterState, Data, HostState, Member
 class Fault(enum.Enum):
     """The kinds of trouble that a member can have."""
 
+    COPY = enum.auto()
+    """Its host is a clone of another member's."""
     DATA_GONE = enum.auto()
     MEMBERSHIP = enum.auto()
     """The member list and the inventory disagree about it, or it never started."""
@@ -27,6 +30,8 @@ class Fault(enum.Enum):
     DOWN = enum.auto()
     """It is unreachable or unhealthy, or would not start again."""
     LEARNER = enum.auto()
+    RISK = enum.auto()
+    """It is well, but will not stay so."""
 
 
 @dataclass(frozen=True)
@@ -46,16 +51,19 @@ def diagnose(cluster: ClusterSpec, now: ClusterState) -> tuple[Diagnosis, ...]:
     """List all faults. The faults of one member are in the order in which to fix them."""
     seen = rows(cluster, now, {})
     checks = {
+        Fault.COPY: _copies,
         Fault.DATA_GONE: _data_gone,
         Fault.MEMBERSHIP: _membership,
         Fault.IDENTITY: _identity,
         Fault.DOWN: _down,
         Fault.LEARNER: _learners,
+        Fault.RISK: _risks,
     }
     return tuple(
         Diagnosis(row, fault, advice)
         for fault, check in checks.items()
         for row, advice in check(cluster, now, seen)
+        if fault is Fault.COPY or not copied(now, row.node or "")
     )
 
 
@@ -87,9 +95,7 @@ def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
         if way := unmounted(host):
             yield row, f"{host.node} is down: {way}"
         elif not host.unit.running:
-            way = f"replace it with `replace-node --name {host.node}`"
-            if not (now.has_quorum or now.denied):
-                way = f"get the quorum back first: {data_loss.advise_start(cluster, now)}"
+            way = data_loss.advise_replacement(cluster, now, host.node)
             yield row, f"{host.node} has no data: {what}. {data_loss.NEVER_START} {way}"
 
 
@@ -160,42 +166,44 @@ def _down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) ->
                     f"`replace-node --name {row.node}`"
                 )
             yield row, "; ".join(filter(None, (f"the state of {row.node} is unknown: {row.error}", way)))
-        elif row.node and not data_loss.lost(cluster, now, row):
-            host = now.hosts[row.node]
-            if advice := full(host) or _ailing(cluster, now, row, host):
-                yield row, advice
+        elif row.node and (advice := _ailing(cluster, now, row, now.hosts[row.node])):
+            yield row, advice
 
 
 def _ailing(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostState) -> str:
     """Explain why a member on a reachable host is unhealthy or would not start again; empty if it is fine."""
     name, way = host.node, data_loss.advise_start(cluster, now)
-    silent = name in data_loss.silent(now)
-    if silent and (now.has_quorum or host.missing or (row.down and way == data_loss.CHECK)):
-        return f"{name} {data_loss.silence(now, name)}"
-    if not row.down:
-        return (
-            f"{name} is running but would not start again: {data_loss.lacking(host)}" if host.astray else ""
-        )
-    if lacking := _lacking(now, host):
-        return f"{name} {lacking}"
+    if data_loss.lost(cluster, now, row):
+        return ""
+    if found := another(now, host) or explained(cluster, now, name):
+        return f"{name} {found}"
+    if name in data_loss.silent(now) and (now.has_quorum or (row.down and way == data_loss.CHECK)):
+        return f"{name} {silence(cluster, now, name)}"
+    if not row.down or name in data_loss.unowned_data(now):
+        return ""
+    if has_data_only(host):
+        return f"{name} has its data, but etcd is not installed: run `deploy`"
     if name in (blank := data_loss.never_deployed(now)):
         first = f"get the quorum back first: {way}" if now.formed else "run `deploy`"
         return f"etcd is not installed on {name}: {first}" if len(blank) < len(now.hosts) else ""
-    state = "is running but unhealthy" if silent else "is down"
-    return (
-        ""
-        if name in data_loss.unowned_data(now)
-        else f"{name} {state}: {row.error}. See `logs --node {name}`, then {way}"
-    )
+    state = "is running but unhealthy" if name in data_loss.silent(now) else "is down"
+    return f"{name} {state}: {row.error}. See `logs --node {name}`, then {way}"
 
 
-def _lacking(now: ClusterState, host: HostState) -> str:
-    """Describe what a stopped member needs before it may start: files, its own data, or etcd itself."""
-    if host.missing:
-        return f"is down and cannot start: {data_loss.lacking(host)}"
-    return another(now, host) or (
-        "has its data, but etcd is not installed: run `deploy`" if has_data_only(host) else ""
-    )
+def _risks(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
+    for row in seen:
+        if (host := now.hosts.get(row.node or "")) and host.told:
+            if warning := few_inodes(host):
+                yield row, warning
+            if host.well and host.unit.enabled == "disabled":
+                yield (
+                    row,
+                    f"{host.node} would not start after a reboot, because etcd.service is disabled: run `deploy`",
+                )
+
+
+def _copies(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
+    return ((row, f"{row.node} {copy}") for row in seen if (copy := copied(now, row.node or "")))
 
 
 def _learners(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:

@@ -7,19 +7,31 @@ import shlex
 from collections.abc import Sequence
 
 from .. import untrusted
-from ..quantities import size
-from .state import ClusterState, Disk, HostState, Mount
+from .state import Disk, HostState, Mount
 
 SEGMENT = 64 << 20
 """Bytes that etcd allocates in advance for the next file of its log. It exits if they are not available."""
+FEWEST_INODES = 4
+"""A start creates a test file and the next file of the log; a snapshot needs two more."""
 
 _LINE = re.compile(r"\S+ +([0-9]{1,15}) +[0-9]+ +([0-9]{1,15}) +[0-9]{1,3}% +(/.*)", re.ASCII)
 
 
 def disk(lines: Sequence[str]) -> Disk | None:
     """Read the disk of the data or of the log, whichever has less free space. None: unknown."""
+    return _fullest(lines, 1 << 10)
+
+
+def inodes(lines: Sequence[str]) -> Disk | None:
+    """The same for inodes. Where their number is not fixed, `df` prints no percentage."""
+    return _fullest(lines, 1)
+
+
+def _fullest(lines: Sequence[str], unit: int) -> Disk | None:
     found = (_LINE.fullmatch(line) for line in lines)
-    disks = [Disk(untrusted.clean(each[3]), int(each[1]) << 10, int(each[2]) << 10) for each in found if each]
+    disks = [
+        Disk(untrusted.clean(each[3]), int(each[1]) * unit, int(each[2]) * unit) for each in found if each
+    ]
     return min(disks, key=lambda each: each.free, default=None)
 
 
@@ -43,21 +55,17 @@ def unmounted(host: HostState) -> str:
     )
 
 
-def failing_on_full_disk(now: ClusterState) -> dict[str, str]:
-    """Return the advice of `full` for members that keep crashing on a full disk but are healthy right now."""
-    found = {name: full(host) for name, host in sorted(now.hosts.items()) if host.serving and host.unit.fell}
-    return {name: room for name, room in found.items() if room}
+def full(host: HostState) -> bool:
+    """Whether etcd has no room for the next file of its log."""
+    return host.disk is not None and host.disk.free < SEGMENT
 
 
-def full(host: HostState) -> str:
-    """Describe a full disk and what to do; empty if there is enough free space."""
-    seen = host.disk
-    if seen is None or seen.free >= SEGMENT:
+def few_inodes(host: HostState) -> str:
+    """Warn before the inodes run out; empty if there are enough, or it is too late for a warning."""
+    seen = host.inodes
+    if seen is None or not FEWEST_INODES <= seen.free < seen.size // 20:
         return ""
-    share = 100 - 100 * seen.free // max(seen.size, 1)
-    way = "Free some space" if host.serving else "Its data is not lost. Free some space, then run `start`"
     return (
-        f"the disk {seen.mount} on {host.node} is full ({share} %, {size(seen.free)} of {size(seen.size)} free), and "
-        f"etcd exits when it cannot write. {way} (`sudo du -axh -d 2 {shlex.quote(seen.mount)} | sort -h | tail` "
-        "shows what uses the space)"
+        f"the disk {seen.mount} on {host.node} has only {seen.free} of {seen.size} inodes left "
+        f"(`df -i {shlex.quote(seen.mount)}`), and etcd exits when it cannot create a file: delete files that are not etcd's"
     )

@@ -19,9 +19,10 @@ from ..desired.inventory import words
 from . import etcdctl
 from .data_directory import log_ids, read_contents
 from .data_location import DataLocation, former, found, places
-from .disk import disk, mounts
+from .disk import disk, inodes, mounts
 from .foreign import foreign
 from .host_activity import read_activity, since
+from .next_start import read_next_start
 from .state import ClearedKey, HostState, Marker, PathState, UnitConfig, UnitState
 
 T = TypeVar("T")
@@ -56,6 +57,8 @@ def parse(node: str, output: str) -> HostState:
         missing=(*map(untrusted.clean, said.get("missing", [])), *((str(astray),) if astray else ())),
         astray=astray,
         disk=disk(said.get("disk", [])),
+        inodes=inodes(said.get("inodes", [])),
+        next_start=read_next_start(said.get("start", [])),
         unmounted=mounts(said.get("unmounted", [])),
         former=former(places(said), marked),
         emptied=tuple(_emptied(line) for line in said.get("emptied", [])),
@@ -131,7 +134,13 @@ def _unit(said: Mapping[str, list[str]]) -> UnitState:
         program=untrusted.clean(process[0]) if process else None,
         digest=untrusted.matching(untrusted.SHA256, process[1]) or None if len(process) > 1 else None,
         flags=None if said.get("commanded") else _flags(said.get("flags", [])),
+        load=show.get("LoadState", ""),
+        frozen=_frozen(show.get("FreezerState", ""), said.get("state", [])),
     )
+
+
+def _frozen(freezer: str, state: list[str]) -> str:
+    return "freezer" if freezer == "frozen" else "signal" if state == ["T"] else ""
 
 
 def _fields(lines: Iterable[str]) -> dict[str, str]:

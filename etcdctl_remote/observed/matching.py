@@ -30,14 +30,17 @@ def respelled(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
     def spelled(url: str) -> str:
         return ours.get(url.lower(), url)
 
+    def listed(members: Sequence[Member]) -> tuple[Member, ...]:
+        return tuple(replace(each, peer_urls=tuple(map(spelled, each.peer_urls))) for each in members)
+
     def of(host: HostState) -> HostState:
-        if host.members:
-            members = (replace(m, peer_urls=tuple(map(spelled, m.peer_urls))) for m in host.members)
-            host = replace(host, members=tuple(members))
+        host = replace(
+            host, members=host.members and listed(host.members), own_members=listed(host.own_members)
+        )
         if host.told:
             pairs = (pair.partition("=") for pair in host.told.listed)
-            listed = tuple(f"{name}={spelled(url)}" for name, _, url in pairs)
-            host = replace(host, told=replace(host.told, listed=listed))
+            initial = tuple(f"{name}={spelled(url)}" for name, _, url in pairs)
+            host = replace(host, told=replace(host.told, listed=initial))
         return host
 
     return replace(now, hosts={name: of(host) for name, host in now.hosts.items()})

@@ -7,6 +7,7 @@ Nothing in it needs more than coreutils, systemd and, where etcd is installed, e
 from __future__ import annotations
 
 import time
+import zlib
 from dataclasses import dataclass, replace
 
 from .. import scripts
@@ -20,6 +21,9 @@ ETCDCTL_TIMEOUT = 1.0
 """Seconds for one etcdctl call. A local read takes milliseconds. A hung call must not make the observation too old for
 a gate (`plan.execute.FRESH`), even on a busy host, so it gets half of that time."""
 
+
+LARGEST = 16 << 20
+"""Bytes that an answer may unpack to. Its largest parts are two revocation lists of 1 MiB."""
 
 END = "\n@@end\n"
 """The last line of a whole answer."""
@@ -35,12 +39,12 @@ class Question:
     """Whether to query the member with `etcdctl` on the host. `answers` is cheaper."""
 
 
-def command(cluster: ClusterSpec, question: Question) -> Command:
+def command(cluster: ClusterSpec, question: Question, *, packed: bool = False) -> Command:
     """Build the one command that observes a host."""
     node = question.node
     endpoint = url(node.address or "127.0.0.1", cluster.ports.client)
     values = (
-        "yes" if question.etcdctl else "no",
+        ("yes" if question.etcdctl else "no") + ",gzip" * packed,
         cluster.paths.config,
         cluster.paths.data,
         cluster.paths.wal or "",
@@ -57,11 +61,24 @@ def command(cluster: ClusterSpec, question: Question) -> Command:
 def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
     """Ask one host for everything we need to know; raises Failed if the output is incomplete."""
     before = time.time()
-    result = host.run(command(cluster, question))
-    if not result.text.endswith(END):
+    result = host.run(
+        command(cluster, question, packed=bool(question.paths))
+    )  # their texts are most of an answer
+    text = _unpacked(result.stdout).decode("utf-8", "replace")
+    if not text.endswith(END):
         raise Failed(
             f"{question.node.name}: observe: the output ended early, after {len(result.stdout)} bytes",
             "run the task again; if it fails again, check that `sh -c true` works on that host",
         )
-    output = result.text + "\n" + result.stderr.decode("utf-8", "replace")
+    output = text + "\n" + result.stderr.decode("utf-8", "replace")
     return replace(parse(question.node.name, output), asked_at=(before + time.time()) / 2)
+
+
+def _unpacked(answer: bytes) -> bytes:
+    """Decompress an answer if it is compressed; empty if it is broken."""
+    if not answer.startswith(b"\x1f\x8b"):
+        return answer
+    try:
+        return zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(answer, LARGEST)
+    except zlib.error:
+        return b""

@@ -4,13 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
+from typing import Literal
 
 from ..desired.inventory.model import ClusterSpec
 from .advice import advise, order
-from .rows import StatusRow, endpoints, rows
-from .state import ClusterState, quorum
+from .data_loss import unasked
+from .diagnosis import Fault, diagnose, listed
+from .rows import StatusRow, endpoints, raised, rows
+from .state import CORRUPT, ClusterState, quorum
 
 __all__ = ["EndpointHealth", "Health", "Status", "StatusRow", "status"]
+
+State = Literal["healthy", "degraded", "down", "unknown"]
 
 
 @dataclass(frozen=True)
@@ -26,6 +31,19 @@ class Status:
     """How many more voters may be lost; -1 if writes have stopped, None if unknown."""
     members: tuple[StatusRow, ...]
     advice: tuple[str, ...] = ()
+    ailing: tuple[str, ...] = ()
+    """The members that are unhealthy, or would not start again."""
+    alarms: tuple[str, ...] = ()
+    """The kinds of the active alarms. Under any of them, etcd refuses writes."""
+
+    @property
+    def state(self) -> State:
+        """The cluster in one word."""
+        if self.tolerates is None:
+            return "unknown"
+        if self.tolerates < 0 or CORRUPT in self.alarms:
+            return "down"
+        return "degraded" if self.alarms or self.ailing else "healthy"
 
 
 @dataclass(frozen=True)
@@ -38,7 +56,7 @@ class EndpointHealth:
     took_ms: float | None = None
     error: str = ""
     asked: bool = True
-    """False if its host was unreachable, so that the member's health is unknown."""
+    """False if its host was unreachable or lacks etcdctl, so that the member's health is unknown."""
 
 
 @dataclass(frozen=True)
@@ -71,12 +89,26 @@ def status(
         tolerates=None if _out_of_sight(cluster, now) else now.tolerates,
         members=members,
         advice=advise(cluster, now, members, served, pending),
+        ailing=_ailing(cluster, now, members),
+        alarms=tuple(sorted({kind for kinds in raised(now).values() for kind in kinds})),
+    )
+
+
+def _ailing(cluster: ClusterSpec, now: ClusterState, members: Collection[StatusRow]) -> tuple[str, ...]:
+    """Name the members with a fault. A node that has not joined yet takes nothing from the cluster."""
+    faulty = {each.row.node for each in diagnose(cluster, now) if each.fault in (Fault.DATA_GONE, Fault.DOWN)}
+    serving = {host.member_id for host in now.hosts.values() if host.well}
+    return tuple(
+        row.node or f"member {row.id or 0:x}"
+        for row in members
+        if listed(now, row) and (row.node in faulty or row.id not in serving or (row.cert_days or 0) < 0)
     )
 
 
 def _out_of_sight(cluster: ClusterSpec, now: ClusterState) -> bool:
-    """Whether the unreachable hosts could have a quorum on their own."""
-    return not now.has_quorum and len(now.unreachable) >= quorum(now.size(len(cluster.nodes)))
+    """Whether the members that we cannot ask could have a quorum on their own."""
+    unreachable = len(now.unreachable) >= quorum(now.size(len(cluster.nodes)))
+    return not now.has_quorum and (unreachable or unasked(cluster, now))
 
 
 def _leader(now: ClusterState) -> str | None:

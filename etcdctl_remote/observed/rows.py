@@ -8,7 +8,7 @@ from typing import Literal
 
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from .auth import denial
-from .matching import member_of
+from .matching import at, member_of, peer_url
 from .state import ClusterState, Endpoint, HostState, Member
 
 Role = Literal["leader", "voter", "learner", "unstarted", "not a member", "unreachable", "unknown"]
@@ -51,7 +51,11 @@ def rows(
     alarms = raised(now)
     found = [_row(cluster, node, now, alarms, cert_days.get(node.name)) for node in cluster.nodes]
     shown = {row.id for row in found}
-    return (*found, *(_stranger(member, alarms) for member in now.members if member.id not in shown))
+    if not now.members:  # without a quorum, a node whose host tells no id is known by its address
+        shown |= {
+            member.id for node in cluster.nodes if (member := at(now.last_members, peer_url(cluster, node)))
+        }
+    return (*found, *(_stranger(member, alarms) for member in now.last_members if member.id not in shown))
 
 
 def raised(now: ClusterState) -> dict[int, tuple[str, ...]]:
@@ -73,6 +77,10 @@ def why_down(node: str, now: ClusterState) -> str:
     host = now.hosts.get(node)
     if host is None:
         return now.unreachable.get(node, "not observed")
+    if host.unit.frozen:
+        return "etcd is frozen"
+    if host.unit.enabled == "masked" and not host.unit.running:
+        return "etcd.service is masked"
     if not host.unit.running:
         result = host.unit.result if host.unit.result not in ("", "success") else host.unit.sub
         state = "crashing" if host.unit.sub == "auto-restart" else host.unit.active

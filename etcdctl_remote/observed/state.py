@@ -14,7 +14,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from .failure import Failure
 from .foreign import Foreign
+from .next_start import NextStart
 
 
 @dataclass(frozen=True)
@@ -54,6 +56,10 @@ class PathState:
         return self.owner == "root" and not writable and bool(self.mode >> shift & 0o1)
 
 
+YOUNG = 30.0
+"""A process younger than this many seconds can be in a crash loop. systemd never resets its count of restarts."""
+
+
 @dataclass(frozen=True)
 class UnitState:
     """etcd.service as systemd sees it."""
@@ -77,6 +83,10 @@ class UnitState:
     """The running process's command line, `--name=value` each; None where a drop-in of the operator's gives it."""
     fell: int = 0
     """How often systemd has restarted it after a crash since it was last started explicitly."""
+    load: str = ""
+    """systemd's LoadState: whether it accepts the unit."""
+    frozen: str = ""
+    """What holds the process still: `signal` or `freezer`; empty if nothing does."""
 
     @property
     def running(self) -> bool:
@@ -258,7 +268,7 @@ class Wire:
 
 @dataclass(frozen=True)
 class Disk:
-    """The file system under a member's data, or its log. Sizes in bytes."""
+    """The file system under a member's data, or its log: its bytes, or its inodes."""
 
     mount: str
     size: int
@@ -333,6 +343,13 @@ class HostState:
     """Members of other installations. Not looked for where our etcd is installed."""
     disk: Disk | None = None
     """None: unknown."""
+    inodes: Disk | None = None
+    """None: unknown, or the file system has no fixed number."""
+    next_start: NextStart = field(default_factory=NextStart)
+    failure: Failure | None = None
+    """What the journal says about an unhealthy etcd. Only `examine` reads it."""
+    own_members: tuple[Member, ...] = ()
+    """The member list as this member has it, which may be out of date. `examine` asks for it if there is no quorum."""
     unmounted: tuple[Mount, ...] = ()
     """Unmounted file systems that should hold the member's data. Only looked for if the data is missing."""
     taken_in: int = 0
@@ -435,6 +452,13 @@ class ClusterState:
         lists = [host.members for host in self.hosts.values() if host.serving and host.members]
         return max(lists, key=lists.count, default=())
 
+    @property
+    def last_members(self) -> tuple[Member, ...]:
+        """The member list; without a quorum, that of the member which has applied most. Empty if none gave one."""
+        having = [host for host in self.hosts.values() if host.own_members]
+        best = max(having, key=lambda host: host.endpoint.raft_applied if host.endpoint else 0, default=None)
+        return self.members or (best.own_members if best else ())
+
     def size(self, nodes: int) -> int:
         """How many members the cluster has, by its member list or else by the units of its members.
 
@@ -443,7 +467,8 @@ class ClusterState:
         told = [
             len(host.told.listed) for host in self.hosts.values() if host.told and host.data is Data.MEMBER
         ]
-        return len(self.voters) or min(filter(None, told), default=nodes)
+        voters = sum(not member.learner for member in self.last_members)
+        return voters or min(filter(None, told), default=nodes)
 
     @property
     def has_quorum(self) -> bool:

@@ -225,7 +225,7 @@ class Session:
     def _look(self, question: Question, host: Host) -> HostState:
         """Observe a host and ask its member in parallel. If an active member does not respond, use `etcdctl` there.
 
-        Also use `etcdctl` if binaries or keys are missing: a member that could not restart must not count as healthy.
+        Also use `etcdctl` if certificates are missing: a member that fails new connections must not count as healthy.
         """
         if self.lines is None or host.name in self.lines.given_up:
             return observe(self.cluster, question, host)
@@ -235,8 +235,8 @@ class Session:
         seen = observe(self.cluster, replace(question, etcdctl=False), host)
         if seen.unit.active != "active":
             return seen
-        ours = seen.told is not None and seen.told.endpoint == url(address, port) and not seen.missing
-        if ours and (found := answers()):
+        ours = seen.told is not None and seen.told.endpoint == url(address, port)
+        if ours and not any("/pki/" in path for path in seen.missing) and (found := answers()):
             return found.of(seen)
         if as_running(self.cluster, seen).node(host.name).bind == address:  # else it has just moved
             self.lines.given_up.add(host.name)
@@ -257,19 +257,28 @@ class Session:
             self.journal(event)
         self.ui.listen(event)
 
+    def examined(self, now: ClusterState) -> ClusterState:
+        """Look deeper at the members that are unhealthy, unless they were stopped in order: see `observed.examine`."""
+        unwell = (host for host in now.hosts.values() if host.told and not host.well)
+        names = [
+            host.node for host in unwell if host.unit.active != "inactive" or host.unit.result == "exit-code"
+        ]
+        if not names:
+            return now
+        from ..observed.examine import examine
+
+        held, hosts = (
+            self.readable(),
+            {name: host for name, host in self.fleet.hosts.items() if name in names},
+        )
+        found = self.fleet.spread(hosts, lambda host: examine(self.running(host.name), held, now, host))
+        return respelled(self.cluster, replace(now, hosts={**now.hosts, **answered(found, "examine")[0]}))
+
     def explain(self, now: ClusterState, reason: str) -> Problem:
-        """Read the journals of unhealthy members, and explain what they show."""
-        from ..plan.explain import explain, journal_command, journal_lines
+        """Say why the members that are unhealthy did not become healthy."""
+        from ..plan.explain import explain
 
-        def said(host: Host) -> list[str]:
-            return journal_lines(host.run(journal_command(), check=False).text)
-
-        silent = [name for name, host in now.hosts.items() if not host.serving]
-        try:
-            found = self.fleet.each(said, hosts=silent)
-        except Problem:
-            found = {}
-        return explain(now, reason, found)
+        return explain(self.cluster, self.examined(now), reason)
 
 
 def cache_dir() -> Path:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from ..observed.auth import denial
+from ..observed.obstacles import obstacles
 from ..observed.state import ClusterState, UnitState
 from .quorum_view import LAG
 from .step import Gate, Transient
@@ -71,6 +72,17 @@ def nobody_runs(nodes: Collection[str]) -> Gate:
             if node in now.hosts and now.hosts[node].unit.running
         ]
         return "; ".join(up) or None
+
+    return gate
+
+
+def would_start(node: str) -> Gate:
+    """Nothing would keep `node` from starting again. If it is unhealthy already, a restart takes nothing away."""
+
+    def gate(now: ClusterState) -> str | None:
+        host = now.hosts.get(node)
+        found = obstacles(host) if host and host.well else ()
+        return f"{node} would not start again: {found[0]}" if found else None
 
     return gate
 

@@ -195,7 +195,8 @@ def mounts(host: CheckedHost) -> Iterator[Finding]:
 def _mount(host: CheckedHost, place: FileSystem) -> Iterator[Finding]:
     paths = host.cluster.paths
     if "ro" in place.options:
-        text = f"{place.mount} is mounted read-only, so {place.path} is not writable: choose another directory under `paths`"
+        other = "" if host.deployed else ", or choose another directory under `paths`"
+        text = f"{place.mount} is mounted read-only, so {place.path} is not writable: repair and remount it{other}"
         yield host.says("mounts", Result.FAIL, text)
     if "noexec" in place.options and place.path == INSTALL_ROOT:
         text = f"{place.mount} is mounted noexec, so etcd in {INSTALL_ROOT} cannot run: mount it with exec"

@@ -8,6 +8,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from .flags import command, helps, inventory_path
+from .printed_commands import naming
 from .running import ChangeFlags, change, changing, consent_on, screen, show_plan, user_interface
 
 
@@ -44,7 +45,8 @@ def init(
         screen("json").result("", json_schema())
         return
     path = operation.init(inventory, cluster=cluster, nodes=node, version=version, user=user)
-    out = screen(output)
+    with naming(str(path)):  # no variable chooses the file to write
+        out = screen(output)
     for line in load(path).warnings:
         out.warn(line)
     out.result(f"{path} written. Next: `check`, then `deploy`.", {"inventory": str(path)})

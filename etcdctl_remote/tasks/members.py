@@ -22,7 +22,7 @@ def members(context: Context, inventory: str = "", output: str = "text") -> None
     """List the members and compare them with the inventory.
 
     Also lists nodes that are not members, and names the task that fixes each
-    difference. Changes nothing. Exits 1 if no member reports the member list.
+    difference. Changes nothing. Exits 1 if no quorum confirms the member list.
 
     Example: `etcdctl-remote members`
     """

@@ -16,7 +16,7 @@ import sysconfig
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -25,6 +25,7 @@ from cryptography import x509
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, each
 from etcdctl_remote.plan.journal import beside, read
+from etcdctl_remote.tasks import namespace
 from tests.waiting import PATIENCE
 
 from . import secrets
@@ -50,6 +51,9 @@ rm -rf /etc/etcd /var/lib/etcd /etc/systemd/system/etcd.service /usr/local/bin/e
 """Leaves what another machine with the same address and the release would be."""
 ERROR = {"error", "hint", "hosts"}
 """The keys of an error as JSON."""
+
+_TASKS = "|".join(re.escape(name) for name in namespace.task_names if not name.startswith(("init", "lab.")))
+_PRINTED = re.compile(rf"`(?:{_TASKS})(?: -[^`]*)?`")
 
 # One line a path: what it is, its rights, when it changed, its content or its target. For the content of what is
 # bigger than 1 MiB (programs, logs of etcd, databases: 190 MB a node) stand its size and when the kernel saw it
@@ -84,6 +88,8 @@ class Started(Forged):
 
     inventory: Path
     temporary: Path
+    released: bool = False
+    """Whether it is a released commit, and not this one."""
 
 
 def start(
@@ -114,6 +120,7 @@ def start(
         },
     )
     process.inventory, process.temporary = chosen, temporary
+    process.released = sys.executable not in program
     return process
 
 
@@ -160,7 +167,15 @@ def finish(process: Started, timeout: float = 4 * PATIENCE) -> Done:
         raise AssertionError(f"still running after {timeout:.0f} s\n{out}\n{err}") from None
     done = Done(process.returncode, out, err, time.monotonic() - began)
     told(process.inventory, process.temporary, done)
-    return done
+    return done if process.released else without_inventory(process.inventory, done)
+
+
+def without_inventory(inventory: Path, done: Done) -> Done:
+    """Assert that every printed command names the inventory. Then take that out, so that tests quote short commands."""
+    flag = f" -i {inventory}`"
+    said = f"{done.out}\n{done.err}"
+    assert [command for command in _PRINTED.findall(said) if " -i " not in command] == [], done
+    return replace(done, out=done.out.replace(flag, "`"), err=done.err.replace(flag, "`"))
 
 
 def told(inventory: Path, temporary: Path, done: Done) -> None:

@@ -126,7 +126,7 @@ def _commands(message: Iterable[str], nodes: list[str]) -> Iterator[Command]:
 def _look(talk: Talk) -> list[str]:
     """Return what is wrong; nothing if the cluster is well."""
     done = drive.run(talk.lab, "status", "-o", "json")
-    talk.said.append(f"$ status\n{done.out}{done.err}")
+    talk.said.append(f"$ status\n{done.out[done.out.find('advice') :]}{done.err}")
     if done.code:
         return _error(done)
     if advice := done.json()["advice"]:

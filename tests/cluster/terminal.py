@@ -86,7 +86,7 @@ def on(
             process.kill()
     done = drive.Done(process.wait(PATIENCE), shown, "", time.monotonic() - began)
     drive.told(inventory, temporary, done)
-    return done
+    return drive.without_inventory(inventory, done)
 
 
 def _take_terminal() -> None:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
 from ...errors import NotOurs, Problem, Unreachable, bare
+from ...observed.ailments import cause, explained
+from ...observed.clusters import copied
 from ...observed.findings import Finding, Result
 from ...plan.journal import operator
 from ...preflight import checks
@@ -37,7 +40,18 @@ def check(session: Session) -> tuple[Finding, ...]:
         cache=cache_dir(),
         part=lambda what, size: part(what, size=size),
     )
-    return (*said, *lost, *checks.run(seen.cluster, seen.prepare(), fleet, scope))
+    return (*said, *lost, *checks.run(seen.cluster, seen.prepare(), fleet, scope), *_members(seen))
+
+
+def _members(session: Session) -> Iterator[Finding]:
+    """Report what `status` finds on the host of an installed member. What a deploy mends is only a warning."""
+    cluster, now = session.cluster, session.examined(session.observe())
+    for name in now.hosts:
+        if copy := copied(now, name):
+            yield Finding(name, "member", Result.FAIL, f"this host {copy}")
+        elif found := cause(cluster, now, name):
+            result = Result.WARN if found.by_deploy else Result.FAIL
+            yield Finding(name, "member", result, f"{name} {explained(cluster, now, name)}")
 
 
 def _line(host: str, problem: Problem) -> str:

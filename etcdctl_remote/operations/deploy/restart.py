@@ -2,7 +2,7 @@
 
 Dangers, and what is done about them:
 
-- A member without its data, binaries or certificates keeps running, but would not start again: it is refused.
+- A member without its data, user or binaries keeps running, but would not start again: it is refused.
 - A member that reaches its peers only over old connections would be isolated by a restart: new ones are tested first.
 - A second unavailable member costs the quorum: the gate is asked before each restart.
 
@@ -24,10 +24,9 @@ from ..rollout import apply
 from ..rollout.canary import with_canary
 from ..rollout.check_links import refuse_unreachable_peers
 from ..rollout.desired_state import DesiredState
-from ..rollout.host_checks import MASKED
 from ..rollout.lost_certificates import require_certificates
 from ..rollout.planner import data_stayed
-from ..rollout.restart_member import order, restart_stages
+from ..rollout.restart_member import order, refuse_obstacles, restart_stages
 from ..rollout.safety_checks import refuse_non_members
 from ..session import Session, resolved
 
@@ -50,9 +49,10 @@ def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
 
 def plan(want: DesiredState, now: ClusterState, nodes: Sequence[str]) -> Plan:
     """Plan the restart of each member that can be reached."""
-    refuse_non_members(want, now)
     wanted = [node.name for node in want.cluster.nodes if not nodes or node.name in nodes]
     reached = [name for name in wanted if name in now.hosts]
+    refuse_obstacles(now, reached)
+    refuse_non_members(want, now)
     _refuse_unfit(want, now, reached)
     _refuse_too_few(want, now)
     todo = order(reached, now)
@@ -107,12 +107,8 @@ def _refuse_too_few(want: DesiredState, now: ClusterState) -> None:
 
 
 def _unfit(want: DesiredState, host: HostState) -> str:
-    if host.unit.enabled == "masked":
-        return MASKED
     if host.data is not Data.MEMBER or gone(want.cluster, host):
         return f"{gone(want.cluster, host) or 'its data cannot be read'}, so it would not start again: see `status`"
-    if host.missing:
-        return f"it would not start again without {', '.join(host.missing)}: run `deploy` to restore what is missing"
     return "" if host.unit.running else "etcd is not running: run `start`"
 
 

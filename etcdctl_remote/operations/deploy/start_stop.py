@@ -5,31 +5,31 @@ from __future__ import annotations
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...installed import page
-from ...observed.clusters import another
+from ...observed.ailments import cause, explained, unsteady
+from ...observed.clusters import another, copied
 from ...observed.data_loss import (
     GUIDE,
     HOLDS,
     INSTEAD,
+    advise_recovery,
     advise_start,
     gone,
-    lacking,
     majority_readdressed,
     moved,
     never_deployed,
     peer_of,
+    quorum_has_data,
     runs_without_data,
-    silence,
-    silent,
 )
-from ...observed.disk import failing_on_full_disk, unmounted
+from ...observed.disk import unmounted
+from ...observed.obstacles import MASKED, damaged_database, lacking
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
 from ...plan import gates
 from ...plan.step import Plan, Stage
 from ..consent import Consent
 from ..ownership import identity_path, ours, refuse_other_store, restore_note_path
-from ..rollout.host_checks import MASKED
-from ..rollout.restart_member import start_steps, stop_all_stages
+from ..rollout.restart_member import refuse_obstacles, start_steps, stop_all_stages
 from ..rollout.restore_state import ended_by, refuse_half_swapped
 from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.stability import settled
@@ -37,6 +37,7 @@ from ..session import Session
 
 UP = ("active", "activating")
 """systemd's states for a unit that is running, or that keeps being restarted."""
+BY_HAND = "To stop anyway, run `sudo systemctl stop etcd` on each host"
 DEADLINE = 300.0
 """Seconds for all members to serve again: large databases take their time to load."""
 
@@ -69,15 +70,23 @@ def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Gene
     paths = {
         node.name: (identity_path(session.cluster), restore_note_path(session.cluster)) for node in nodes
     }
-    now = settled(lambda: session.observe(paths), len(nodes)) if settle else session.observe(paths)
+    now = (
+        session.examined(settled(lambda: session.observe(paths), len(nodes)))
+        if settle
+        else session.observe(paths)
+    )
     refuse_other_store(session.cluster, held, now)
     return now, held
 
 
-MAJORITY = (
-    "follow the advice for each host above. If most members have lost their data permanently, see "
-    f'{page("docs/troubleshooting.md")}, "Most members lost their data"'
-)
+def _majority_hint(cluster: ClusterSpec, now: ClusterState) -> str:
+    """Say what to do if too few members can start."""
+    if quorum_has_data(cluster, now):
+        return "follow the advice for each host above"
+    return (
+        f"if the missing data is not on a disk that you can mount, {advise_recovery(cluster, now)}. See "
+        f'{page("docs/troubleshooting.md")}, "Most members lost their data"'
+    )
 
 
 def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None = None) -> Plan:
@@ -88,11 +97,10 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     if not now.hosts:
         refuse_unreachable(now)
     token = held.token if held else None
-    known = {member.name for member in now.members if member.started}
     unsafe = {
         name: why
         for name, host in now.hosts.items()
-        if (why := _unsafe(cluster, host, token, listed=name in known) or another(now, host))
+        if (why := copied(now, name) or _unsafe(cluster, now, host, token) or another(now, host))
     }
     able = {name: host for name, host in now.hosts.items() if name not in unsafe}
     unseen = dict(now.unreachable)
@@ -112,7 +120,7 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
             f"only {count} of {size} members of {cluster.name} could run, which is not a quorum",
             f"make {' and '.join(unseen)} reachable. If a host is lost permanently, {INSTEAD}, then run `recover`"
             if unseen
-            else MAJORITY,
+            else _majority_hint(cluster, now),
             left_out,
         )
     _refuse_moved(cluster, now)
@@ -124,15 +132,15 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
         deadline=DEADLINE,
     )
     missing = sorted(left_out.keys() - voting)
-    full = [] if down else [*failing_on_full_disk(now).values()]
-    mute = [] if down else [name for name in silent(now) if name in able]
+    failing = [f"{name} {why}" for name in down if (why := explained(cluster, now, name))]
+    unwell = [] if down else [why for name, why in unsteady(cluster, now).items() if name in able]
     notes = [_left_out(name, why, now, runs=name in voting) for name, why in sorted(left_out.items())]
     return Plan(
         f"start {cluster.name}",
         (stage,) if down else (),
-        (*notes, *(f"{name} {silence(now, name)}" for name in mute), *full),
+        (*notes, *failing, *unwell),
         left_out=tuple(missing),
-        incomplete=bool(mute or full) or any(name in unsafe or name in now.theirs for name in missing),
+        incomplete=bool(unwell) or any(name in unsafe or name in now.theirs for name in missing),
     )
 
 
@@ -157,8 +165,9 @@ def _left_out(name: str, why: str, now: ClusterState, *, runs: bool) -> str:
     return f"{name} is not started: {why}"
 
 
-def _unsafe(cluster: ClusterSpec, host: HostState, token: str | None, *, listed: bool) -> str:
-    """Say why a member must not be started. `listed`: whether the member list shows that it has started before."""
+def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str | None) -> str:
+    """Say why a member must not be started. Other obstacles do not count: an attempt is harmless, and explains them."""
+    listed = any(member.name == host.node and member.started for member in now.members)
     if host.unit.enabled == "masked":
         return MASKED
     if way := unmounted(host):
@@ -171,6 +180,8 @@ def _unsafe(cluster: ClusterSpec, host: HostState, token: str | None, *, listed:
         return f"{what}: a member without its data must be replaced, never started ({GUIDE})"
     if host.data is not Data.MEMBER:
         return f"its data directory {HOLDS[host.data]}: check the directory, then run `start` again"
+    if damaged_database(host) and not host.serving:
+        return str(cause(cluster, now, host.node))
     if host.missing and not host.unit.running:
         return f"it would not start: {lacking(host)}"
     if host.told is None:
@@ -199,6 +210,7 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
             strangers,
         )
     _refuse_hollow(cluster, now)
+    refuse_obstacles(now, (name for name, host in up.items() if host.well), anyway=BY_HAND)
     note = (
         f"every client of {cluster.name} stops working: a Kubernetes control plane becomes read-only or "
         "unavailable, and Patroni demotes its primary. No data is lost, and `start` starts the cluster again"
@@ -219,6 +231,6 @@ def _refuse_hollow(cluster: ClusterSpec, now: ClusterState) -> None:
     raise Refused(
         f"{', '.join(sorted(found))} would not start again after a stop{lost}; nothing was changed",
         f"while the cluster is still running, run `backup`, then `replace-node --name {next(iter(found))}`, one member at "
-        "a time. To stop anyway, run `sudo systemctl stop etcd` on each host",
+        f"a time. {BY_HAND}",
         {name: f"is running, but {what}" for name, what in found.items()},
     )

@@ -3,7 +3,8 @@
 Dangers, and what is done about them:
 
 - The quorum may not be lost, or only for a while. Then the task is refused, and the message names the right task.
-- The chosen member may be behind. Every log is read from its disk and shown; the newest by raft's rule is used.
+- The chosen member may be behind. Every log is read from its disk and shown; of those whose data is not damaged, the
+  newest by raft's rule is used.
 - The attempt may damage the last data. Only a copy is started; the original is moved aside at the end.
 - `--force-new-cluster` drops acknowledged writes that the member did not yet know to be committed. The copy's whole log
   is marked as committed first.
@@ -22,7 +23,7 @@ from pathlib import Path
 from ...backups.spool import refuse_full
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
-from ...observed.data_loss import INSTEAD, advise_start, majority_readdressed
+from ...observed.data_loss import INSTEAD, advise_start, damaged, majority_readdressed, with_data
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import gates
 from ...plan.step import Plan, Stage
@@ -145,7 +146,7 @@ def _what_is_left(session: Session, now: ClusterState) -> Plan:
 
 def _has(host: HostState, log: Survivor | None) -> str:
     if log:
-        return str(log)
+        return f"{log}{', but its data is damaged' * bool(damaged(host))}"
     return "its log could not be read" if host.data is Data.MEMBER else f"no data ({host.data})"
 
 
@@ -155,7 +156,7 @@ def refuse_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
     if now.has_quorum:
         raise Refused(
             f"{name} has a quorum, so there is nothing to recover; nothing was changed",
-            "to replace a lost member, use `replace-node`; to go back to a backup, use `restore`",
+            "to replace a lost member, use `replace-node --name NODE`; to go back to a backup, use `restore --from latest`",
         )
     if now.uncertain:
         raise Refused(
@@ -168,7 +169,7 @@ def refuse_quorum(cluster: ClusterSpec, now: ClusterState) -> None:
 def refuse_startable(cluster: ClusterSpec, now: ClusterState, node: str) -> None:
     """Refuse if no data is left, or if a majority has its data and the operator named no `node`."""
     name, size = cluster.name, now.size(len(cluster.nodes))
-    alive = [host for host, state in now.hosts.items() if state.data is Data.MEMBER]
+    alive = with_data(now)
     if len(alive) >= quorum(size) and not node:
         raise Refused(
             f"{len(alive)} of {size} members of {name} still have their data, which is enough for a quorum: there is "
@@ -178,9 +179,9 @@ def refuse_startable(cluster: ClusterSpec, now: ClusterState, node: str) -> None
             else "run `start`. If the members do not start (`logs` shows why), `recover --node N` rebuilds the cluster "
             "from the data of node N",
         )
-    if not (alive or now.unreachable):
+    if not (alive or node or now.unreachable):
         raise Refused(
-            f"no host has any data of {name}; nothing was changed",
+            f"no host has any usable data of {name}; nothing was changed",
             "restore a backup with `restore --from latest`",
         )
 
@@ -194,9 +195,11 @@ def loss_note(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Surviv
         having = " and ".join(sorted(name for name, one in logs.items() if one.rank == last.rank))
         more = last.tail.index - best.tail.index
         many = f"log entries: {more}" if more > 0 else f"log entries of the later term {last.rank[0]}"
-        return (
-            f"writes {after} will be lost, although they are still on {having} ({many}); to keep them, run "
-            f"`recover --node {last.node}`"
+        way = (
+            "its data is damaged"
+            if damaged(now.hosts[last.node])
+            else f"to keep them, run `recover --node {last.node}`"
         )
+        return f"writes {after} will be lost, although they are still on {having} ({many}); {way}"
     size = now.size(len(cluster.nodes))
     return f"any writes that the other {size - 1} members acknowledged {after} will be lost"

@@ -68,7 +68,7 @@ def await_cluster_version(session: Session, change: ReleaseChange, version: Vers
 def verify(session: Session, change: ReleaseChange, version: Version) -> None:
     """Verify that the cluster runs this version, every member is healthy, and a deploy has nothing to do."""
     await_cluster_version(session, change, version)
-    refuse_silent(converge(change.desired(version), session, change.agreed))
+    refuse_silent(session, converge(change.desired(version), session, change.agreed))
 
 
 def _next_restart(change: ReleaseChange, version: Version, now: ClusterState) -> Plan:

@@ -41,7 +41,7 @@ def observe(
     if before:
         asked = {name: tuple(dict.fromkeys((*asked[name], *more))) for name, more in paths(before).items()}
     dials = AllLinks(session.fleet.hosts) if links else ()
-    return settled(lambda: session.observe(asked, dials), len(want.cluster.nodes))
+    return session.examined(settled(lambda: session.observe(asked, dials), len(want.cluster.nodes)))
 
 
 def refuse(session: Session, want: DesiredState, now: ClusterState) -> None:
@@ -84,7 +84,7 @@ def verify(session: Session, want: DesiredState, todo: Plan) -> ClusterState:
     """Observe again and apply what has changed meanwhile. Fail if steps remain or a member is unhealthy."""
     now = converge(want, session, risks(todo))
     session.remember(want.generation, now)
-    refuse_silent(now)
+    refuse_silent(session, now)
     return now
 
 

@@ -9,13 +9,11 @@ from ...desired.etcd import logs
 from ...desired.host.hostspec import INSTALL_ROOT
 from ...desired.host.render import ASSERTS
 from ...observed.data_location import directories, is_link
+from ...observed.obstacles import MASKED, missing_account
 from ...observed.state import ClearedKey, ClusterState, Data, HostState
 from ..ownership import ours, token_of
 from .desired_state import DesiredState
 
-MASKED = (
-    "etcd.service is masked: find out why, then run `sudo systemctl unmask etcd` on that host, and `deploy`"
-)
 FIRST_START_KEYS = ("ExecStartPre", "EnvironmentFile")
 """The keys by which a founding member's unit tells etcd that its cluster is new."""
 
@@ -61,6 +59,11 @@ def digest_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 def guard_cleared(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A member whose marker is not written or not checked could start without its data."""
+    return unguarded(now)
+
+
+def unguarded(now: ClusterState) -> dict[str, str]:
+    """Find the drop-ins that disable the guard."""
     return {
         name: f"a drop-in disables the check that keeps a member from starting without its data: {_take_out(lines)}"
         for name, host in now.hosts.items()
@@ -94,14 +97,8 @@ def masked(want: DesiredState, now: ClusterState) -> dict[str, str]:
 
 def user_missing(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A user that is created again may get another id, and the running etcd would lose access to its files."""
-    user = want.cluster.user
-    return {
-        name: f"etcd is running, but its user or group {user} cannot be found. A directory service may be down: check "
-        f"with `getent passwd {user}; getent group {user}`. If they were deleted, create them with the ids that "
-        f"`ps -o gid=,uid= -C etcd` prints: `sudo groupadd -r -g GID {user}; sudo useradd -r -u UID -g GID {user}`"
-        for name, host in now.hosts.items()
-        if host.unit.running and not host.user_exists
-    }
+    running = (host for host in now.hosts.values() if host.unit.running)
+    return {host.node: str(found) for host in running for found in missing_account(host)}
 
 
 def log_directory_unwritable(want: DesiredState, now: ClusterState) -> dict[str, str]:

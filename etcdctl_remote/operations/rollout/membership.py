@@ -139,7 +139,7 @@ def voter_to_ask(now: ClusterState, but: Collection[str] = ()) -> tuple[str, tup
     able = [
         name for name, host in sorted(now.hosts.items()) if host.serving and host.told and name not in but
     ]
-    able.sort(key=lambda name: name != now.leader)
+    able.sort(key=lambda name: (bool(now.hosts[name].missing), name != now.leader))
     told = now.hosts[able[0]].told if able else None
     if told is None:
         raise Refused(

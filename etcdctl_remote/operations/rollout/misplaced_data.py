@@ -10,7 +10,7 @@ from ...desired.host.hostspec import UNIT_PATH
 from ...desired.inventory.model import ClusterSpec
 from ...installed import page
 from ...observed.data_location import directory, other_data_dir
-from ...observed.data_loss import lacking
+from ...observed.obstacles import lacking
 from ...observed.state import ClusterState, Data, HostState
 from ...plan.step import Plan
 from .desired_state import DesiredState
@@ -70,7 +70,7 @@ def _misplaced(cluster: ClusterSpec, now: ClusterState, name: str) -> str | None
     if Data.MEMBER not in (host.data, host.wal):
         return None
     if host.astray and host.astray.by:
-        return lacking(host)
+        return str(lacking(host))
     return _elsewhere(cluster, now, host) or moved(cluster, host)
 
 

@@ -6,8 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ...desired.host.spec import HostSpec
-from ...observed.data_loss import silence, silent
-from ...observed.disk import failing_on_full_disk
+from ...observed.ailments import cause, explained, unsteady
 from ...observed.state import ClusterState
 from ...pki import rotation
 from ...pki.generation import Generation
@@ -41,10 +40,10 @@ def notes(want: DesiredState, restart: Sequence[HostSpec], now: ClusterState) ->
     return tuple(lines)
 
 
-def with_silent(todo: Plan, now: ClusterState) -> Plan:
+def with_silent(want: DesiredState, todo: Plan, now: ClusterState) -> Plan:
     """Add a note for each unhealthy member that the plan does not restart, because it needs other help.
 
-    A member that only lacks files gets no note: the plan puts them back.
+    A member that only lacks files gets no note: the plan puts them back. One with another obstacle does.
     """
     touched = {
         step.host
@@ -52,10 +51,13 @@ def with_silent(todo: Plan, now: ClusterState) -> Plan:
         for step in stage.steps
         if stage.until or now.hosts[step.host].missing
     }
-    left = [name for name in silent(now) if name not in touched]
-    full = failing_on_full_disk(now).values()
-    found = (*todo.notes, *(f"{name} {silence(now, name)}" for name in left), *full)
-    return replace(todo, notes=found, incomplete=bool(left or full) and not todo)
+    left = {name: why for name, why in unsteady(want.cluster, now).items() if name not in touched}
+    blocked = (
+        f"{name} {explained(want.cluster, now, name)}"
+        for name in now.hosts
+        if name not in left and (found := cause(want.cluster, now, name)) and not found.by_deploy
+    )
+    return replace(todo, notes=(*todo.notes, *left.values(), *blocked), incomplete=bool(left) and not todo)
 
 
 def with_unsigned(todo: Plan, want: DesiredState, *later: Generation) -> Plan:

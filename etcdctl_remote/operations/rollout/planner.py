@@ -134,7 +134,7 @@ def rolling(want: DesiredState, now: ClusterState) -> Plan:
     ]
     said = notes(want, [specs[node.name] for node in restart], now)
     todo = Plan(_title(want), tuple(stage for stage in stages if stage.steps), said)
-    return with_silent(todo, now)
+    return with_silent(want, todo, now)
 
 
 def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:

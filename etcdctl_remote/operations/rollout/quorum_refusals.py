@@ -6,7 +6,8 @@ from collections.abc import Collection
 
 from ...errors import Refused
 from ...observed import auth
-from ...observed.data_loss import advise_recovery, advise_start, majority_readdressed
+from ...observed.ailments import explained
+from ...observed.data_loss import advise_recovery, advise_start, majority_readdressed, with_data
 from ...observed.state import ClusterState, Data, quorum
 from ...plan import gates
 from .desired_state import DesiredState
@@ -32,9 +33,13 @@ def stop_by_hand(want: DesiredState, now: ClusterState, names: Collection[str]) 
     )
 
 
+def _why_unhealthy(want: DesiredState, now: ClusterState, name: str) -> str:
+    return explained(want.cluster, now, name) or gates.silence(now, name)
+
+
 def lost_quorum(want: DesiredState, now: ClusterState) -> Refused:
     """List the unhealthy members and the task that helps. An unknown quorum is reported as unknown."""
-    reasons = {name: why for name in sorted(now.hosts) if (why := gates.silence(now, name))}
+    reasons = {name: why for name in sorted(now.hosts) if (why := _why_unhealthy(want, now, name))}
     if now.uncertain:
         hint = (
             "see `health` and `logs`. A client certificate or a permission may be missing, or the members may need "
@@ -53,8 +58,7 @@ def lost_quorum(want: DesiredState, now: ClusterState) -> Refused:
     if majority_readdressed(want.cluster, now):
         hint = advise_start(want.cluster, now)
         return Refused(f"{want.cluster.name} has lost its quorum; nothing was changed", hint, reasons)
-    alive = sum(host.data is Data.MEMBER for host in now.hosts.values())
-    enough = alive >= quorum(now.size(len(want.cluster.nodes)))
+    enough = len(with_data(now)) >= quorum(now.size(len(want.cluster.nodes)))
     hint = "run `start`" if enough else advise_recovery(want.cluster, now)
     if enough and any(host.data is Data.MEMBER and host.told is None for host in now.hosts.values()):
         gone = " ".join(sorted(name for name, host in now.hosts.items() if host.data is not Data.MEMBER))

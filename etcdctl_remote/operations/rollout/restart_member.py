@@ -6,7 +6,9 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 
 from ...desired.inventory.model import ClusterSpec
+from ...errors import Refused, unchanged
 from ...observed.certificates import wire
+from ...observed.obstacles import obstacles
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
@@ -55,23 +57,39 @@ def restart_stages(
 
     Preparing takes time, so the member itself checks whether it is the leader right before it restarts.
     `stayed` checks that the member can come back, and `back` that it has. `mended` are the nodes that will be
-    healthy by then.
+    healthy by then. Raises Refused if the member has an obstacle that `prepare` does not remove.
     """
+    prepare = tuple(prepare)
+    refuse_obstacles(now, [name] if now.hosts[name].well else [], rewritten=bool(prepare))
     restart = Intent(Act.RESTART, name)
     gate = planned(restart, now=now, mended=mended, also=stayed)
     move = move_leader_steps(name, now)
     moves = [Intent(Act.MOVE_LEADER, name)] if move else []
     return [
-        Stage(f"Prepare {name}", tuple(prepare), gate=gate),
+        Stage(f"Prepare {name}", prepare, gate=gate),
         Stage(
             f"Restart {name}",
             (*move, RestartEtcd(name)),
-            gate=replace(gate, intents=(restart, *moves)),
+            gate=replace(gate, intents=(restart, *moves), also=gates.every(stayed, gates.would_start(name))),
             until=gates.every(back, gates.linked(name)),
             deadline=RESTART_DEADLINE,
             dials=(name,),
         ),
     ]
+
+
+def refuse_obstacles(
+    now: ClusterState, names: Iterable[str], *, rewritten: bool = False, anyway: str = ""
+) -> None:
+    """Refuse to stop members that would not start again. `rewritten`: their files are written first."""
+    found = {
+        name: "; ".join(map(str, left))
+        for name in sorted(names)
+        if (left := [each for each in obstacles(now.hosts[name]) if not (rewritten and each.by_deploy)])
+    }
+    if found:
+        hint = ". ".join(filter(None, ("follow the advice for each host above", anyway)))
+        raise unchanged(Refused(f"{', '.join(found)} would not start again after a stop", hint, found))
 
 
 def stop_all_stages(

@@ -54,13 +54,13 @@ def awaited(look: Callable[[], ClusterState], gate: Gate, deadline: float, what:
 def _moves(now: ClusterState, nodes: int) -> bool:
     """Whether a leader, a log, an answer or a new process may appear at any moment.
 
-    A member with missing files is not waited for. Right after the others fail, the last member may still report
+    A member that is frozen or lacks files is not waited for. Right after the others fail, the last member may still report
     its old leader.
     """
     if any(_begins(host) or host.unit.ending for host in now.hosts.values()):
         return True
     running = sum(host.unit.running and not host.missing for host in now.hosts.values())
-    waited = [name for name in silent(now) if not now.hosts[name].missing]
+    waited = [name for name in silent(now) if not (now.hosts[name].missing or now.hosts[name].unit.frozen)]
     if now.has_quorum:
         return bool(waited) or any(map(_tries_again, now.hosts.values()))
     doubtful = {name for name in now.uncertain if name in waited and now.hosts[name].marker}

@@ -8,8 +8,9 @@ from dataclasses import replace
 from ...desired.host import schedule
 from ...desired.host.hostspec import LISTS
 from ...errors import Failed, Refused
+from ...observed.ailments import silence
 from ...observed.data_location import directories
-from ...observed.data_loss import silence, silent
+from ...observed.data_loss import silent
 from ...observed.state import ClusterState, HostState
 from ...plan.may import Risk
 from ...plan.permit import UNNAMED, within
@@ -70,9 +71,10 @@ def converge(want: DesiredState, session: Session, agreed: Collection[Risk] = ()
     return now
 
 
-def refuse_silent(now: ClusterState) -> None:
+def refuse_silent(session: Session, now: ClusterState) -> None:
     """Fail if a member is running but unhealthy."""
-    if found := {name: silence(now, name) for name in silent(now)}:
+    now = session.examined(now)
+    if found := {name: silence(session.cluster, now, name) for name in silent(now)}:
         raise Failed(
             "the deploy ran, but not every member is healthy", "follow the advice for each host", found
         )

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from ...desired.inventory import reader
 from ...errors import UsageError, none_reached, refuse_mistakes
+from ...plan import gates
 from ...plan import may as gate
 from ...plan.may import Act, Intent, Verdict
 from ...plan.quorum_view import MemberView, QuorumView, quorum_view
@@ -54,6 +55,8 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     wanted, on = Act(act), quorum_view(now)
     _refuse_strangers(session, on, nodes)
     verdict = gate.may([Intent(wanted, node) for node in nodes], now)
+    stopped = (gates.would_start(node)(now) for node in nodes if wanted in (Act.STOP, Act.RESTART))
+    verdict = replace(verdict, refusals=(*verdict.refusals, *filter(None, stopped)))
     return GateAnswer(session.cluster.name, wanted, tuple(nodes), on.members, verdict)
 
 

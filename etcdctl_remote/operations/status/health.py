@@ -18,6 +18,7 @@ from ..session import Session
 
 TIMEOUT = 5
 """Seconds: etcdctl's own default for one command."""
+_NOT_INSTALLED = 127
 _STATUS = "\n@@status\n"
 
 
@@ -74,7 +75,8 @@ def _ask(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None]
         endpoint = session.cluster.client_url(node)
         return EndpointHealth(node.name, endpoint, False, None, bare(node.name, problem)), None
     answer, _, status = result.text.partition(_STATUS)
-    return _read(session, node, answer, result.stderr.decode("utf-8", "replace")), _status(status)
+    found = _read(session, node, answer, result.stderr.decode("utf-8", "replace"))
+    return replace(found, asked=result.exit != _NOT_INSTALLED), _status(status)
 
 
 def _status(answer: str) -> Endpoint | None:

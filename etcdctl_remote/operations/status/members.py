@@ -9,6 +9,7 @@ from typing import Literal
 from ...desired.inventory.model import ClusterSpec
 from ...errors import none_reached
 from ...observed.diagnosis import diagnose, listed
+from ...observed.matching import peer_url
 from ...observed.rows import StatusRow, rows
 from ...observed.state import ClusterState, Member
 from ..rollout import pending_change
@@ -39,7 +40,7 @@ class Members:
     cluster: str
     rows: tuple[Row, ...]
     told: bool
-    """Whether any member gave the list; without one it is unknown."""
+    """Whether a quorum confirms the list. If not, the rows are what one member has, if any."""
     unreachable: tuple[str, ...] = ()
 
 
@@ -47,9 +48,18 @@ def members(session: Session) -> Members:
     """Ask all nodes, and compare."""
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
-    now = session.observe(dict.fromkeys(session.fleet.hosts, (pending_change.PATH,)))
-    found = tuple(_pending_first(session.cluster, now)) if now.members else ()
+    now = session.examined(session.observe(dict.fromkeys(session.fleet.hosts, (pending_change.PATH,))))
+    found = tuple(_pending_first(session.cluster, now) if now.members else _unconfirmed(session.cluster, now))
     return Members(session.cluster.name, found, bool(now.members), tuple(sorted(now.unreachable)))
+
+
+def _unconfirmed(cluster: ClusterSpec, now: ClusterState) -> Iterator[Row]:
+    """List what a member has without a quorum. No task can change the list then, so nothing is advised."""
+    nodes = {peer_url(cluster, node): node.name for node in cluster.nodes}
+    for member in now.last_members:
+        node = next((nodes[url] for url in member.peer_urls if url in nodes), None)
+        role = _role(StatusRow(node, member.id, "unknown"), member)
+        yield Row(role, member.id, member.name, member.peer_urls, node, member.learner)
 
 
 def _pending_first(cluster: ClusterSpec, now: ClusterState) -> Iterator[Row]:

@@ -7,12 +7,14 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from ...errors import NotOurs, Problem, none_reached
+from ...observed.ailments import cause
 from ...observed.certificates.fitness import bundle
 from ...observed.certificates.on_node import read
-from ...observed.data_loss import never_deployed
+from ...observed.clusters import copied
+from ...observed.data_loss import never_deployed, silent
 from ...observed.report import Status
 from ...observed.report import status as report
-from ...observed.state import ClusterState
+from ...observed.state import ClusterState, quorum
 from ...pki.generation import Generation, State
 from ...pki.profiles import Kind
 from ...pki.rotation import title, waits
@@ -22,6 +24,7 @@ from ...remote.host import Host
 from ..deploy.former_backups import backups_note
 from ..ownership import restore_note_path
 from ..rollout import lost_certificates, pending_change, restore_state
+from ..rollout.host_checks import unguarded
 from ..rollout.membership_checks import misnamed
 from ..rollout.stability import GLANCE, settled
 from ..session import Session
@@ -37,19 +40,22 @@ def status(session: Session) -> Status:
     paths = {node.name: (restore_note_path(cluster), pending_change.PATH) for node in cluster.nodes}
     held = session.readable()
     dials = tuple(session.fleet.hosts) if held else ()
-    now = settled(lambda: session.observe(paths, dials), len(cluster.nodes), GLANCE)
+    now = session.examined(settled(lambda: session.observe(paths, dials), len(cluster.nodes), GLANCE))
     days = session.fleet.each(lambda host: _days(session, host), doing="read certificates")
     pending = pending_change.advice(cluster, now)
     found = report(cluster, now, days, _served(held, now), pending)
     if found.tolerates is not None:
-        found = replace(found, tolerates=fault_tolerance.tolerates(now))
+        cut = (name for link in fault_tolerance.broken_links(now) for name in (link.one, link.other))
+        ailing = tuple(dict.fromkeys((*found.ailing, *cut)))
+        found = replace(found, tolerates=fault_tolerance.tolerates(now), ailing=ailing)
     advice = () if restore_state.unfinished(cluster, now) else found.advice
     if theirs := [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]:
         # If this cluster has not formed, the usual advice to deploy would replace the other etcd.
         advice = advice if now.formed else tuple(" ".join(line.split()) for line in theirs)
     advice = (*dict.fromkeys(pending.values()), *advice)
     _mention_old_ca(session, held)
-    return replace(found, advice=(*_first(session, now), *_apart(session, now), *advice, *_waiting(held)))
+    network = (*_apart(session, now), *_blocked(session, held, now))
+    return replace(found, advice=(*_first(session, now), *network, *advice, *_waiting(held)))
 
 
 def _waiting(held: Generation | None) -> tuple[str, ...]:
@@ -83,11 +89,28 @@ def _apart(session: Session, now: ClusterState) -> Iterator[str]:
     yield from (f"{finding.node}: {finding.message}" for finding in found)
 
 
+def _blocked(session: Session, held: Generation | None, now: ClusterState) -> Iterator[str]:
+    """Test the peer connections of members that run, are unhealthy, and have no fault on their own host."""
+    running = [
+        name
+        for name, host in now.hosts.items()
+        if host.unit.running and not cause(session.cluster, now, name)
+    ]
+    unwell = [name for name in silent(now) if name in running]
+    if held and unwell and len(running) >= quorum(now.size(len(session.cluster.nodes))):
+        fleet = replace(session.fleet, hosts={name: session.fleet.hosts[name] for name in running})
+        found = checks.cut_off(session.cluster, held, fleet, unwell, leaves=True)
+        yield from (f"{finding.node}: {finding.message}" for finding in found)
+
+
 def _first(session: Session, now: ClusterState) -> Iterator[str]:
     """Yield the most urgent advice: an unfinished restore, wrong names, lost certificates, blank hosts with backups."""
     if note := restore_state.unfinished(session.cluster, now):
         yield f"{note} has not finished: {restore_state.advice(session.cluster, note)}"
-    yield from (f"{name} {what}" for name, what in misnamed(session.cluster, now).items())
+    yield from (
+        f"{name} {what}" for name, what in misnamed(session.cluster, now).items() if not copied(now, name)
+    )
+    yield from (f"{name}: {what}" for name, what in unguarded(now).items())
     if now.formed and lost_certificates.gone(session):
         way = lost_certificates.advise_restore(session.cluster)
         yield f"the certificates of {session.cluster.name} are missing on this computer: {way}"

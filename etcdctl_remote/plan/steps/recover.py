@@ -9,9 +9,9 @@ from pathlib import Path
 
 from ... import scripts
 from ...errors import Failed
+from ...observed.causes import DAMAGED
 from ...observed.wal import Tail
 from ...remote.host import Command, Host
-from ..causes import DAMAGED
 from ..step import Progress
 from .snapshot import Incomplete, received
 

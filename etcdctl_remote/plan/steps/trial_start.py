@@ -15,9 +15,9 @@ from ... import scripts
 from ...desired.host.render import systemd
 from ...desired.host.spec import DirSpec, FileSpec
 from ...errors import CommandFailed, Refused
+from ...observed.failure import failure
 from ...remote import files
 from ...remote.host import Command, Host
-from ..explain import explain_node
 from ..step import Progress
 from .snapshot import said
 
@@ -159,4 +159,5 @@ class TrialStart:
 
 def _fix(node: str, lines: Iterable[str]) -> str:
     """Return the fix if the cause is a known one."""
-    return explain_node(node, [json.dumps({"MESSAGE": line}) for line in lines])[1]
+    found = failure(node, [json.dumps({"MESSAGE": line}) for line in lines])
+    return found.fix if found else ""

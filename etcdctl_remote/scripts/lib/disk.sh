@@ -1,7 +1,8 @@
 #!/bin/sh
 # Functions that print the free space and the missing mounts of `$data` and `$wal`.
 
-disks() { df -Pk -- "$data" ${wal:+"$wal"} 2>/dev/null; }
+# $1 -k for space, -i for inodes
+disks() { df -P "$1" -- "$data" ${wal:+"$wal"} 2>/dev/null; }
 # Mounts that systemd knows but has not mounted, at and above the directories of a member whose log is missing.
 unmounted() {
   set -- "${wal:-$data/member}"/wal/*.wal

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Print all that a plan needs to know of a host, in sections: unit, process, data, files, and the member's own
 # answers.
-# Arguments: $1 `yes` to ask etcd, $2 the directory of the configuration, $3 of the data, $4 of the log or
+# Arguments: $1 `yes` to ask etcd or `no`, followed by `,gzip` to compress the answer if the host can;
+# $2 the directory of the configuration, $3 of the data, $4 of the log or
 # nothing, $5 etcd's user, $6 etcdctl, $7 the endpoint, $8 the time for one call of etcdctl; then the paths to
 # describe.
 # Writes: nothing.
@@ -25,6 +26,7 @@
 . lib/holds.sh
 . lib/host_activity.sh
 . lib/listens.sh
+. lib/next_start.sh
 . lib/places.sh
 . lib/section.sh
 . lib/unpacked.sh
@@ -49,13 +51,16 @@ after() {
   case $nl$1 in *"$nl$2"*) rest=$nl$1 rest=${rest#*"$nl$2"} rest=${rest%%"$nl"*} ;; esac
 }
 unit=$(systemctl show etcd.service -p ActiveState -p SubState -p MainPID -p UnitFileState \
-  -p FragmentPath -p DropInPaths -p NeedDaemonReload -p Result -p Job -p NRestarts -p ExecMainStartTimestampMonotonic)
+  -p FragmentPath -p DropInPaths -p NeedDaemonReload -p Result -p Job -p NRestarts -p ExecMainStartTimestampMonotonic \
+  -p LoadState -p FreezerState -p User -p Group -p SupplementaryGroups -p AmbientCapabilities -p EnvironmentFiles \
+  -p ExecStartPre -p ExecStartPost)
 after "$unit" MainPID=; pid=${rest:-0}
 told=$(text /etc/systemd/system/etcd.service)
 case $told in *ETCDCTL_REMOTE_DIGEST=*--data-dir=*) wal= ;; *) told= ;; esac
-token='' members='' put=$data putwal=$wal guard='' marked=''
+token='' members='' put=$data putwal=$wal guard='' marked='' flag_names=''
 while IFS= read -r line; do
   line=${line#"${line%%[! ]*}"} line=${line% \\}
+  case $line in --*) flag_names="$flag_names ${line%%=*}" ;; esac
   case $line in
     --data-dir=*) data=${line#*=} data=${data%/} ;;
     --wal-dir=*) wal=${line#*=} wal=${wal%/wal} ;;
@@ -104,20 +109,23 @@ case $told in '') section foreign; others_etcd 2>/dev/null ;; *)
     "token=$token" "members=$members" "by=$by"
   section missing; for f in "${etcdctl%ctl}" "$etcdctl"; do runs "$f" || printf '%s\n' "$f"; done
   for f in ca.crt peer-ca.crt server.crt server.key peer.crt peer.key etcdctl.crt etcdctl.key; do
-    [ -e "$config/pki/current/$f" ] || printf '%s\n' "$config/pki/current/$f"
-  done ;;
+    [ -s "$config/pki/current/$f" ] || printf '%s\n' "$config/pki/current/$f"
+  done
+  section start; next_start 2>/dev/null ;;
 esac
 section host; uname -m; date +%s.%N
 section around; around 2>/dev/null
 section releases; for f in /opt/etcd/v*/.complete; do unpacked "${f%/.complete}" && echo "$f"; done
 section data; data_holds
 [ -z "$places" ] || places_hold
-section disk; disks
+section disk; disks -k
+section inodes; disks -i
 section unmounted; unmounted
 case $unit in *ActiveState=activating*) section takes; stat -c %s -- "$data"/member/snap/* 2>/dev/null ;; esac
 if [ "$pid" != 0 ]; then
   after "$(tr '\0' '\n' <"/proc/$pid/environ")" ETCDCTL_REMOTE_DIGEST=
   section process; theirs "$program$nl$rest"
+  section state; { read -r stat </proc/"$pid"/stat && stat=${stat##*) } && theirs "${stat%% *}"; } 2>/dev/null
   section flags; theirs "$flags"
 fi
 section marker
@@ -187,10 +195,14 @@ for p do case $p in */current/*.crl)
   [ "$(stat -c %s "$p")" -le 1048576 ] && { printf '%s|' "$p"; base64 -w0 "$p"; echo; } ;;
 esac; done
 }
+answer() {
 case $ask$unit in
   yes*ActiveState=active*) call status endpoint status >&2 & asked | { looked "$@"; cat; } ;;
   *) looked "$@" ;;
 esac
 wait
 section end
+}
+case $ask in *,gzip) command -v gzip >/dev/null && { answer "$@" | gzip; exit 0; } ;; esac
+answer "$@"
 exit 0

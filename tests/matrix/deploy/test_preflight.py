@@ -265,7 +265,8 @@ def test_a_failed_start_is_explained(lab3: labs.Lab, what: str) -> None:
 @pytest.mark.stocked
 def test_members_cut_off_from_each_other_are_explained(lab3: labs.Lab) -> None:
     """A cluster that loses its network later: the dials that fail are named with their addresses."""
-    from etcdctl_remote.plan.explain import explain_node, journal_command, journal_lines
+    from etcdctl_remote.observed.examine import read_failure
+    from etcdctl_remote.observed.state import HostState
 
     kept.serve(lab3)
     faults.isolate(lab3, lab3.nodes[0])
@@ -276,7 +277,8 @@ def test_members_cut_off_from_each_other_are_explained(lab3: labs.Lab) -> None:
             not all(f"{node.address}:2380" in why for node in lab3.nodes[1:]) and time.monotonic() < deadline
         ):
             time.sleep(1)
-            why, fix = explain_node("n1", journal_lines(fleet.hosts["n1"].run(journal_command()).text))
+            if found := read_failure(HostState("n1"), fleet.hosts["n1"]):
+                why, fix = found.seen, found.fix
     assert "are lost or rejected" in why
     assert all(f"{node.address}:2380" in why for node in lab3.nodes[1:])
     assert "`check`" in fix

@@ -6,6 +6,8 @@ import pytest
 
 from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
+from etcdctl_remote.operations.rollout.verify import paths
 from etcdctl_remote.plan.execute import AllLinks
 from etcdctl_remote.session import session
 from tests.cluster import drive, kept
@@ -23,16 +25,23 @@ MOST = 30_000
 def test_an_observation_takes_at_most_30_kb_from_a_host(
     lab_factory: LabFactory, version: str, metrics: str
 ) -> None:
-    """That of a safety check, and that of a wait for new certificates. As in a task, one for the plan came before."""
+    """That of a plan, with the files of scheduled backups; that of a safety check; that of a wait for certificates."""
     lab = lab_factory(version=version)
     drive.edit(lab, settings=f"{{metrics: {metrics}}}")
     drive.deploy(lab)
+    drive.must(lab, "backup.schedule", "--every", "6h", "-y")
     with slow_line(lab, round_trip=0, bits=1e9) as line, session(lab.inventory, "test") as opened:
         hosts = opened.fleet.hosts
         opened.observe()
-        for dials in (AllLinks(hosts), AllLinks(hosts, shown=hosts)):
+        planned = paths(DesiredState(opened.cluster, opened.prepare()))
+        for asked, dials in (
+            (planned, AllLinks(hosts)),
+            ({}, AllLinks(hosts)),
+            ({}, AllLinks(hosts, shown=hosts)),
+        ):
             line.received.clear()
-            now = opened.observe(dials=dials)
+            now = opened.observe(asked, dials)
+            print(line.received)
             assert [len(host.wire.links) for host in now.hosts.values()] == [2, 2, 2]
             assert line.received.keys() == hosts.keys()
             assert max(line.received.values()) <= MOST, line.received

@@ -26,9 +26,11 @@ STATUS = Status(
         StatusRow(None, 0xA4, "unstarted", error="a stranger"),
     ),
     ("do something",),
+    ailing=("n3",),
 )
 
 SHOWN = """\
+demo is degraded: see n3 below
 demo, cluster id c1, etcd 3.6.14, leader n1
 NODE  MEMBER ID  ROLE         VERSION  DB SIZE  IN USE  TERM  INDEX  LAG  ALARMS   CERT DAYS  ERROR
 n1    a1         leader       3.6.14    20 KiB  16 KiB     3   1000    0  none           365
@@ -48,14 +50,14 @@ def test_status_of_a_healthy_cluster_has_no_error_column() -> None:
     """An empty column would only take width."""
     healthy = Status("demo", 1, "3.6.14", "n1", 1, STATUS.members[:1])
     lines = reports.status_table(healthy).text(plain).splitlines()
-    assert lines[1].endswith("CERT DAYS")
+    assert lines[2].endswith("CERT DAYS")
     assert lines[-1] == "tolerates the loss of 1 more member"
 
 
 def test_a_lost_quorum_is_said_plainly() -> None:
     """No arithmetic with -1."""
     text = reports.status_table(Status("demo", None, None, None, -1, STATUS.members[2:3])).text(plain)
-    assert text.splitlines()[0] == "demo, no cluster id seen, no version seen, no leader"
+    assert text.splitlines()[:2] == ["demo is down", "demo, no cluster id seen, no version seen, no leader"]
     assert text.splitlines()[-1] == (
         "there is no quorum: the cluster accepts no writes until a majority of the members is healthy"
     )
@@ -66,7 +68,10 @@ def test_what_cannot_be_told_is_not_called_lost() -> None:
     denied = StatusRow("n1", 0xA1, "unknown", denied=True)
     for row, why in ((denied, "etcd's auth denies the request"), (STATUS.members[2], "n3 cannot be reached")):
         text = reports.status_table(Status("demo", 0xC1, None, None, None, (row,))).text(plain)
-        assert text.splitlines()[0] == "demo, cluster id c1, no version seen, no leader seen"
+        assert text.splitlines()[:2] == [
+            "demo cannot be checked: it may be healthy or down",
+            "demo, cluster id c1, no version seen, no leader seen",
+        ]
         assert text.splitlines()[-1] == f"cannot tell whether there is a quorum: {why}"
 
 

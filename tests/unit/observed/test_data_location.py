@@ -10,9 +10,9 @@ import pytest
 from etcdctl_remote.desired.host.identity import Marker
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PathsSpec, Version
 from etcdctl_remote.observed import wal
-from etcdctl_remote.observed.data_loss import lacking
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.observe import Question, command
+from etcdctl_remote.observed.obstacles import lacking
 from etcdctl_remote.observed.state import Data, HostState, WrongDataDir
 from tests.shells import runs, sh
 from tests.unit.observed.test_observe_script import NODE, SYSTEMCTL
@@ -99,7 +99,7 @@ def test_a_unit_that_names_another_directory(tmp_path: Path, there: str) -> None
     )
     assert seen.astray == WrongDataDir(f"{tmp_path}/data and {log}" if log else f"{tmp_path}/wrong")
     assert seen.missing[-1] == "the right --data-dir or --wal-dir in etcd.service"
-    assert lacking(seen).endswith(f"but its data is in {tmp_path}/data; run `deploy` to fix the unit")
+    assert str(lacking(seen)).endswith(f"but its data is in {tmp_path}/data; run `deploy` to fix the unit")
 
 
 def test_a_drop_in_that_names_another_directory(tmp_path: Path) -> None:
@@ -109,8 +109,9 @@ def test_a_drop_in_that_names_another_directory(tmp_path: Path) -> None:
     assert seen.told is not None
     assert (seen.told.data, seen.data) == (f"{tmp_path}/data", Data.MEMBER)
     assert seen.astray == WrongDataDir(f"{tmp_path}/wrong", f"{tmp_path}/mine.conf")
-    assert f"`sudo mv {tmp_path}/mine.conf {tmp_path}/mine.conf.off` on n1, then run `deploy`" in lacking(
-        seen
+    assert (
+        f"`sudo mv {tmp_path}/mine.conf {tmp_path}/mine.conf.off` on n1, then run `deploy`"
+        in lacking(seen).fix
     )
 
 

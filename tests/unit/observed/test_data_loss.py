@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdctl_remote.observed.data_loss import silence
+from etcdctl_remote.observed.ailments import silence
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, UnitState
 from tests.unit.observed.test_report import HANGS, cluster, healthy, installed
@@ -16,16 +16,16 @@ PUT_BACK = "/usr/local/bin/etcd, /usr/local/bin/etcdctl and 1 more are missing"
 def test_without_its_programs_a_member_must_not_be_restarted() -> None:
     """It serves on, only we cannot ask it; `deploy` puts them back."""
     now = ClusterState({**healthy(), "n3": replace(HANGS, missing=GONE)})
-    told = silence(now, "n3")
+    told = silence(cluster(), now, "n3")
     assert told == (
-        f"is running but cannot be checked: {PUT_BACK}. Do not restart it, because it would not come back. "
-        "Instead, run `deploy` to put back what is missing"
+        f"is running but would not start again: {PUT_BACK}. Do not restart it; "
+        "run `deploy` to put back what is missing"
     )
     assert f"n3 {told}" in status(cluster(), now, {}).advice
     alone = ClusterState(
         {**{name: installed(name) for name in ("n1", "n2")}, "n3": replace(HANGS, missing=GONE)}
     )
-    assert f"n3 {silence(alone, 'n3')}" in status(cluster(), alone, {}).advice
+    assert f"n3 {silence(cluster(), alone, 'n3')}" in status(cluster(), alone, {}).advice
 
 
 def test_a_member_that_is_down_without_its_programs_is_deploys() -> None:
@@ -39,7 +39,7 @@ def test_a_member_that_is_down_without_its_programs_is_deploys() -> None:
 def test_a_member_that_still_starts_is_not_begun_anew() -> None:
     """Loading a large database takes minutes; a restart would begin again."""
     loading = replace(HANGS, unit=UnitState("activating", "start", pid=7), endpoint_error="")
-    told = silence(ClusterState({**healthy(), "n3": loading}), "n3")
+    told = silence(cluster(), ClusterState({**healthy(), "n3": loading}), "n3")
     assert "was started but is not ready" in told
     assert "Do not restart it" in told
     assert "systemctl restart" not in told
@@ -48,5 +48,5 @@ def test_a_member_that_still_starts_is_not_begun_anew() -> None:
 def test_a_member_that_falls_as_it_starts_is_not_said_to_load() -> None:
     """systemd counts how often it had to start it again."""
     falls = replace(HANGS, unit=UnitState("activating", "start", pid=7, fell=9), endpoint_error="")
-    told = silence(ClusterState({**healthy(), "n3": falls}), "n3")
+    told = silence(cluster(), ClusterState({**healthy(), "n3": falls}), "n3")
     assert told == "keeps exiting and restarting (9 times so far): `logs --node n3` shows why"

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdctl_remote.observed.data_loss import silence
-from etcdctl_remote.observed.disk import disk, failing_on_full_disk, mounts
+from etcdctl_remote.observed.ailments import silence, unsteady
+from etcdctl_remote.observed.disk import disk, mounts
+from etcdctl_remote.observed.failure import failure
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, Disk, UnitState
 from etcdctl_remote.plan.explain import explain
@@ -30,21 +31,24 @@ def test_a_member_on_a_full_disk() -> None:
     now = ClusterState({**healthy(), "n3": falls})
     said = status(cluster(), now, {}).advice
     assert len(said) == 1, said
-    assert said[0].startswith("the disk /var/lib/etcd on n3 is full (100 %, 0 B of 400 MiB free)")
+    assert said[0].startswith(
+        "n3 keeps crashing: the disk /var/lib/etcd on n3 is full (100 %, 0 B of 400 MiB free)"
+    )
     assert "then run `start`" in said[0]
-    assert "/var/lib/etcd on n3 is full" in silence(now, "n3")
+    assert "/var/lib/etcd on n3 is full" in silence(cluster(), now, "n3")
     journal = ['{"MESSAGE": "{\\"level\\":\\"fatal\\",\\"msg\\":\\"failed to recover v3 backend\\"}"}']
-    problem = explain(now, "not serving", {"n3": journal})
+    logged = replace(falls, failure=replace(failure("n3", journal), ended=True))
+    problem = explain(cluster(), ClusterState({**healthy(), "n3": logged}), "not serving")
     assert "is full" in problem.hosts["n3"]
     assert "damaged" not in problem.hosts["n3"]
 
 
 def test_a_member_that_comes_and_goes_on_a_full_disk() -> None:
     """Seen while it serves it is not well either: nobody is told that there is nothing to do."""
-    host = healthy()["n3"]
+    host = replace(healthy()["n3"], told=HANGS.told)
     fell = replace(host, unit=replace(host.unit, fell=3), disk=disk(DF))
-    assert set(failing_on_full_disk(ClusterState({**healthy(), "n3": fell}))) == {"n3"}
-    assert failing_on_full_disk(ClusterState({**healthy(), "n3": replace(fell, disk=None)})) == {}
+    assert set(unsteady(cluster(), ClusterState({**healthy(), "n3": fell}))) == {"n3"}
+    assert unsteady(cluster(), ClusterState({**healthy(), "n3": replace(fell, disk=None)})) == {}
 
 
 def test_a_disk_that_is_not_mounted() -> None:

@@ -452,7 +452,7 @@ def test_a_laggard_is_measured_against_the_furthest() -> None:
 
 @pytest.mark.parametrize(
     ("in_use", "cure"),
-    [(10 * 1024**2, "`defrag`"), (1900 * 1024**2, "run `compact` and `defrag`; if it stays")],
+    [(10 * 1024**2, "`defrag`"), (1900 * 1024**2, "`compact --revision 5`, then run `defrag`")],
 )
 def test_a_nearly_full_database(in_use: int, cure: str) -> None:
     """The quota is compared with the file: free pages inside it come back by defragmenting."""

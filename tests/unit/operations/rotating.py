@@ -87,6 +87,9 @@ class Worldly(Session):
             now, hosts=hosts, unreachable={name: errors.bare(name, e) for name, e in self.unreachable.items()}
         )
 
+    def examined(self, now: ClusterState) -> ClusterState:
+        return now
+
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> None:
         run(plan, self.world, observe=lambda dials: self.observe({}, dials))
 

@@ -81,11 +81,18 @@ def test_an_answer_from_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 
 
 def test_a_member_that_would_not_start_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Where its keys or programs are gone, it counts as serving only if `etcdctl` there can say so."""
+    """Where its keys are gone, it counts as serving only if `etcdctl` there can say so."""
     looked = Looked(tmp_path, monkeypatch)
     looked.seen = replace(looked.seen, missing=("/etc/etcd/pki/current/server.key",))
     looked.look()
     assert looked.ui == [False, True]
+
+
+def test_a_member_without_binaries_is_still_asked(tmp_path, monkeypatch):
+    looked = Looked(tmp_path, monkeypatch)
+    looked.seen = replace(looked.seen, missing=("/usr/local/bin/etcd", "/usr/local/bin/etcdctl"))
+    assert looked.look().serving
+    assert looked.ui == [False]
 
 
 def test_a_member_that_does_not_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,8 +11,8 @@ import pytest
 from etcdctl_remote.errors import ConnectionLost, Failed, TimedOut, Unreachable
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.session import cache_dir, resolved
+from tests.unit.observed.journals import entry
 from tests.unit.operations.here import Canned, cluster, said, session
-from tests.unit.plan.journals import entry
 
 WHOLE = said("@@data\nempty\n\n@@end\n")
 

@@ -55,20 +55,24 @@ def texts(source):
     """Yield each string of a module with its line, an f-string as one text; no docstrings."""
     nodes = list(ast.walk(ast.parse(source)))
     docstrings = {id(node.value) for node in nodes if isinstance(node, ast.Expr)}
-    parts = {id(part) for node in nodes if isinstance(node, ast.JoinedStr) for part in node.values}
+    skipped = docstrings | {
+        id(part) for node in nodes if isinstance(node, ast.JoinedStr) for part in node.values
+    }
     for node in nodes:
         if isinstance(node, ast.JoinedStr):
             yield node.lineno, "".join(p.value if isinstance(p, ast.Constant) else VALUE for p in node.values)
-        elif isinstance(node, ast.Constant) and isinstance(node.value, str):
-            if id(node) not in docstrings and id(node) not in parts:
-                yield node.lineno, re.sub(r"\{\w*\}", VALUE, node.value)
+        elif isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in skipped:
+            yield node.lineno, re.sub(r"\{\w*\}", VALUE, node.value)
 
 
 @cache
 def messages():
     paths = sorted((program.ROOT / "etcdctl_remote").rglob("*.py"))
     return [
-(f"{path.relative_to(program.ROOT)}:{line}", text) for path in paths for line, text in texts(path.read_text("utf-8"))]
+        (f"{path.relative_to(program.ROOT)}:{line}", text)
+        for path in paths
+        for line, text in texts(path.read_text("utf-8"))
+    ]
 
 
 def printed_commands():

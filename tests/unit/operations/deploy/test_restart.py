@@ -68,7 +68,7 @@ def changed(now: ClusterState, node: str, **what: Any) -> ClusterState:
     ("what", "said"),
     [
         ({"data": Data.EMPTY}, "is empty, so it would not start again"),
-        ({"missing": ("/usr/local/bin/etcd",)}, "would not start again without /usr/local/bin/etcd:"),
+        ({"missing": ("/usr/local/bin/etcd",)}, "/usr/local/bin/etcd is missing; run `deploy`"),
     ],
 )
 def test_who_would_not_come_back_is_not_restarted(tmp_path: Path, what: dict[str, Any], said: str) -> None:

@@ -127,13 +127,13 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
         "missing certificate",
         [zap("fatal", "discovery failed", "open /etc/etcd/pki/current/peer.crt: no such file or directory")],
         "/etc/etcd/pki/current/peer.crt is missing",
-        "deploy again",
+        "run `deploy`",
     ),
     (
         "mixed key",
         [zap("fatal", "discovery failed", "tls: private key does not match public key")],
         "does not match its key",
-        "deploy again",
+        "run `deploy`",
     ),
     (
         "unknown authority",
@@ -263,7 +263,7 @@ ETCD: list[tuple[str, Sequence[str], str, str]] = [
             zap("panic", "failed to create WAL", "no space left on device"),
             entry("panic: failed to create WAL"),
         ],
-        "the disk is full",
+        "no space or no inodes",
         "df -h",
     ),
     (
@@ -377,7 +377,7 @@ SYSTEMD: list[tuple[str, Sequence[str], str, str]] = [
             "etcd.service: Failed to set up mount namespacing: /run/systemd/unit-root/var/log/kv: No such file or directory"
         ],
         "/var/log/kv is missing, and the unit needs to write there",
-        "deploy again",
+        "run `deploy`",
     ),
     (
         "sandbox",

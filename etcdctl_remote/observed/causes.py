@@ -8,6 +8,19 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
+from enum import Enum, auto
+
+
+class Kind(Enum):
+    """What a cause is about, where that decides more than its words."""
+
+    OWN = auto()
+    """Something on the member's own host."""
+    DATA = auto()
+    """Its data is of no use any more. The fix depends on whether the others have a quorum."""
+    MEMORY = auto()
+    PEERS = auto()
+    """It does not reach the others. Members that are not the cause log this too."""
 
 
 @dataclass(frozen=True)
@@ -18,10 +31,11 @@ class Cause:
     """Looked for in "msg: error" of etcd's JSON, or in the plain text of other lines."""
     means: str
     fix: str
+    kind: Kind
 
 
-def _cause(pattern: str, means: str, fix: str) -> Cause:
-    return Cause(re.compile(pattern), means, fix)
+def _cause(pattern: str, means: str, fix: str, kind: Kind = Kind.OWN) -> Cause:
+    return Cause(re.compile(pattern), means, fix, kind)
 
 
 DAMAGED = (
@@ -43,14 +57,14 @@ KNOWN: tuple[Cause, ...] = (
     _cause(
         r"(?:Failed to execute|Failed at step EXEC spawning)(?: command)? ?(?P<path>/\S+?)?:? ?(?P<why>Exec format error)",
         "the etcd binary was built for a different CPU architecture",
-        "compare `uname -m` and `file -L {path}` on {node}, then deploy again",
+        "compare `uname -m` and `file -L {path}` on {node}, then run `deploy`",
     ),
     _cause(
         r"Unable to locate executable '(?P<path>[^']+)': (?P<why>.+)"
         r"|(?:Failed to execute|Failed at step EXEC spawning)(?: command)? ?(?P<path2>/\S+?)?: (?P<why2>.+)",
         "systemd cannot run the etcd binary: {why}",
         "on {node}, check `ls -lL {path}`, `findmnt -T {path}` (look for noexec) and, if SELinux is enforcing, "
-        "`ausearch -m avc`; then deploy again",
+        "`ausearch -m avc`; then run `deploy`",
     ),
     _cause(
         r"status=203/EXEC",
@@ -60,7 +74,7 @@ KNOWN: tuple[Cause, ...] = (
     _cause(
         r"Failed to set up mount namespacing: (?:/run/systemd/(?:unit-root|mount-rootfs))?(?P<path>/\S+): No such file",
         "{path} is missing, and the unit needs to write there",
-        "if its disk is just not mounted, mount it; otherwise deploy again to create etcd's directories",
+        "if its disk is just not mounted, mount it; otherwise run `deploy` to create etcd's directories",
     ),
     _cause(
         r"Failed to set up mount namespacing: (?P<why>.+)|status=226/NAMESPACE",
@@ -86,18 +100,20 @@ KNOWN: tuple[Cause, ...] = (
     _cause(
         r"(?:Failed to determine user credentials|status=217/USER|USER spawning)",
         "etcd's system user does not exist",
-        "deploy again to create the user",
+        "run `deploy` to create the user",
     ),
     _cause(
         r"A process of this unit has been killed by the OOM killer|Failed with result 'oom-kill'",
         "the kernel killed etcd: the host is out of memory, or the unit has reached its own MemoryMax",
         "if `MemoryMax` is set, raise it under `service` in the inventory (check with `systemctl show -p MemoryMax etcd` on "
         "{node}); otherwise give {node} more memory, or stop the process that uses it up (`dmesg | grep -i oom`)",
+        Kind.MEMORY,
     ),
     _cause(
         r"code=killed, status=9/KILL",
         "etcd was killed (SIGKILL), either by the kernel for lack of memory or by hand",
         "check `dmesg | grep -i oom` on {node}; if memory ran out, add more or stop the process that uses it up",
+        Kind.MEMORY,
     ),
     _cause(
         r"status=31/SYS",
@@ -123,12 +139,12 @@ KNOWN: tuple[Cause, ...] = (
     _cause(
         r"error parsing CompactionRetention: (?P<why>.+)",
         "--auto-compaction-retention is invalid: {why}",
-        "fix `settings.auto-compaction-retention` in the inventory (use `1h`, or a number), then run the task again",
+        "fix `settings.auto-compaction-retention` in the inventory (use `1h`, or a number)",
     ),
     _cause(
         r"panic: unrecognized level: \"(?P<value>[^\"]*)\"",
         "--log-level cannot be {value}",
-        "fix `settings.log-level` in the inventory, then run the task again",
+        "fix `settings.log-level` in the inventory",
     ),
     _cause(
         r"failed to verify flags: (?P<why>.+)|(?:error verifying flags|unexpected error setting up etcd), (?P<why2>.+)",
@@ -146,6 +162,7 @@ KNOWN: tuple[Cause, ...] = (
         "its data directory lacks entries that this member acknowledged (it has {last} of {index}): it was wiped, or "
         "restored from an old copy",
         "run `replace-node --name {node}`; never start this member again with its present data",
+        Kind.DATA,
     ),
     _cause(
         r"(?:the member has been permanently removed from the cluster|data-dir used by this member must be removed)",
@@ -161,7 +178,7 @@ KNOWN: tuple[Cause, ...] = (
     _cause(
         r"(?:error validating peerURLs|member count is unequal|unmatched member while checking PeerURLs)(?P<why>.*)",
         "the member list of the running cluster differs from the one in its unit{why}",
-        "compare `etcdctl -c 'member list'` with the inventory; use add-node and remove-node to change the members",
+        "compare `etcdctl -c 'member list'` with the inventory; `members` names the task that fixes each difference",
     ),
     _cause(
         r"couldn't find local name \"(?P<name>[^\"]+)\" in the initial cluster|--initial-cluster (?:must|has) (?P<why>.+)"
@@ -173,16 +190,24 @@ KNOWN: tuple[Cause, ...] = (
         r"cannot fetch cluster info from peer urls",
         "no other member responds to it",
         "check the other members with `health` and `logs`: {node} can start only if one of them responds on its peer port",
+        Kind.PEERS,
     ),
     _cause(
         r"(?:no space left on device|disk quota exceeded)",
-        "the disk is full",
-        "check `df -h` on {node} and free some space, then run the task again",
+        "its disk had no space or no inodes left",
+        "check `df -h` and `df -i` on {node} and free some space, then run `start`",
+    ),
+    _cause(
+        r"read-only file system|input/output error",
+        "its disk cannot be written to",
+        "see `dmesg` on {node} and repair the file system, then run `start`. If the disk is broken, mount a new one and "
+        "run `replace-node --name {node}`",
     ),
     _cause(
         DAMAGED,
         "its data directory is damaged",
         "do not repair or delete it by hand; if the other members are healthy, run `replace-node --name {node}`",
+        Kind.DATA,
     ),
     _cause(
         r"mvcc: database space exceeded|alarm:NOSPACE",
@@ -190,7 +215,7 @@ KNOWN: tuple[Cause, ...] = (
         "run `alarms.resolve`, or raise `settings.quota-backend-bytes`",
     ),
     _cause(
-        r"(?:failed to lock file|cannot access data directory|db file is flocked by another process|boltdb.*timeout)",
+        r"(?:failed to lock file|db file is flocked by another process|boltdb.*timeout)",
         "another etcd is using its data directory",
         "find the other etcd with `ps -C etcd -o pid,args` on {node}, and stop it",
     ),
@@ -203,7 +228,7 @@ KNOWN: tuple[Cause, ...] = (
         r"open (?P<path>\S+): permission denied|(?P<path2>/\S+): permission denied"
         r"|cannot write to data directory|[Pp]ermission denied",
         "the user etcd may not read or write {path}",
-        "check `namei -l {path}` on {node} (data must be etcd:etcd 0700, keys root:etcd 0640), then deploy again",
+        "check `namei -l {path}` on {node} (data must be etcd:etcd 0700, keys root:etcd 0640), then run `deploy`",
     ),
     # -- addresses ----------------------------------------------------------------------------------
     _cause(
@@ -221,12 +246,12 @@ KNOWN: tuple[Cause, ...] = (
     _cause(
         r"open (?P<path>\S+\.(?:crt|key|pem)): no such file or directory",
         "{path} is missing",
-        "deploy again to write the certificates",
+        "run `deploy` to write the certificates",
     ),
     _cause(
         r"private key does not match public key",
         "a certificate does not match its key",
-        "deploy again to write both",
+        "run `deploy` to write both",
     ),
     _cause(
         r"certificate has expired or is not yet valid: current time (?P<now>\S+) is before (?P<until>\S+)",
@@ -236,30 +261,31 @@ KNOWN: tuple[Cause, ...] = (
     _cause(
         r"certificate has expired or is not yet valid: current time (?P<now>\S+) is after (?P<until>\S+)",
         "a certificate expired on {until}, and this host's time is {now}",
-        "if the clock is right, deploy again to renew the expired certificates",
+        "if the clock is right, run `deploy` to renew the expired certificates",
     ),
     _cause(
         r"certificate is valid for (?P<valid>.+?), not (?P<wanted>[^\s\"')]+)",
         "a certificate is valid for {valid}, but the connection is with {wanted}",
-        "if {wanted} is that node's address, add it to the node's `names` and deploy again. Possible causes are NAT, an "
+        "if {wanted} is that node's address, add it to the node's `names` and run `deploy`. Possible causes are NAT, an "
         "old certificate, or another machine or process at this address",
     ),
     _cause(
         r"tls: \"?(?P<source>[0-9a-fA-F.:]+)\"? does not match any of DNSNames \[(?P<names>.*?)\]",
         "etcd rejects a peer that connects from {source}, because its certificate ({names}) does not name that address",
-        "add {source} to that node's `names` in the inventory, then deploy again; `check` shows which node it is. "
+        "add {source} to that node's `names` in the inventory, then run `deploy`; `check` shows which node it is. "
         "The cause is NAT or a second network interface",
     ),
     _cause(
         r"certificate signed by unknown authority|unknown certificate authority|unknown authority",
         "the members do not trust the same CA",
-        "one member still uses the certificates of an earlier cluster: deploy again with this cluster's certs folder; "
+        "one member still uses the certificates of an earlier cluster: run `deploy` with this cluster's certs folder; "
         "`check` shows which node it is",
     ),
     _cause(
         r"remote error: tls: bad certificate",
         "the other side does not accept this node's certificate",
         "run `logs`: the other node's journal has the reason",
+        Kind.PEERS,
     ),
     _cause(
         r"start operation timed out|Failed with result 'timeout'",
@@ -271,11 +297,13 @@ KNOWN: tuple[Cause, ...] = (
         r"dial tcp (?P<peers>\S+): (?:i/o timeout|connect: no route to host|connect: connection timed out)",
         "packets to {peers} are lost or rejected: a firewall blocks them, or the address is wrong",
         "open the peer port between all nodes; `check` tests every pair",
+        Kind.PEERS,
     ),
     _cause(
         r"dial tcp (?P<peers>\S+): connect: connection refused",
         "nothing listens on {peers} (those members are not running), or a firewall rejects the connection",
         "find out why they are not running with `logs` and `health`; `check` tests the network",
+        Kind.PEERS,
     ),
     _cause(
         r"too many open files|file descriptor limit of etcd process is too low",
@@ -287,5 +315,6 @@ KNOWN: tuple[Cause, ...] = (
         r"|context deadline exceeded",
         "etcd is running, but there is no leader: too few members have joined",
         "check the other nodes with `health` and `logs`",
+        Kind.PEERS,
     ),
 )

@@ -8,10 +8,21 @@ from collections.abc import Sequence
 import pytest
 
 from etcdctl_remote.errors import Failed, TimedOut
-from etcdctl_remote.observed.state import ClusterState, HostState, UnitState
-from etcdctl_remote.plan.causes import KNOWN
-from etcdctl_remote.plan.explain import explain, explain_node, journal_command, journal_lines, parse
-from tests.unit.plan.journals import ETCD, NOISE, SYSTEMD, entry, zap
+from etcdctl_remote.observed.causes import KNOWN
+from etcdctl_remote.observed.examine import read_failure
+from etcdctl_remote.observed.failure import failure, parse
+from etcdctl_remote.observed.state import ClusterState, Endpoint, HostState, UnitState
+from etcdctl_remote.plan.explain import explain
+from tests.shells import runs
+from tests.unit.observed.journals import ETCD, NOISE, SYSTEMD, entry, zap
+from tests.unit.operations.here import Local, cluster
+
+FAILED = entry("etcd.service: Failed with result 'exit-code'.", systemd=True)
+
+
+def explain_node(node, journal):
+    found = failure(node, journal)
+    return (found.seen, found.fix) if found else ("", "")
 
 
 def told(*lines: str) -> tuple[str, str]:
@@ -119,7 +130,7 @@ def test_an_unknown_failure_shows_the_gravest_lines() -> None:
             "accept tcp: use of closed network connection",
         ),
     )
-    assert why.splitlines()[0] == "etcd logged"
+    assert why.splitlines()[0] == "the cause is not known. Its log says:"
     assert "the moon is in the wrong house" in why
     assert "closed network connection" not in why
     assert fix == ""
@@ -127,7 +138,8 @@ def test_an_unknown_failure_shows_the_gravest_lines() -> None:
 
 def test_lines_that_are_no_entries_are_left_out() -> None:
     """journalctl's remarks, broken JSON, and messages that are not UTF-8."""
-    assert journal_lines("-- No entries --\n{}\n") == ["{}"]
+    assert parse("-- No entries --") is None
+    assert [parse(odd) for odd in ("[]", "7", '{"MESSAGE": 7}', '{"MESSAGE": [999]}')] == [None] * 4
     assert parse("{}") is None
     assert parse("{broken") is None
     binary = parse(json.dumps({"MESSAGE": [104, 105, 255]}))
@@ -140,16 +152,16 @@ def test_lines_that_are_no_entries_are_left_out() -> None:
 
 def test_the_error_names_each_node_with_cause_and_fix() -> None:
     """One error for the stage: every node that does not serve, and what helps, each thing once."""
+    taken = zap("fatal", "discovery failed", "listen tcp 10.0.0.1:2380: bind: address already in use")
     now = ClusterState(
         {
-            "n1": HostState("n1", unit=UnitState(active="failed")),
+            "n1": HostState("n1", unit=UnitState(active="failed"), failure=failure("n1", [taken, FAILED])),
             "n2": HostState("n2"),
-            "n3": HostState("n3"),
+            "n3": HostState("n3", members=(), endpoint=Endpoint(1, 3, "3.6.14", 3, 1, 1, 1, 1, 1, False, 1)),
         },
         unreachable={"n4": "no route to host"},
     )
-    taken = zap("fatal", "discovery failed", "listen tcp 10.0.0.1:2380: bind: address already in use")
-    problem = explain(now, "Start all members together: n1: etcd is failed", {"n1": [taken], "n2": []})
+    problem = explain(cluster(), now, "Start all members together: n1: etcd is failed")
     assert isinstance(problem, Failed)
     assert problem.message.startswith("Start all members together")
     assert "another process listens" in problem.hosts["n1"]
@@ -162,16 +174,52 @@ def test_the_error_names_each_node_with_cause_and_fix() -> None:
 
 def test_a_deadline_is_a_timeout() -> None:
     """Nothing failed, it only takes too long: said as such, with the way to the journals."""
-    problem = explain(ClusterState({"n1": HostState("n1")}), "n1: etcd does not respond yet", {"n1": []})
+    problem = explain(cluster(), ClusterState({"n1": HostState("n1")}), "n1: etcd does not respond yet")
     assert isinstance(problem, TimedOut)
     assert problem.hint.startswith("fix the error in etcd's log (`logs` shows")
 
 
-def test_the_journal_is_read_without_writing() -> None:
-    """One read-only command, bounded in lines and time."""
-    command = journal_command()
-    assert not command.writes
-    words = " ".join(command.args)
-    assert "-o json" in words
-    assert "-n 400" in words
-    assert command.timeout == 20
+def test_a_warning_beside_an_unknown_fatal_line_is_not_taken_for_the_cause():
+    warning = zap("warn", "failed to apply request", "auth: permission denied")
+    found = failure("n1", [warning, zap("fatal", "something new"), FAILED])
+    assert (found.means, found.lines, found.ended) == ("", ("fatal: something new",), True)
+
+
+def test_old_warnings_of_a_running_member_explain_nothing():
+    warning = json.loads(zap("warn", "prober", "x509: certificate signed by unknown authority"))
+    journal = [json.dumps({**warning, "__REALTIME_TIMESTAMP": "1000000000"})]
+    assert "same CA" in failure("n1", journal, running_at=1010.0).means
+    assert failure("n1", journal, running_at=2000.0) is None
+
+
+def test_a_read_only_disk_is_not_taken_for_a_second_etcd():
+    error = "cannot access data directory: open /var/lib/etcd/.touch: read-only file system"
+    assert failure("n1", [zap("fatal", "discovery failed", error)]).means == "its disk cannot be written to"
+
+
+def test_a_command_in_the_log_does_not_look_like_advice():
+    assert "`" not in failure("n1", [zap("fatal", "run `destroy --confirm demo`")]).seen
+
+
+@runs("observe/complaints")
+def test_the_host_sends_no_info_lines_and_no_stack(tmp_path):
+    """One command that only reads, bounded in lines and time."""
+    stack = [
+        "main.main()",
+        "\t/go/src/main.go:31 +0x28",
+        "go.etcd.io/bbolt.(*DB).page(0x1)",
+        "created by x.y",
+    ]
+    kept = [entry("panic: assertion failed: Page expected to be: 3"), FAILED]
+    lines = [zap("info", "fine"), kept[0], *map(entry, stack), kept[1]]
+    compact = [
+        json.dumps(json.loads(line), separators=(",", ":")).replace('\\": \\"', '\\":\\"') for line in lines
+    ]
+    (tmp_path / "journal").write_text("\n".join(compact) + "\n")
+    (tmp_path / "journalctl").write_text(f"#!/bin/sh\ncat {tmp_path}/journal\n")
+    (tmp_path / "journalctl").chmod(0o755)
+    host = Local("n1", f"{tmp_path}:/usr/bin:/bin")
+    assert read_failure(HostState("n1"), host).means == "its data directory is damaged"
+    (asked,) = host.asked
+    assert (asked.writes, asked.args, asked.timeout) == (False, ("400",), 20)
+    assert host.run(asked).text.splitlines() == [compact[1], compact[-1]]

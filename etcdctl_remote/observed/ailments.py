@@ -1,0 +1,78 @@
+"""Why one member is unhealthy or would not start again, and what helps. Pure.
+
+`status`, `check`, `start`, `plan` and a failed wait all ask here, so they agree. They first have the observation
+examined (`Session.examined`), which adds the journals.
+"""
+
+from __future__ import annotations
+
+from ..desired.inventory.model import ClusterSpec
+from . import data_loss
+from .causes import Kind
+from .disk import full
+from .obstacles import Obstacle, hindrance, obstacles
+from .state import YOUNG, ClusterState
+
+FALLS = 2
+"""How often etcd may exit during startup and still come up, for example after a briefly full disk."""
+
+
+def cause(cluster: ClusterSpec, now: ClusterState, name: str) -> Obstacle | None:
+    """Say what is wrong on a member's own host; None if nothing is seen there."""
+    host = now.hosts[name]
+    if host.well or "member list" in host.denied:
+        return next(iter(obstacles(host)), None)
+    if damage := data_loss.damaged(host):
+        return Obstacle(
+            damage, f"do not repair or delete it by hand: {data_loss.advise_replacement(cluster, now, name)}"
+        )
+    if found := hindrance(host):
+        return found
+    if host.failure and host.failure.ended and not host.failure.means:
+        return Obstacle(host.failure.seen, f"`logs --node {name}` shows more. Once it is fixed, run `start`")
+    return None
+
+
+def explained(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
+    """Describe a member with its `cause`, to follow its name; empty if there is none."""
+    host, found = now.hosts[name], cause(cluster, now, name)
+    if found is None:
+        return ""
+    if host.unit.frozen:
+        return f"does not respond: {found}"
+    if host.unit.running and host.unit.active == "active":
+        return f"is running but would not start again: {found.seen}. Do not restart it; {found.fix}"
+    if host.unit.active == "activating":
+        return f"keeps crashing: {found}"
+    return f"is down{' and cannot start' * bool(obstacles(host))}: {found}"
+
+
+def silence(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
+    """Describe a running but unhealthy member, and what to do. If the others have a quorum, a restart is harmless."""
+    host, unit = now.hosts[name], now.hosts[name].unit
+    if found := explained(cluster, now, name):
+        return found
+    if unit.active == "activating" and unit.fell > FALLS and (unit.age or 0) < YOUNG:
+        return f"keeps exiting and restarting ({unit.fell} times so far): `logs --node {name}` shows why"
+    why = host.endpoint_error or host.members_error or f"etcd does not respond ({unit.active})"
+    if (logged := host.failure) and logged.fix and logged.kind is not Kind.PEERS:
+        return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}"
+    if unit.active == "activating":
+        return (
+            f"was started but is not ready: {why}. etcd may be loading a large database, which takes minutes, or "
+            f"waiting for a quorum. Do not restart it. See `logs --node {name}` and `check`"
+        )
+    spare = now.has_quorum and (now.tolerates or 0) >= 0
+    way = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
+    return (
+        f"is running but unhealthy: {why}. See `logs --node {name}`, and fix what `check` finds. If it stays "
+        f"unhealthy, run `sudo systemctl restart --no-block etcd` on {name} ({way})"
+    )
+
+
+def unsteady(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+    """Describe the members that run but are unhealthy, or are healthy between two crashes on a full disk."""
+    crashed = [name for name, host in now.hosts.items() if host.serving and host.unit.fell and full(host)]
+    return {
+        name: f"{name} {silence(cluster, now, name)}" for name in sorted((*data_loss.silent(now), *crashed))
+    }

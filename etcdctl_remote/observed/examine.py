@@ -1,0 +1,51 @@
+"""The deeper look at a host whose member is unhealthy: its journal and, without a quorum, its own member list."""
+
+from __future__ import annotations
+
+import json
+from contextlib import suppress
+from dataclasses import replace
+
+from .. import scripts
+from ..desired.inventory.model import ClusterSpec
+from ..errors import Problem
+from ..pki.generation import Generation
+from ..pki.profiles import Kind
+from ..remote.host import Command, Host
+from . import etcdctl
+from .certificates import wire
+from .failure import Failure, failure
+from .state import YOUNG, ClusterState, HostState, Member
+
+LINES = 400
+"""How far back the journal is read: etcd logs about 60 lines until it is ready, and a panic adds 60."""
+
+
+def examine(cluster: ClusterSpec, held: Generation | None, now: ClusterState, host: Host) -> HostState:
+    """Return what `now` has of the host, with what the deeper look adds. Never raises."""
+    seen = now.hosts[host.name]
+    asks = held and seen.unit.running and not (now.has_quorum or seen.unit.frozen)
+    members = _own_members(cluster, held, host) if asks else ()
+    return replace(seen, failure=read_failure(seen, host), own_members=members)
+
+
+def read_failure(seen: HostState, host: Host) -> Failure | None:
+    """Read the journal, with a short timeout in case the disk hangs."""
+    read = Command(
+        scripts.load("observe/complaints"), (str(LINES),), about="read the journal", writes=False, timeout=20
+    )
+    settled = seen.unit.running and (seen.unit.active == "active" or (seen.unit.age or 0) >= YOUNG)
+    with suppress(Problem):
+        return failure(
+            host.name, host.run(read, check=False).text.splitlines(), seen.clock if settled else 0.0
+        )
+    return None
+
+
+def _own_members(cluster: ClusterSpec, held: Generation | None, host: Host) -> tuple[Member, ...]:
+    """Ask on the peer port, which answers from memory, even before the member is ready."""
+    own = wire.own(held, (host.name, Kind.PEER))
+    _, text = wire.shown(host, cluster.node(host.name).bind, cluster.ports.peer, own, "/members")
+    with suppress(ValueError, LookupError, TypeError, AttributeError, RecursionError):
+        return etcdctl.listed({"members": [{**each, "ID": each["id"]} for each in json.loads(text)]})
+    return ()

@@ -1,0 +1,182 @@
+"""Read from a unit's journal why etcd failed: the decisive lines, and what they mean. Pure."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from .. import untrusted
+from .causes import KNOWN, Cause, Kind
+
+SHOWN = 2
+"""Decisive lines shown for each node."""
+FATAL = ("fatal", "panic", "dpanic")
+ENDING = re.compile("use of closed network connection|http: Server closed|context canceled")
+"""Errors that etcd logs at every normal stop."""
+RECENT = 60.0
+"""Seconds before the end of a start, or before now, in which a warning can explain it."""
+_FAILED = re.compile("Failed with result")
+_DIED = re.compile(r"panic: |fatal error: |.*(?:Main|Control) process exited")
+"""The last words that are not in etcd's JSON: Go's, and systemd's."""
+
+
+@dataclass(frozen=True)
+class Failure:
+    """Why one etcd is not healthy, by its journal."""
+
+    lines: tuple[str, ...]
+    """The decisive lines."""
+    means: str = ""
+    """Empty if the cause is not known."""
+    fix: str = ""
+    kind: Kind | None = None
+    ended: bool = False
+    """Whether the process has exited. What a running one logs may be an effect, not the cause."""
+
+    @property
+    def seen(self) -> str:
+        """The cause, with the decisive lines below it."""
+        quoted = "".join(f'\n      "{line}"' for line in self.lines)
+        return f"{self.means or 'the cause is not known'}. Its log says:{quoted}"
+
+
+@dataclass(frozen=True)
+class Line:
+    """One entry of the journal: etcd's JSON taken apart, or plain text."""
+
+    start: str
+    """systemd's invocation id: which start of the unit it belongs to."""
+    text: str
+    level: str = ""
+    fields: Mapping[str, object] = field(default_factory=dict)
+    at: float = 0.0
+    """Unix time on the host."""
+
+    @property
+    def tells(self) -> str:
+        """The text that patterns are matched against: `msg: error` for etcd's JSON, else the whole line."""
+        if not self.fields:
+            return self.text
+        parts = (self.fields.get("msg"), self.fields.get("error"), self.fields.get("reason"))
+        return ": ".join(str(part) for part in parts if part)
+
+
+def failure(node: str, journal: Iterable[str], running_at: float = 0.0) -> Failure | None:
+    """Explain the last start in a journal of JSON entries; None if it says nothing.
+
+    `running_at` is the host's time, if its etcd is well into a start. Then earlier starts explain nothing.
+    """
+    starts = _starts(journal)
+    for lines in starts[:1] if running_at else starts:
+        ended = any(_FAILED.search(line.text) for line in lines)
+        since = (running_at or max((line.at for line in lines), default=0)) - RECENT
+        decisive = _decisive([line for line in lines if line.at >= since])
+        if known := _recognise(decisive):
+            cause, told = known
+            values = _values(cause, told, node)
+            means, fix = cause.means.format_map(values).rstrip(": "), cause.fix.format_map(values)
+            return Failure(tuple(map(_short, told[-SHOWN:])), means, fix, cause.kind, ended)
+        grave = [
+            line for line in decisive if line.level in (*FATAL, "error") and not ENDING.search(line.tells)
+        ]
+        if grave := _distinct(grave or (line for line in decisive if _DIED.match(line.text))):
+            return Failure(tuple(map(_short, grave[-SHOWN:])), ended=ended)
+    return None
+
+
+def _decisive(lines: Sequence[Line]) -> list[Line]:
+    """Keep the lines that can show the cause. Beside a fatal line, etcd's warnings are about something else."""
+    levels = ("", *FATAL) if any(line.level in FATAL for line in lines) else ("", "warn", "error")
+    return [line for line in lines if line.level in levels and "on client endpoint" not in line.tells]
+
+
+def _starts(journal: Iterable[str]) -> list[list[Line]]:
+    """Group entries by start of the unit. Return the last start, and the one before if that failed.
+
+    A unit in a restart loop may have only just started, so the start before has the answer. A start that
+    ended with a clean stop is irrelevant. Lines of a process that exited before journald looked have no id;
+    they are assigned by their position.
+    """
+    starts: dict[str, list[Line]] = {}
+    start = ""
+    for entry in journal:
+        line = parse(entry)
+        if line:
+            start = line.start or start
+            starts.setdefault(start, []).append(line)
+    *before, last = starts.values() if starts else [[]]
+    failed = [lines for lines in before[-1:] if any(_FAILED.search(line.text) for line in lines)]
+    return [last, *failed]
+
+
+def parse(entry: str) -> Line | None:
+    """Read one journal entry; None if it carries no message."""
+    try:
+        said = json.loads(entry)
+        message = said["MESSAGE"]
+        if isinstance(message, list):  # not UTF-8: journald gives it as numbers
+            message = bytes(message).decode("utf-8", "replace")
+        at = untrusted.digits(said.get("__REALTIME_TIMESTAMP", "0")) / 1e6
+    except (ValueError, LookupError, TypeError, RecursionError):
+        return None
+    if not (message and isinstance(message, str)):
+        return None
+    start = str(said.get("_SYSTEMD_INVOCATION_ID") or said.get("INVOCATION_ID") or "")
+    if said.get("INVOCATION_ID"):  # in systemd's own lines, the other id is that of pid 1
+        start = str(said["INVOCATION_ID"])
+    try:
+        fields = json.loads(message) if message.startswith("{") else {}
+    except (ValueError, RecursionError):
+        fields = {}
+    return Line(start, message, str(fields.get("level", "")), fields, at)
+
+
+def _recognise(lines: Sequence[Line]) -> tuple[Cause, list[Line]] | None:
+    """Find the most specific known cause and the distinct lines that show it."""
+    for cause in KNOWN:
+        told = _distinct(line for line in lines if cause.pattern.search(line.tells))
+        if told:
+            return cause, told
+    return None
+
+
+def _distinct(lines: Iterable[Line]) -> list[Line]:
+    """Drop repeated lines: Go prints a panic again after etcd has logged it."""
+    return list({line.tells.removeprefix("panic: "): line for line in lines}.values())
+
+
+class _Blank(dict[str, str]):
+    """Leaves out what a pattern did not catch."""
+
+    def __missing__(self, key: str) -> str:
+        return ""
+
+
+def _values(cause: Cause, told: Sequence[Line], node: str) -> _Blank:
+    """Collect the pattern's groups: `peers` from all lines, the others from the last line that has them."""
+    found = [match for line in told if (match := cause.pattern.search(line.tells))]
+    values = _Blank(node=node)
+    for match in found:
+        for name, value in match.groupdict().items():
+            if value:
+                values[re.sub(r"\d$", "", name)] = _quoted(value, 200)
+    peers = dict.fromkeys(match["peers"] for match in found if "peers" in match.groupdict())
+    if peers:
+        values["peers"] = _quoted(", ".join(peers), 200)
+    return values
+
+
+def _short(line: Line) -> str:
+    """Show a line as a person reads it: level, message, and the fields that matter."""
+    if not line.fields:
+        return _quoted(line.text, 300)
+    more = ("remote-peer-id", "remote-addr", "ip-addresses", "dir", "path")
+    extra = "".join(f" {key}={line.fields[key]}" for key in more if key in line.fields)
+    return _quoted(f"{line.level}: {line.tells}{extra}", 400)
+
+
+def _quoted(text: str, most: int) -> str:
+    """Take text from the log. Backticks would make it look like a command of ours."""
+    return untrusted.line(text, most).replace("`", "'")

@@ -1,0 +1,209 @@
+"""What would keep a host's etcd from starting, whether or not it runs now. Pure.
+
+This is the one list of them. `status` and `check` show it, a failed start is explained by it, and no task stops a
+member that has one. Lost data is in `data_loss`, because its fix depends on the other members.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from ..desired.etcd import settings
+from ..desired.host.hostspec import INSTALL_ROOT, UNIT_PATH
+from ..quantities import size
+from .causes import Kind
+from .disk import FEWEST_INODES, full
+from .next_start import MemoryLimit
+from .state import Data, HostState
+
+LEAST_MEMORY = 32 << 20
+"""Bytes. An empty etcd takes 30 to 60 MiB."""
+
+UNMASK = "find out why, then run `sudo systemctl unmask etcd` on that host, and `deploy`"
+MASKED = f"etcd.service is masked: {UNMASK}"
+_THAW = {"signal": ("the signal STOP", "kill -s CONT"), "freezer": ("the cgroup freezer", "thaw")}
+
+
+@dataclass(frozen=True)
+class Obstacle:
+    """One thing in the way of a member."""
+
+    seen: str
+    fix: str
+    by_deploy: bool = False
+    """Whether writing the member's files removes it."""
+
+    def __str__(self) -> str:
+        return f"{self.seen}; {self.fix}"
+
+
+def obstacles(host: HostState) -> tuple[Obstacle, ...]:
+    """List them, a cause before its effects: on a read-only disk, no file is writable."""
+    found = (*(each for check in _CHECKS for each in check(host)), damaged_database(host))
+    return tuple(filter(None, found))
+
+
+def hindrance(host: HostState) -> Obstacle | None:
+    """Say what keeps an unhealthy member from running: by what is seen now, or else by its journal."""
+    if host.unit.frozen:
+        by, how = _THAW[host.unit.frozen]
+        return Obstacle(f"its process is frozen by {by}", f"run `sudo systemctl {how} etcd` on {host.node}")
+    if found := obstacles(host):
+        return found[0]
+    failure, limit = host.failure, host.next_start.memory
+    if not (failure and failure.ended and failure.fix) or failure.kind is Kind.PEERS:
+        return None
+    if host.unit.needs_reload:
+        return Obstacle(
+            failure.seen, "its unit or a drop-in has changed since: run `deploy` to load it", by_deploy=True
+        )
+    if failure.kind is Kind.MEMORY and limit:
+        return Obstacle(f"{limit.file} sets {limit.setting}, and {failure.seen}", _raise_limit(host, limit))
+    return Obstacle(failure.seen, failure.fix)
+
+
+def _unit(host: HostState) -> Iterator[Obstacle]:
+    if host.unit.enabled == "masked":
+        yield Obstacle("etcd.service is masked", UNMASK)
+    elif host.told is None and host.marker and host.unit.digest:
+        yield Obstacle(
+            f"{UNIT_PATH} is missing or was replaced", "run `deploy` to put it back", by_deploy=True
+        )
+    elif host.told and host.unit.load in ("bad-setting", "error"):
+        fix = f"`systemctl status etcd` on {host.node} names the line. Correct it if it is in a drop-in, and run `deploy`"
+        yield Obstacle("systemd rejects a setting of etcd.service", fix, by_deploy=True)
+    for path in host.next_start.needs:
+        fix = "put that file back, or take it out of `service` in the inventory and run `deploy`"
+        if host.dropins:
+            fix = f"put that file back. If a drop-in names it, {_disable(host, host.dropins[-1])}"
+        yield Obstacle(f"its unit requires {path}, which does not exist", fix, by_deploy=not host.dropins)
+
+
+def _flags(host: HostState) -> Iterator[Obstacle]:
+    """Find flags in the unit file that no version has. An upgrade writes the next version's before the restart."""
+    if not (host.well and host.unit.flags):
+        return
+    known = {flag.partition("=")[0].lstrip("-") for flag in host.unit.flags} | settings.flags().keys()
+    if unknown := [f"--{name}" for name in host.next_start.flags if name not in known]:
+        seen = f"{UNIT_PATH} has {', '.join(unknown)}, which etcd does not know"
+        yield Obstacle(seen, "run `deploy` to fix the unit", by_deploy=True)
+
+
+def _disk(host: HostState) -> Iterator[Obstacle]:
+    if host.told is None:
+        return
+    kept, then = ("", "") if host.serving else ("its data is not lost: ", ", then run `start`")
+    if mount := host.next_start.read_only:
+        yield Obstacle(
+            f"the disk {mount} is mounted read-only",
+            "the kernel does that after disk errors, so see `dmesg` and repair the file system first. Then run "
+            f"`sudo mount -o remount,rw {shlex.quote(mount)}` on {host.node}{then and ', and `start`'}. If the disk "
+            f"is broken, mount a new one there and run `replace-node --name {host.node}`",
+        )
+    if (disk := host.disk) and full(host):
+        share, at = 100 - 100 * disk.free // max(disk.size, 1), shlex.quote(disk.mount)
+        yield Obstacle(
+            f"the disk {disk.mount} on {host.node} is full ({share} %, {size(disk.free)} of {size(disk.size)} free), "
+            "and etcd exits when it cannot write",
+            f"{kept}free some space{then} (`sudo du -axh -d 2 {at} | sort -h | tail` shows what uses the space)",
+        )
+    if (inodes := host.inodes) and inodes.free < FEWEST_INODES:
+        at = shlex.quote(inodes.mount)
+        yield Obstacle(
+            f"the disk {inodes.mount} on {host.node} has no inodes left for new files (`df -i {at}`)",
+            f"{kept}delete files that are not etcd's{then} (`sudo du --inodes -x -d 2 {at} | sort -n | tail` shows "
+            "where they are)",
+        )
+
+
+def missing_account(host: HostState) -> Iterator[Obstacle]:
+    """An account that is created again must get its old id, which owns the data and the keys."""
+    user, group = host.next_start.user, host.next_start.group
+    absent = [(kind, each) for kind, each in (("group", group), ("user", user)) if not each.exists]
+    if not absent or not (host.unit.running or host.data is Data.MEMBER):
+        return
+    gid = "" if group.former_id is None else f" -g {group.former_id}"
+    uid = "" if user.former_id is None else f" -u {user.former_id}"
+    create = {
+        "group": f"sudo groupadd -r{gid} {group.name}",
+        "user": f"sudo useradd -r{uid} -g {group.name} -s /bin/false {user.name}",
+    }
+    yield Obstacle(
+        f"the {' and the '.join(f'{kind} {each.name}' for kind, each in reversed(absent))} cannot be found",
+        "if accounts come from a directory service, check that. If not, create what is missing: run "
+        f"`{' && '.join(create[kind] for kind, _ in absent)}` on {host.node}",
+    )
+
+
+def _permissions(host: HostState) -> Iterator[Obstacle]:
+    path, told, user = host.next_start.denied, host.told, host.next_start.user.name
+    if not (path and told) or host.next_start.read_only:
+        return
+    seen = f"the user {user} has no access to {path}"
+    if _below(path, told.config) or path == INSTALL_ROOT:
+        yield Obstacle(seen, "run `deploy` to correct its owner and mode", by_deploy=True)
+    elif _below(path, INSTALL_ROOT):
+        yield Obstacle(seen, f"run `sudo chmod -R a+rX {INSTALL_ROOT}` on {host.node}")
+    elif host.next_start.in_data:
+        places = " ".join(f"{place}/" for place in (told.data, told.wal) if place)
+        fix = (
+            f"run `sudo chown -Rh {user}: {places} && sudo -u {user} chmod -R u+rwX {places}` on {host.node}"
+        )
+        yield Obstacle(seen, fix, by_deploy=path in (told.data, told.wal))
+    else:
+        yield Obstacle(seen, f"run `sudo chmod a+x {shlex.quote(path)}` on {host.node}")
+
+
+def _below(path: str, directory: str) -> bool:
+    return f"{path}/".startswith(f"{directory}/")
+
+
+def _memory(host: HostState) -> Iterator[Obstacle]:
+    if (limit := host.next_start.memory) and limit.size < LEAST_MEMORY:
+        seen = f"{limit.file} sets {limit.setting}, which is too little memory for etcd"
+        yield Obstacle(seen, _raise_limit(host, limit), by_deploy=limit.file == UNIT_PATH)
+
+
+def _raise_limit(host: HostState, limit: MemoryLimit) -> str:
+    """Advise how to give a member more memory."""
+    if limit.file == UNIT_PATH:
+        return "raise or remove that limit under `service` in the inventory, then run `deploy`"
+    return f"raise the limit in that file, or {_disable(host, limit.file)}"
+
+
+def _disable(host: HostState, drop_in: str) -> str:
+    """We never edit the operator's drop-ins."""
+    file = shlex.quote(drop_in)
+    return f"disable it with `sudo mv {file} {file}.off` on {host.node}, then run `deploy`"
+
+
+def _files(host: HostState) -> Iterator[Obstacle]:
+    if host.missing:
+        yield lacking(host)
+
+
+def lacking(host: HostState) -> Obstacle:
+    """Describe the missing binaries and certificates of an installed etcd, or its wrong data directory."""
+    astray, told = host.astray, host.told
+    if astray and told:
+        place = " and ".join(filter(None, (told.data, told.wal)))
+        seen = f"{astray.by or 'etcd.service'} points etcd to {astray.sent}, but its data is in {place}"
+        if astray.by:
+            return Obstacle(seen, f"correct the directories in that file, or {_disable(host, astray.by)}")
+        return Obstacle(seen, "run `deploy` to fix the unit", by_deploy=True)
+    more = f" and {len(host.missing) - 2} more" if len(host.missing) > 2 else ""
+    seen = f"{', '.join(host.missing[:2])}{more} {'is' if len(host.missing) == 1 else 'are'} missing"
+    return Obstacle(seen, "run `deploy` to put back what is missing", by_deploy=True)
+
+
+def damaged_database(host: HostState) -> Obstacle | None:
+    """Find an overwritten database. Without a marker it may still be in the making."""
+    if not (host.next_start.damaged and host.told and host.marker):
+        return None
+    seen = f"its database {host.told.data}/member/snap/db is damaged: the header is overwritten"
+    return Obstacle(seen, f"replace the member with `replace-node --name {host.node}`")
+
+
+_CHECKS = (_unit, _disk, missing_account, _files, _permissions, _memory, _flags)

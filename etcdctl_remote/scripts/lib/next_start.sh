@@ -1,0 +1,53 @@
+#!/bin/sh
+# Functions that print what the next start of the installed etcd would find: its user, files, limits and database.
+# Part of `observe/host.sh`, whose variables and functions they use.
+
+next_start() {
+  after "$unit" User=; account=$rest
+  after "$unit" Group=; crew=${rest:-$account}
+  printf '%s\n' "user=$account" "group=$crew" "flags=$flag_names"
+  absent=
+  getent passwd "$account" >/dev/null || absent=user
+  getent group "$crew" >/dev/null || absent="$absent group"
+  if [ -n "$absent" ]; then
+    printf '%s\n' "absent=$absent"; stat -L -c 'owner=%u %g %U %G' -- "$data"
+  else
+    denied
+  fi
+  for f in "$data" $wal; do
+    [ ! -d "$f" ] || [ -w "$f" ] || findmnt -n -O ro -o TARGET -T "$f" | sed 's/^/read-only=/'
+  done
+  for f in /etc/systemd/system/etcd.service $dropins; do
+    text "$f" | while read -r line; do case $line in Memory*) printf '%s\n' "memory=$f|$line" ;; esac; done
+  done
+  printf '%s\n' "$unit" | while IFS= read -r line; do needed "$line"; done
+  [ ! -s "$data/member/snap/db" ] || bolt 0 || bolt 4096 || bolt 16384 || bolt 65536 || echo database=damaged
+}
+# The first path that etcd's user may not use. A unit that grants more groups or capabilities is not judged.
+denied() {
+  case $nl$unit in *"$nl"SupplementaryGroups=[!"$nl"]*|*"$nl"AmbientCapabilities=[!"$nl"]*) return ;; esac
+  { read -r binary; read -r keys; read -r top; read -r logs; } <<EOF
+$(readlink -m -- "${etcdctl%ctl}" "$config/pki/current" "$data" "${wal:-$data/member}")
+EOF
+  f=$(setpriv --reuid="$account" --regid="$crew" --init-groups -- sh -c "$(cat observe/denied.owner.sh)" sh \
+    "$binary" "$keys" "$top" "$logs" 9>&-)
+  case $f/ in
+    /|*"$nl"*) ;;
+    "$top"/*|"$logs"/*) printf '%s\n' "denied-data=$f" ;;
+    *) printf '%s\n' "denied=$f" ;;
+  esac
+}
+# $1 a line of `systemctl show`: the file or program that it requires, if that is absent
+needed() {
+  case $1 in
+    EnvironmentFiles=/*' (ignore_errors=no)') f=${1#*=} f=${f% (*} ;;
+    ExecStart*'={ path=/'*' ; ignore_errors=no ; '*) f=${1#*path=} f=${f%% ; *} ;;
+    *) return ;;
+  esac
+  case $f in *[*?]*|/run/*) ;; *) [ -e "$f" ] || printf '%s\n' "needs=$f" ;; esac
+}
+# $1 an offset in the database: whether one of its two meta pages begins there, or that cannot be read
+bolt() {
+  magic=$({ some "$data/member/snap/db" $(($1 + 16)) 4 || echo unread; } | od -An -tx4) || return 0
+  [ "$magic" = ' ed0cdaed' ] || [ ${#magic} -gt 9 ]
+}

@@ -1,0 +1,201 @@
+"""`status` names the true cause of each fault, the other tasks agree, and their advice ends well."""
+
+import re
+
+import pytest
+
+from etcdctl_remote.lab.hosts import execute
+from etcdctl_remote.lab.model import each
+from tests.cluster import drive, kept, obedient
+from tests.waiting import until
+
+pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+
+DROP_IN = "/etc/systemd/system/etcd.service.d/mine.conf"
+UNIT = "/etc/systemd/system/etcd.service"
+DB = "/var/lib/etcd/member/snap/db"
+RESTART = "systemctl daemon-reload; systemctl restart --no-block etcd"
+
+
+def drop_in(line):
+    return f"mkdir -p {UNIT}.d; cat >{DROP_IN} <<'END'\n[Service]\n{line}\nEND\n"
+
+
+@pytest.fixture
+def lab(lab3):
+    """A running cluster with a key that every member must have in the end."""
+    kept.serve(lab3)
+    drive.put(lab3.node("n1"), "precious", "kept")
+    yield lab3
+    each(lab3.nodes, lambda node: execute(node, "umount -l /var/lib/etcd 2>/dev/null; chmod 755 /opt"))
+
+
+def says(lab, state, *words, task="status"):
+    """Assert the first line of `status`, and that one line has all the words. Return the whole text."""
+    done = drive.run(lab, task)
+    assert task != "status" or done.out.startswith(f"{lab.name} is {state}"), str(done)
+    assert list(drive.lines_with(done.out + done.err, *words)), str(done)
+    return done.out + done.err
+
+
+def ends_well(lab, *first):
+    commands = obedient.obey(lab, *first)
+    assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
+    says(lab, "healthy")
+    return commands
+
+
+def crashes(node):
+    until(lambda: execute(node, "systemctl show -P SubState etcd").strip() == "auto-restart", "a crash")
+
+
+def test_two_overwritten_databases_lead_to_recover_from_the_sound_member(lab):
+    for node in lab.nodes[1:]:
+        execute(node, f"dd if=/dev/urandom of={DB} bs=4k count=16 conv=notrunc status=none; {RESTART}")
+    each(lab.nodes[1:], crashes)
+    assert "replace-node" not in says(lab, "down", "n2", "damaged")
+    says(lab, "", "`recover", task="start")
+    assert ends_well(lab) == [f"recover --confirm {lab.name}"]
+
+
+def test_damage_behind_a_sound_header_is_read_from_the_log(lab):
+    damage = f"dd if=/dev/urandom of={DB} bs=4k seek=2 count=16 conv=notrunc status=none"
+    for node in lab.nodes[1:]:
+        execute(node, f"systemctl stop etcd; {damage}; {RESTART}")
+    each(lab.nodes[1:], crashes)
+    says(lab, "down", "n3", "damaged")
+    assert ends_well(lab) == [f"recover --confirm {lab.name}"]
+
+
+def test_one_overwritten_database_leads_to_replace_node(lab):
+    execute(
+        lab.node("n2"),
+        f"systemctl stop etcd; dd if=/dev/zero of={DB} bs=4k count=16 conv=notrunc status=none",
+    )
+    says(lab, "degraded", "n2", "damaged")
+    assert ends_well(lab) == ["replace-node --name n2"]
+
+
+def test_a_voter_without_a_host_is_seen_without_a_quorum(lab):
+    nowhere = f"https://{lab.node('n1').address}:2999"
+    add = f"etcdctl.sh member add n4 --peer-urls={nowhere} 2>/dev/null"  # etcd refuses while links are young
+    execute(lab.node("n1"), f"for try in $(seq 20); do {add} && exit; sleep 1; done; exit 1")
+    execute(lab.node("n3"), "systemctl stop etcd; rm -r /var/lib/etcd/member")
+    says(lab, "down", nowhere, "not in the inventory")
+    says(lab, "", nowhere, task="members")
+    for task in ("start", "plan"):
+        says(lab, "", "`recover", task=task)
+    assert ends_well(lab) == [f"recover --confirm {lab.name}"]
+
+
+def test_a_read_only_data_disk_is_named_with_its_remount(lab):
+    bind = "mount --bind /var/lib/etcd /var/lib/etcd && mount -o remount,bind,ro /var/lib/etcd"
+    execute(lab.node("n2"), f"systemctl stop etcd; {bind}; {RESTART}")
+    crashes(lab.node("n2"))
+    for task in ("status", "check", "start"):
+        said = says(lab, "degraded", "n2", "/var/lib/etcd", "read-only", task=task)
+        assert "replace-node --name n2" in said
+        assert not re.search("another etcd|`paths`", said)
+    ends_well(lab)
+
+
+def test_few_inodes_are_a_warning_and_none_are_the_cause(lab):
+    node = lab.node("n2")
+    small = "mount -t tmpfs -o size=400m,nr_inodes=1000,mode=700,uid=$(id -u etcd),gid=$(id -g etcd) none /var/lib/etcd"
+    move = f"mv /var/lib/etcd/member /srv/member && {small} && mv /srv/member /var/lib/etcd/"
+    execute(node, f"systemctl stop etcd && {move} && systemctl start etcd")
+    fill = "cd /var/lib/etcd; mkdir -p lost+found; cd lost+found; seq $1 | xargs touch 2>/dev/null; :"
+    execute(node, fill, "960")
+    says(lab, "healthy", "n2", "inodes", "df -i")
+    execute(node, "systemctl stop etcd; rm -f /var/lib/etcd/member/wal/*.tmp")
+    execute(node, f"{fill}; {RESTART}", "1000")
+    crashes(node)
+    for task in ("status", "start"):
+        assert "df -h" not in says(lab, "degraded", "n2", "no inodes", task=task)
+    execute(node, "rm -r /var/lib/etcd/lost+found")
+    ends_well(lab, "start")
+
+
+def test_a_memory_limit_is_named_with_its_file(lab):
+    execute(lab.node("n2"), drop_in("MemoryMax=8M") + RESTART)
+    says(lab, "degraded", "n2", "MemoryMax=8M", DROP_IN)
+    says(lab, "", "n2", "fail", "MemoryMax=8M", DROP_IN, task="check")
+    ends_well(lab)
+
+
+WOULD_NOT_START = {
+    "user deleted": ("userdel -f etcd 2>/dev/null", "user etcd"),
+    "data given to root": (f"chown root: {DB}", DB),
+    "key unreadable": ("chmod 600 /etc/etcd/pki/current/peer.key", "peer.key"),
+    "binaries unreachable": ("chmod 700 /opt", "/opt"),
+    "unit deleted": (f"rm {UNIT}", "etcd.service"),
+    "unit masked": (f"mv {UNIT} {UNIT}.old; systemctl mask etcd", "masked"),
+    "flag mistyped": (f"sed -i s/--listen-peer/--lisen-peer/ {UNIT}; systemctl daemon-reload", "--lisen-peer-urls"),
+    "memory limited": (drop_in("MemoryMax=8M"), DROP_IN),
+    "file of a drop-in absent": (drop_in("EnvironmentFile=/etc/mine") + "systemctl daemon-reload", "/etc/mine"),
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("fault", WOULD_NOT_START)
+def test_a_member_that_would_not_start_again_is_named_and_never_stopped(lab, fault):
+    command, named = WOULD_NOT_START[fault]
+    before = drive.pids(lab)
+    execute(lab.node("n2"), command)
+    says(lab, "degraded", "n2", "would not start again", named)
+    for words in (("restart", "-y"), ("stop", "--confirm", lab.name), ("may", "--node", "n2")):
+        assert drive.run(lab, *words).code == 4, words
+    assert drive.pids(lab) == before
+    ends_well(lab)
+    drive.must(lab, "restart", "-y", "--node", "n2")
+
+
+def test_members_without_binaries_are_reported_as_running(lab):
+    before = drive.pids(lab)
+    each(lab.nodes, lambda node: execute(node, "rm -rf /opt/etcd"))
+    assert "no quorum" not in says(lab, "degraded", "n1 is running", "missing", "`deploy`")
+    assert ends_well(lab) == ["deploy"]
+    assert drive.pids(lab) == before
+
+
+def test_a_frozen_leader_is_called_frozen(lab):
+    leader = drive.document(lab, "status")["leader"]
+    execute(lab.node(leader), "kill -STOP $(systemctl show -P MainPID etcd)")
+    other = next(node for node in lab.nodes if node.name != leader)
+    execute(other, "for try in $(seq 20); do etcdctl.sh put new leader 2>/dev/null && exit; done; exit 1")
+    says(lab, "degraded", leader, "frozen")
+    ends_well(lab)
+
+
+def test_a_masked_unit_is_called_masked(lab):
+    execute(lab.node("n2"), f"systemctl stop etcd; mv {UNIT} {UNIT}.old; systemctl mask etcd")
+    assert "not installed" not in says(lab, "degraded", "n2", "masked")
+    ends_well(lab)
+
+
+def test_an_unknown_cause_is_called_unknown_and_its_line_is_quoted(lab):
+    execute(lab.node("n2"), drop_in("Environment=ETCD_NAME=other") + RESTART)
+    crashes(lab.node("n2"))
+    says(lab, "degraded", "n2", "cause is not known", "ETCD_NAME")
+
+
+def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
+    lab = lab_factory(4)
+    drive.name_only(lab, "n1", "n2", "n3")
+    drive.deploy(lab)
+    drive.put(lab.node("n1"), "precious", "kept")
+    disk = f"etc/etcd {UNIT[1:]} etc/passwd etc/group usr/local/bin var/lib/etcd"
+    copied = execute(
+        lab.node("n1"), f"systemctl stop etcd; tar -C / -czS {disk} | base64; systemctl start etcd"
+    )
+    execute(
+        lab.node("n4"),
+        'echo "$1" | base64 -d | tar -C / -xzp && systemctl enable --now --no-block etcd',
+        copied,
+    )
+    drive.name_only(lab, "n1", "n2", "n3", "n4")
+    for task in ("status", "check", "plan", "start", "add-node"):
+        said = says(lab, "healthy", "n4", "is a copy of n1", task=task)
+        assert "put the old" not in said
+    with pytest.raises(AssertionError, match="add another node"):  # four voters: the only advice that is left
+        obedient.obey(lab, limit=2)
+    assert drive.get(lab.node("n4"), "precious") == "kept"

@@ -1,0 +1,207 @@
+"""What keeps a member from starting: how the host's facts are read, and what every task makes of them."""
+
+import os
+import subprocess
+from dataclasses import replace
+
+import pytest
+
+from etcdctl_remote import scripts
+from etcdctl_remote.console.reports import status_document, status_table
+from etcdctl_remote.console.style import plain
+from etcdctl_remote.errors import Refused
+from etcdctl_remote.observed.causes import Kind
+from etcdctl_remote.observed.clusters import copied
+from etcdctl_remote.observed.failure import Failure
+from etcdctl_remote.observed.next_start import NextStart, read_next_start
+from etcdctl_remote.observed.obstacles import obstacles
+from etcdctl_remote.observed.report import status
+from etcdctl_remote.observed.state import (
+    ClusterState,
+    Data,
+    Disk,
+    Endpoint,
+    HostState,
+    Marker,
+    Member,
+    UnitConfig,
+    UnitState,
+)
+from etcdctl_remote.operations.recovery.recover import refuse_startable
+from etcdctl_remote.operations.rollout.restart_member import restart_stages
+from etcdctl_remote.plan.steps.node import CreateUser
+from tests.shells import runs, sh
+from tests.unit.memory import in_memory
+from tests.unit.operations.here import cluster
+
+UNIT = "/etc/systemd/system/etcd.service"
+MEMBERS = tuple(Member(i, f"n{i}", (f"https://10.0.0.{i}:2380",), ("https://x:2379",)) for i in (1, 2, 3))
+CRASHING = UnitState("activating", "auto-restart", result="exit-code")
+
+
+def member(number, *facts, **changes):
+    """A healthy member whose host has printed these facts about its next start."""
+    host = HostState(
+        f"n{number}",
+        unit=UnitState("active", "running", "enabled", pid=7, flags=("--name=x",)),
+        told=UnitConfig("/var/lib/etcd", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://x:2379"),
+        data=Data.MEMBER,
+        marker=Marker("demo", 9, number, f"n{number}"),
+        endpoint=Endpoint(9, number, "3.6.14", 1, 2, 5, 5, 100, 100, False, 3),
+        members=MEMBERS,
+        next_start=read_next_start(["user=etcd", "group=etcd", *facts]),
+    )
+    return replace(host, **changes)
+
+
+def down(number, *facts, **changes):
+    return member(number, *facts, **{"unit": CRASHING, "endpoint": None, "members": None, **changes})
+
+
+def leaderless(number, **changes):
+    host = member(number, members=None, **changes)
+    return replace(host, endpoint=replace(host.endpoint, leader=0))
+
+
+def seen(*hosts):
+    """The cluster with these hosts in place of healthy ones."""
+    return ClusterState({host.node: host for host in (member(1), member(2), member(3), *hosts)})
+
+
+def printed(now):
+    return status_table(status(cluster(), now, {})).text(plain)
+
+
+OBSTACLES = {
+    "sudo groupadd -r -g 996 etcd && sudo useradd -r -u 997 -g etcd": ["absent=user group", "owner=997 996 UNKNOWN UNKNOWN"],
+    "`sudo useradd -r -g etcd": ["absent=user", "owner=997 996 other etcd"],
+    "sudo mount -o remount,rw /data": ["read-only=/data", "denied-data=/var/lib/etcd"],
+    "sudo chmod a+x /opt`": ["denied=/opt"],
+    "sudo chown -Rh etcd: /var/lib/etcd/": ["denied-data=/var/lib/etcd/member/snap/db"],
+    "/d/a.conf sets MemoryMax=8M": [f"memory={UNIT}|MemoryMax=1G", "memory=/d/a.conf|MemoryMax=8M"],
+    "requires /etc/mine": ["needs=/etc/mine"],
+    "--lisen, which etcd does not know": ["flags= --name --lisen --quota-backend-bytes"],
+    "snap/db is damaged": ["database=damaged"],
+}  # fmt: skip
+
+
+@pytest.mark.parametrize("words", OBSTACLES)
+def test_an_obstacle_is_a_warning_in_status_and_refuses_a_restart(words):
+    now = seen(member(2, *OBSTACLES[words]))
+    assert len(obstacles(now.hosts["n2"])) == 1
+    first, *_, last = printed(now).splitlines()
+    assert first == "demo is degraded: see n2 below"
+    assert last.startswith("→ n2 is running but would not start again: ")
+    assert words in last
+    with pytest.raises(Refused, match="n2 would not start again") as refused:
+        restart_stages("n2", now, (), lambda _: None, lambda _: None)
+    assert words in refused.value.hosts["n2"]
+
+
+def test_an_obstacle_that_the_plan_removes_must_be_gone_before_the_restart():
+    now = seen(member(2, "denied=/etc/etcd/pki/current/peer.key"))
+    prepare, restart = restart_stages(
+        "n2", now, [CreateUser("n2", "etcd", "/")], lambda _: None, lambda _: None
+    )
+    assert prepare.gate(now) is None
+    assert "n2 would not start again" in restart.gate(now)
+    assert restart.gate(seen()) is None
+
+
+@pytest.mark.parametrize(
+    "lines",
+    [
+        ["memory=/d/a.conf|MemoryMax=8M", "memory=/c/b.conf|MemoryMax=infinity"],
+        [f"memory={UNIT}|MemoryMax=8M", "memory=/d/a.conf|MemoryMax="],
+        ["memory=/d/a.conf|MemoryMax=1%"],
+        ["memory=/d/a.conf|MemoryLow=8M"],
+        ["user=a;b", "absent=user"],
+    ],
+)
+def test_what_is_overridden_or_not_understood_is_no_obstacle(lines):
+    assert obstacles(member(2, *lines)) == ()
+
+
+def test_a_kill_for_memory_names_the_limit_and_its_file():
+    killed = Failure(("oom-kill",), "the kernel killed etcd", "add more", Kind.MEMORY, ended=True)
+    said = printed(seen(down(2, "memory=/d/a.conf|MemoryMax=100M", failure=killed)))
+    assert "n2 keeps crashing: /d/a.conf sets MemoryMax=100M" in said
+    assert "add more" not in said
+
+
+def test_inodes_are_a_warning_before_they_are_the_cause():
+    few, none = (printed(seen(member(2, inodes=Disk("/", 1000, free)))) for free in (30, 0))
+    assert few.startswith("demo is healthy\n")
+    assert "only 30 of 1000 inodes left (`df -i /`)" in few
+    assert "has no inodes left" in none
+
+
+def test_two_damaged_members_of_three_need_recover():
+    now = seen(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
+    said = printed(now)
+    assert said.startswith("demo is down\n")
+    assert "`recover --confirm demo`" in said
+    assert "`start`" not in said
+    assert "replace-node" not in said
+    refuse_startable(cluster(), now, "")
+
+
+def test_three_damaged_members_need_a_backup():
+    now = seen(*(down(number, "database=damaged") for number in (1, 2, 3)))
+    assert "`restore --from latest`" in printed(now)
+    with pytest.raises(Refused, match="no host has any usable data"):
+        refuse_startable(cluster(), now, "")
+
+
+def test_a_voter_outside_the_inventory_counts_without_a_quorum():
+    listed = (*MEMBERS, Member(4, "", ("https://10.0.0.4:2380",), ()))
+    lost = down(3, data=Data.EMPTY, unit=UnitState())
+    said = printed(seen(leaderless(1, own_members=listed), leaderless(2), lost))
+    assert "https://10.0.0.4:2380 is not in the inventory, but it is one of 4 voters" in said
+    assert "`recover --confirm demo`" in said
+
+
+def test_running_members_that_cannot_be_asked_are_not_called_down():
+    lacking = (member(n, endpoint=None, members=None, missing=("/usr/local/bin/etcdctl",)) for n in (1, 2, 3))
+    found = status(cluster(), seen(*lacking), {})
+    assert (found.tolerates, status_document(found)["state"]) == (None, "unknown")
+    assert [line[:13] for line in found.advice] == ["n1 is running", "n2 is running", "n3 is running"]
+
+
+def test_under_an_alarm_no_tolerance_is_claimed():
+    full = replace(member(2).endpoint, errors=("memberID:2 alarm:NOSPACE",))
+    said = printed(seen(member(2, endpoint=full)))
+    assert said.startswith("demo is degraded: writes are refused\n")
+    assert "tolerates" not in said
+
+
+def test_a_copy_is_blanked_only_while_its_original_is_healthy():
+    clone = replace(down(1), node="n4")
+    assert copied(seen(clone), "n4").startswith("is a copy of n1")
+    assert copied(seen(clone), "n1") == ""
+    assert copied(seen(clone, down(1, data=Data.EMPTY)), "n4") == ""
+    swapped = seen(replace(member(1), node="n2"), replace(member(2), node="n1"))
+    assert copied(swapped, "n2") == ""
+
+
+def test_no_facts_are_no_obstacle():
+    assert read_next_start([]) == NextStart()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="becomes another user, so it runs as root only")
+@runs("observe/denied.owner")
+@pytest.mark.parametrize(
+    "closed", [None, "bin", "bin/etcd", "pki/peer.key", "data/member", "data/member/wal/0.wal"]
+)
+def test_the_path_that_keeps_the_user_out_is_printed(tmp_path, closed):
+    """A file that is absent, as the database is here, is no matter of permission."""
+    with in_memory(tmp_path) as place:
+        for name in ("bin/etcd", "pki/peer.key", "data/member/wal/0.wal"):
+            (place / name).parent.mkdir(parents=True)
+            (place / name).touch()
+        for path in (place, *place.rglob("*")):
+            path.chmod(0o700 if closed and path == place / closed else 0o777)
+        paths = (f"{place}/{name}" for name in ("bin/etcd", "pki", "data", "data/member"))
+        command = sh(scripts.load("observe/denied.owner"), *paths)
+        done = subprocess.run(command, user=1, group=1, capture_output=True, text=True, check=True)
+        assert done.stdout == (f"{place}/{closed}\n" if closed else "")
