@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
+import zlib
 
 LARGEST = (1 << 64) - 1
 """etcd's largest unsigned number: ids, log indexes."""
@@ -79,6 +80,18 @@ def url(value: object) -> str:
 def seconds(text: str) -> float | None:
     """Parse seconds since 1970; None if the text is not valid."""
     return float(text) if MOMENT.fullmatch(text) else None
+
+
+def unpacked(data: bytes, most: int = 16 << 20) -> bytes:
+    """Decompress data that has gzip's header, to at most `most` bytes; empty if it is broken. Other data stays."""
+    try:
+        return (
+            zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(data, most)
+            if data[:2] == b"\x1f\x8b"
+            else data
+        )
+    except zlib.error:
+        return b""
 
 
 def line(value: object, most: int = LINE) -> str:

@@ -17,6 +17,9 @@ ENDING = re.compile("use of closed network connection|http: Server closed|contex
 """Errors that etcd logs at every normal stop."""
 RECENT = 60.0
 """Seconds before the end of a start, or before now, in which a warning can explain it."""
+_USUAL = {"level", "ts", "logger", "caller", "msg", "error", "reason", "stacktrace"}
+_PLACES = {"remote-peer-id", "remote-addr", "ip-addresses", "dir", "path"}
+"""A fatal line is shown with all but the usual fields, a warning only with these."""
 _FAILED = re.compile("Failed with result")
 _DIED = re.compile(r"panic: |fatal error: |.*(?:Main|Control) process exited")
 """The last words that are not in etcd's JSON: Go's, and systemd's."""
@@ -172,8 +175,8 @@ def _short(line: Line) -> str:
     """Show a line as a person reads it: level, message, and the fields that matter."""
     if not line.fields:
         return _quoted(line.text, 300)
-    more = ("remote-peer-id", "remote-addr", "ip-addresses", "dir", "path")
-    extra = "".join(f" {key}={line.fields[key]}" for key in more if key in line.fields)
+    more = line.fields.keys() - _USUAL if line.level in FATAL else line.fields.keys() & _PLACES
+    extra = "".join(f" {key}={line.fields[key]}" for key in sorted(more))
     return _quoted(f"{line.level}: {line.tells}{extra}", 400)
 
 

@@ -241,7 +241,7 @@ def _pairs(lines: Iterable[str]) -> dict[str, str]:
 
 def _text(encoded: str | None) -> str | None:
     content = _content(encoded)
-    return None if content is None else content.decode("utf-8", "replace")
+    return None if content is None else untrusted.unpacked(content).decode("utf-8", "replace")
 
 
 def _content(encoded: str | None) -> bytes | None:

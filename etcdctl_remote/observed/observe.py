@@ -7,10 +7,9 @@ Nothing in it needs more than coreutils, systemd and, where etcd is installed, e
 from __future__ import annotations
 
 import time
-import zlib
 from dataclasses import dataclass, replace
 
-from .. import scripts
+from .. import scripts, untrusted
 from ..desired.inventory.model import ClusterSpec, NodeSpec, url
 from ..errors import Failed
 from ..remote.host import Command, Host
@@ -21,9 +20,6 @@ ETCDCTL_TIMEOUT = 1.0
 """Seconds for one etcdctl call. A local read takes milliseconds. A hung call must not make the observation too old for
 a gate (`plan.execute.FRESH`), even on a busy host, so it gets half of that time."""
 
-
-LARGEST = 16 << 20
-"""Bytes that an answer may unpack to. Its largest parts are two revocation lists of 1 MiB."""
 
 END = "\n@@end\n"
 """The last line of a whole answer."""
@@ -64,7 +60,7 @@ def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
     result = host.run(
         command(cluster, question, packed=bool(question.paths))
     )  # their texts are most of an answer
-    text = _unpacked(result.stdout).decode("utf-8", "replace")
+    text = untrusted.unpacked(result.stdout).decode("utf-8", "replace")
     if not text.endswith(END):
         raise Failed(
             f"{question.node.name}: observe: the output ended early, after {len(result.stdout)} bytes",
@@ -72,13 +68,3 @@ def observe(cluster: ClusterSpec, question: Question, host: Host) -> HostState:
         )
     output = text + "\n" + result.stderr.decode("utf-8", "replace")
     return replace(parse(question.node.name, output), asked_at=(before + time.time()) / 2)
-
-
-def _unpacked(answer: bytes) -> bytes:
-    """Decompress an answer if it is compressed; empty if it is broken."""
-    if not answer.startswith(b"\x1f\x8b"):
-        return answer
-    try:
-        return zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(answer, LARGEST)
-    except zlib.error:
-        return b""

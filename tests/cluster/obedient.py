@@ -48,7 +48,7 @@ SHELL = frozenset(
 )
 OWN = ("ssh-keygen -R ", "ssh ")
 """Beginnings of what is done on the operator's own computer."""
-PLACEHOLDER = re.compile(r"\b(?!INPUT|OUTPUT|ACCEPT)[A-Z]{2,}\b")
+PLACEHOLDER = re.compile(r"\b(?!INPUT|OUTPUT|ACCEPT|CONT)[A-Z]{2,}\b")
 LIMIT = 3
 
 

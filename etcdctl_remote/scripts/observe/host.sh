@@ -103,7 +103,9 @@ asked() {
   call read endpoint health | { call members member list; cat; }
 }
 looked() {
-section unit; printf '%s\n' "$unit"
+section unit; printf '%s\n' "$unit" | while IFS= read -r line; do
+  case $line in ExecStart*) ;; *) printf '%s\n' "$line" ;; esac
+done
 case $told in '') section foreign; others_etcd 2>/dev/null ;; *)
   section told; printf '%s\n' "data=$data" "wal=$wal" "config=$config" "etcdctl=$etcdctl" "endpoint=$endpoint" \
     "token=$token" "members=$members" "by=$by"
@@ -184,7 +186,7 @@ his() {
 his 'printf "%s  %s\n" "$(head -c 67108864 -- "$1" | sha256sum | head -c 64)" "$1"'
 section texts
 for p do case $p in *.key|*.crt|*.crl) ;; *)
-  [ "$(stat -c %s "$p")" -le 65536 ] && { printf '%s|' "$p"; base64 -w0 "$p"; echo; } ;;
+  [ "$(stat -c %s "$p")" -le 65536 ] && { printf '%s|' "$p"; $pack <"$p" | base64 -w0; echo; } ;;
 esac; done
 # shellcheck disable=SC2016 # the inner shell expands it
 his 'case $1 in *.key|*.crt|*.crl) ;; *)
@@ -203,6 +205,7 @@ esac
 wait
 section end
 }
-case $ask in *,gzip) command -v gzip >/dev/null && { answer "$@" | gzip; exit 0; } ;; esac
-answer "$@"
+pack='cat'
+case $ask in *,gzip) command -v gzip >/dev/null && pack=gzip ;; esac
+if [ $pack = gzip ]; then answer "$@" | gzip; else answer "$@"; fi
 exit 0
