@@ -15,9 +15,11 @@ from .running import ChangeFlags, change, changing, consent_on, screen, show_pla
 @command
 @helps(
     cluster="the cluster's name (required)",
-    node="a node, as NAME=ADDRESS; repeat the flag for each node (required)",
+    node="a node, as NAME=ADDRESS or NAME=DNS-NAME; repeat the flag for each node (required)",
     version="the etcd version, for example 3.6.18 (default: the newest that etcdctl-remote knows)",
     user="the SSH user (default: from your OpenSSH configuration)",
+    key="the SSH private key file (default: from your OpenSSH configuration)",
+    ssh="how SSH reaches a node, as NAME=[USER@]HOST[:PORT]; can be repeated (default: at the node's address)",
     inventory="the file to write; it must not exist (default: inventory.yaml)",
     schema="print the inventory's JSON Schema for editors, and write no file",
 )
@@ -27,6 +29,8 @@ def init(
     node: list[str] = [],  # noqa: B006 (Invoke reads the default as "repeatable")
     version: str = "",
     user: str = "",
+    key: str = "",
+    ssh: list[str] = [],  # noqa: B006
     inventory: str = "",
     output: str = "text",
     schema: bool = False,
@@ -37,14 +41,16 @@ def init(
 
     Example: `etcdctl-remote init --cluster demo --node n1=10.0.0.11`
     """
-    from ..desired.inventory.init import json_schema
+    from ..desired.inventory.init import Login, json_schema
     from ..desired.inventory.reader import load
     from ..operations.deploy import init as operation
 
     if schema:
         screen("json").result("", json_schema())
         return
-    path = operation.init(inventory, cluster=cluster, nodes=node, version=version, user=user)
+    path = operation.init(
+        inventory, cluster=cluster, nodes=node, version=version, login=Login(user, key, ssh)
+    )
     with naming(str(path)):  # no variable chooses the file to write
         out = screen(output)
     for line in load(path).warnings:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import json
+import re
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from ... import errors
@@ -31,11 +34,25 @@ NO_USER = """\
 EXAMPLE = (
     "for example: `init --cluster demo --node n1=10.0.0.11`; --version defaults to the newest known version"
 )
+_SSH = re.compile(r"(?P<name>[^=]+)=((?P<user>.+)@)?(?P<host>[^:@]+|\[.+\])(:(?P<port>[0-9]{1,5}))?")
 SCHEMA = "http://json-schema.org/draft-07/schema#"
 
 
+@dataclass(frozen=True)
+class Login:
+    """What the flags say about SSH."""
+
+    user: str = ""
+    key: str = ""
+    ssh: Sequence[str] = ()
+    """`NAME=[USER@]HOST[:PORT]` for each node that SSH does not reach at its address."""
+
+
 def new_inventory(
-    cluster: str, nodes: Sequence[str], version: str | None = None, user: str | None = None
+    cluster: str,
+    nodes: Sequence[str],
+    version: str | None = None,
+    login: Login = Login(),
 ) -> str:
     """Write an inventory for nodes given as `name=address`; UsageError lists every mistake."""
     mistakes: list[str] = []
@@ -46,8 +63,9 @@ def new_inventory(
         _try(words.name, cluster, "--cluster", mistakes)
     else:
         mistakes.append("--cluster is missing; name the cluster with --cluster NAME")
-    if user is not None:
-        _try(words.login, user, "--user", mistakes)
+    if login.user:
+        _try(words.login, login.user, "--user", mistakes)
+    lines = _nodes(pairs, login.ssh, mistakes)
     for what, values in (
         ("name", [name.casefold() for name, _ in pairs]),
         ("address", [a for _, a in pairs]),
@@ -64,14 +82,35 @@ def new_inventory(
         mistakes.append("--node is missing; give --node NAME=ADDRESS once for each node")
     if mistakes:
         raise errors.UsageError("\n".join(mistakes), EXAMPLE)
+    ssh = "".join(
+        f"  {key}: {quoted(text)}\n" for key, text in (("user", login.user), ("key", login.key)) if text
+    )
     return TEXT.format(
         count=len(pairs),
         member="member" if len(pairs) == 1 else "members",
         cluster=quoted(cluster),
         version=release.removeprefix("v"),
-        ssh=f"ssh:\n  user: {quoted(user)}\n" if user else NO_USER,
-        nodes="\n".join(f"  {quoted(name)}: {quoted(address)}" for name, address in pairs),
+        ssh=f"ssh:\n{ssh}" if ssh else NO_USER,
+        nodes="\n".join(lines),
     )
+
+
+def _nodes(pairs: Sequence[tuple[str, str]], ssh: Sequence[str], mistakes: list[str]) -> list[str]:
+    """Write a line for each node: its address, or a map if --ssh names it."""
+    values = {name: quoted(address) for name, address in pairs}
+    for given in ssh:
+        match = _SSH.fullmatch(given)
+        if match is None or match["name"] not in values:
+            mistakes.append(f"--ssh {given}: expected NAME=[USER@]HOST[:PORT], with the NAME of a --node")
+            continue
+        host = _try(words.dialled, match["host"].strip("[]"), f"--ssh {given}", mistakes)
+        own = [f"user: {quoted(match['user'])}"] if match["user"] else []
+        own += [f"port: {int(match['port'])}"] if match["port"] else []
+        address = dict(pairs)[match["name"]]
+        parts = [f"address: {quoted(address)}", *([f"host: {quoted(host)}"] if host != address else [])]
+        parts += [f"ssh: {{{', '.join(own)}}}"] if own else []
+        values[match["name"]] = f"{{{', '.join(parts)}}}"
+    return [f"  {quoted(name)}: {value}" for name, value in values.items()]
 
 
 def json_schema() -> dict[str, Any]:
@@ -113,5 +152,5 @@ def quoted(text: str) -> str:
     import yaml
 
     plain = text[:1].isalpha() or text.count(".") > 1
-    safe = plain and ":" not in text and isinstance(yaml.safe_load(text), str)
-    return text if safe else f'"{text}"'
+    safe = plain and re.fullmatch(r"\w[\w./-]*", text) and isinstance(yaml.safe_load(text), str)
+    return text if safe else json.dumps(text, ensure_ascii=False)

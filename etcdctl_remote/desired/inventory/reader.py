@@ -19,7 +19,7 @@ from ...secret import redacted_quotes
 from ..etcd import settings, versions
 from ..etcd.owned import OWNED
 from ..host import service
-from . import checks, node_forms, paste_errors, places, words, yamltree
+from . import ansible, checks, node_forms, paste_errors, places, words, yamltree
 from .durations import parse_duration
 from .encoding import decoded, whole
 from .model import (
@@ -87,6 +87,7 @@ def _undecoded(error: UnicodeDecodeError) -> str:
 def parse(text: str, path: Path) -> ClusterSpec:
     """Read the text of an inventory; `path` names it in messages and anchors relative paths."""
     tree = read_tree(text)
+    ansible.refuse(text, tree.data, path)
     if not isinstance(tree.data, dict):
         if not tree.mistakes:
             tree.mistakes.append(Mistake(1, 1, "not an inventory; expected `cluster`, `version` and `nodes`"))

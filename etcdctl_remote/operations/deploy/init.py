@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from ...desired.inventory import reader
-from ...desired.inventory.init import new_inventory
+from ...desired.inventory.init import Login, new_inventory
 from ...errors import UsageError
 
 
-def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, user: str) -> Path:
+def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, login: Login) -> Path:
     """Write the inventory and return its path."""
     target = Path(path or "inventory.yaml").expanduser()
-    text = new_inventory(cluster, nodes, version or None, user or None)
+    if login.key and not login.key.startswith("~") and target.parent != Path():
+        login = replace(
+            login, key=str(Path(login.key).absolute())
+        )  # the inventory's paths start at its folder
+    text = new_inventory(cluster, nodes, version or None, login)
     try:
         reader.parse(text, target)
     except UsageError as error:

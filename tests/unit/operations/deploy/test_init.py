@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdctl_remote.desired.inventory.init import Login
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.operations.deploy import init as operation
 from tests.unit.program import run
@@ -15,7 +16,7 @@ WORDS = ("--cluster", "demo", "--node", "n1=10.0.0.11")
 
 
 def write(path: Path) -> Path:
-    return operation.init(str(path), cluster="demo", nodes=["n1=10.0.0.11"], version="", user="")
+    return operation.init(str(path), cluster="demo", nodes=["n1=10.0.0.11"], version="", login=Login())
 
 
 def test_a_file_that_is_there_stays(tmp_path: Path) -> None:
@@ -41,7 +42,9 @@ def test_what_only_the_reader_refuses_is_not_written_either(tmp_path: Path) -> N
     """The limit on the number of nodes is in the schema, not in the checks of the flags."""
     nodes = [f"n{number}=10.0.0.{number}" for number in range(1, 52)]
     with pytest.raises(UsageError, match="expected at most 50") as caught:
-        operation.init(str(tmp_path / "inventory.yaml"), cluster="demo", nodes=nodes, version="", user="")
+        operation.init(
+            str(tmp_path / "inventory.yaml"), cluster="demo", nodes=nodes, version="", login=Login()
+        )
     assert caught.value.hint == "nothing was written: correct the flags, and run `init` again"
     assert list(tmp_path.iterdir()) == []
 

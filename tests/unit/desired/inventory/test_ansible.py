@@ -1,0 +1,101 @@
+"""An Ansible inventory is recognised, and the `init` command in the message writes its hosts."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+
+import pytest
+
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.errors import UsageError
+from tests.unit.program import run
+
+KUBESPRAY_INI = """\
+; the bastion has no etcd
+[all]
+node1 ansible_host=203.0.113.1 ip=10.0.0.1 etcd_member_name=etcd1  # first
+node2 ansible_ssh_host=10.0.0.2 ansible_port=2222 ansible_password="not shown"
+bastion ansible_host=203.0.113.9
+
+[control]
+node1
+node2
+
+[etcd:children]
+control
+
+[all:vars]
+ansible_user = ops
+ansible_ssh_private_key_file="~/my keys/id"
+"""
+KUBESPRAY_YAML = """\
+all:
+  vars: {ansible_user: root, ansible_ssh_private_key_file: ~/my keys/id}
+  hosts:
+    node1: {ansible_host: 203.0.113.1, ip: 10.0.0.1, etcd_member_name: etcd1}
+    node2: {ansible_host: 10.0.0.2, ansible_port: 2222, ansible_password: not shown}
+    bastion: {ansible_host: 203.0.113.9}
+  children:
+    etcd:
+      vars: {ansible_user: ops}
+      hosts:
+        node1:
+        node2:
+"""
+
+
+@pytest.fixture(autouse=True)
+def in_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("HOME", "/home/me")
+
+
+def converted(text: str, name: str = "hosts") -> ClusterSpec:
+    """Type the command that the message about this file has, and read what it writes."""
+    Path(name).write_text(text)
+    with pytest.raises(UsageError, match="is an Ansible inventory") as caught:
+        reader.load(Path(name))
+    assert "not shown" not in caught.value.hint
+    words = shlex.split(caught.value.hint.split("`")[1])
+    done = run(*words, folder=Path.cwd())
+    assert done.returncode == 0, done.stderr
+    assert Path(name).read_text() == text
+    return reader.load(Path(words[-1]))
+
+
+@pytest.mark.parametrize(("text", "name"), [(KUBESPRAY_INI, "hosts.ini"), (KUBESPRAY_YAML, "inventory.yaml")])
+def test_the_etcd_group_is_converted_with_its_logins(text: str, name: str) -> None:
+    """Also if Ansible's file has the name that `init` would use."""
+    nodes = converted(text, name).nodes
+    assert [(node.name, node.address, node.host, node.ssh.port) for node in nodes] == [
+        ("etcd1", "10.0.0.1", "203.0.113.1", None),
+        ("node2", "10.0.0.2", "10.0.0.2", 2222),
+    ]
+    assert {(node.ssh.user, node.ssh.key) for node in nodes} == {("ops", Path("/home/me/my keys/id"))}
+
+
+@pytest.mark.parametrize(
+    ("text", "nodes"),
+    [
+        ("[etcd]\ne[09:10].lan\n[web]\nw1\n", {"e09.lan": "e09.lan", "e10.lan": "e10.lan"}),
+        ("[etcd_cluster]\n10.0.0.7\nfd00::8\n[db]\n10.0.0.9\n", {"n1": "10.0.0.7", "n2": "fd00::8"}),
+        ("10.0.0.7\n10.0.0.8:2222 ansible_user=me\n", {"n1": "10.0.0.7", "n2": "10.0.0.8"}),
+        ("db:\n  hosts:\n    db-[a:b]:\n", {"db-a": "db-a", "db-b": "db-b"}),
+        ("[nodes]\na ansible_host='{{ x }}'\n[nodes:children]\nnodes\n", {"a": "a"}),
+        ("[etcd]\na ansible_host=127.0.0.1\nb ansible_host=127.0.0.1\n", {"n1": "10.0.0.11"}),
+    ],
+)
+def test_hosts_are_found_in_any_layout(text: str, nodes: dict[str, str]) -> None:
+    """Hosts that cannot form a cluster give an example command."""
+    assert {node.name: node.advertised for node in converted(text).nodes} == nodes
+
+
+@pytest.mark.parametrize(
+    "text", ["[Unit]\nDescription=etcd\n", "hello\n", "nodes:\n  n1: 10.0.0.1\n", "[a]\n"]
+)
+def test_other_files_are_not_called_ansible(text: str) -> None:
+    with pytest.raises(UsageError) as caught:
+        reader.parse(text, Path("file"))
+    assert "Ansible" not in caught.value.message
