@@ -70,6 +70,10 @@ class UsageError(Problem):
     code = "usage"
 
 
+class BadInventory(UsageError):
+    """The inventory has mistakes. The message quotes its keys."""
+
+
 class Unreachable(Problem):
     """A host cannot be reached or logged in to. Exit code 3."""
 

@@ -171,7 +171,7 @@ def _unfit(act: Act, name: str, on: QuorumView) -> Iterator[str]:
     if corrupt := [member.name for member in others if member.corrupt]:
         yield f"{', '.join(corrupt)} raised the alarm {CORRUPT}: see `status` first"
     if target.corrupt and act not in (Act.REMOVE, Act.MOVE_LEADER):
-        yield f"{target.name} raised the alarm {CORRUPT}: replace it with `replace-node`, and do nothing else to it"
+        yield f"{target.name} raised the alarm {CORRUPT}: run `replace-node --name {target.name}`, and do nothing else to it"
     if act is Act.REMOVE and target.voter and len(on.voters) == 1:
         yield f"{target.name} is the only voter: to remove the whole cluster, use `destroy`"
     if act is not Act.REMOVE and target.leaving:

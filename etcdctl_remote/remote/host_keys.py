@@ -19,6 +19,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from .. import durable
 from ..errors import HostKeyRefused
 from .ssh_config import Endpoint, KnownKey
 
@@ -189,7 +190,7 @@ def append(server: Endpoint, offered: OfferedKey, host: str) -> None:
             stream.write(line_for(file, server, offered))
             stream.flush()
             if file.is_file():
-                os.fsync(stream.fileno())
+                durable.sync(stream.fileno())
 
 
 def line_for(file: Path, server: Endpoint, offered: OfferedKey) -> bytes:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import TYPE_CHECKING
@@ -25,7 +25,7 @@ def naming(inventory: str) -> Iterator[None]:
         _FLAG.reset(before)
 
 
-def commands() -> Commands:
+def commands(but: Collection[str] = ()) -> Commands:
     """Return what completes the commands of the running task. `init` is left alone: it refuses a file that exists."""
     from ..console.commands import Commands
     from . import namespace
@@ -33,4 +33,4 @@ def commands() -> Commands:
     if not (flag := _FLAG.get()):
         return Commands()
     reading = (each for each in namespace.to_contexts() if "inventory" in each.args and each.name != "init")
-    return Commands(flag, {name for each in reading for name in (each.name, *each.aliases) if name})
+    return Commands(flag, {name for each in reading for name in (each.name, *each.aliases) if name} - {*but})

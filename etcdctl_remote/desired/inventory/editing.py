@@ -15,7 +15,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from ... import errors
+from ... import durable, errors
 from . import reader, words, yamltext
 from .encoding import Encoding, decoded
 from .init import quoted
@@ -282,7 +282,7 @@ def _replace(document: Document, text: str) -> None:
             stream.flush()
             _given(descriptor, before)
             os.fchmod(descriptor, before.st_mode & 0o7777)
-            os.fsync(descriptor)
+            durable.sync(descriptor)
         if target.read_bytes() != document.encoding.encode(document.text):
             raise OSError("another process is changing the file")
         Path(partial).replace(target)
@@ -292,6 +292,6 @@ def _replace(document: Document, text: str) -> None:
         raise
     number = os.open(target.parent, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        os.fsync(number)
+        durable.sync(number)
     finally:
         os.close(number)

@@ -69,7 +69,7 @@ def _text(path: Path) -> str:
     try:
         return decoded(whole(path, LARGEST))[0]
     except FileNotFoundError as error:
-        hint = "create one with `init`, or give its path with `--inventory`"
+        hint = "give its path with -i, or create one with `init --cluster NAME --node NAME=ADDRESS`"
         raise errors.UsageError(f"{path}: inventory file not found", hint) from error
     except UnicodeDecodeError as error:
         raise errors.UsageError(f"{path}:{_undecoded(error)}", "save it as UTF-8") from error
@@ -111,7 +111,7 @@ def read_tree(text: str) -> Tree:
 
 def _usage(path: Path, mistakes: Iterable[Mistake]) -> errors.UsageError:
     lines = list(_lines(path, mistakes))
-    return errors.UsageError("\n".join(lines), HINT)
+    return errors.BadInventory("\n".join(lines), HINT)
 
 
 def _lines(path: Path, mistakes: Iterable[Mistake]) -> Iterable[str]:

@@ -152,7 +152,7 @@ class Applications:
             )
         return Lockout(
             (f"every application with a certificate from {old!r}",),
-            f"{lost} give every application a new certificate (certs.issue --name NAME --out FOLDER). "
+            f"{lost} give every application a new certificate (`certs.issue --name NAME --out FOLDER`). "
             "When all have "
             f"one, run `rotate-certs --ca --confirm {self.cluster}`",
         )

@@ -26,7 +26,7 @@ def export(cluster: ClusterSpec, asked: IssueOptions, now: datetime, keys: Keyri
     if name != OPERATOR and name not in known:
         raise UsageError(
             f"no certificate was issued to {name!r}; known names: {', '.join(known) or 'none'}",
-            "issue one with `certs.issue --name`",
+            "issue one with `certs.issue --name NAME --out FOLDER`",
         )
     clients = [one for one in issued.named(register, name) if "client" in one.leaf.usages]
     found = next((one for one in reversed(clients) if one.accepted(held, now)), None)

@@ -23,7 +23,7 @@ def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, login: 
         reader.parse(text, target)
     except UsageError as error:
         raise UsageError(
-            error.message, "nothing was written: correct the flags, and run `init` again"
+            error.message, "nothing was written: correct the flags, and run the task again"
         ) from error
     try:
         _create(target, text)

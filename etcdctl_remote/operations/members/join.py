@@ -176,7 +176,7 @@ def _blank(name: str) -> Gate:
 
 def _addable(joiner: Joiner) -> Gate:
     """etcd would add the node."""
-    advice = ": fix that, or replace a lost voter with `replace-node`, which removes it first"
+    advice = ": fix that, or replace a lost voter with `replace-node --name NODE`, which removes it first"
     return lambda now: unaddable(joiner.want.cluster, joiner.node, now, advice)
 
 

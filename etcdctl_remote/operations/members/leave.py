@@ -176,5 +176,5 @@ def node_notes(leaver: Leaver) -> Iterator[str]:
         serials = ", ".join(leaf.serial for leaf in leaves)
         yield (
             f"its certificates ({serials}) stay valid until {last:%Y-%m-%d}: if its keys may have leaked, "
-            "revoke each one afterwards with `certs.revoke --serial`"
+            "revoke each one afterwards with `certs.revoke --serial SERIAL`"
         )

@@ -73,7 +73,8 @@ def _refuse_address(want: DesiredState, now: ClusterState, node: NodeSpec) -> No
     if found and found.started and found.name != node.name and found.id not in membership.claimed_ids(host):
         raise Refused(
             f"{peer} is the address of member {found.id:x} ({found.name}), not of {node.name}; nothing was changed",
-            "see `members`; remove that member first with `remove-node`, or give the node another address or its old name",
+            f"see `members`; remove that member first with `remove-node --name {found.id:x}`, or give the node another "
+            "address or its old name",
         )
 
 

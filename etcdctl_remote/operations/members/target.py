@@ -82,7 +82,7 @@ def _ambiguities(
         found = ", ".join(f"{each.id:x} ({each.name or 'never started'})" for each in ghosts)
         yield (
             f"its host cannot be asked, and these members belong to no node: {found}. "
-            f"If {node.name} is one of them, remove that member first with `remove-node`"
+            f"If {node.name} is one of them, remove that member first with `remove-node --name NAME`"
         )
 
 

@@ -163,7 +163,7 @@ def _take_out_furthest(
     except Unreadable as problem:
         others = {name: log for name, log in logs.items() if name != best.node}
         if len(others) < quorum(len(job.cluster.nodes)):
-            problem.hint = "`restore` a backup from that time: see `backup.list`"
+            problem.hint = "find a backup from that time with `backup.list`, then run `restore --from BACKUP`"
             raise
         session.ui.tell(f"{problem.message}; using the data of {furthest(others).node} instead")
         _take_out_furthest(session, job, before, others)

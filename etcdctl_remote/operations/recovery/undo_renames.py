@@ -67,7 +67,7 @@ def undo_by_renames(session: Session, consent: Consent, want: DesiredState, why:
         raise Failed(
             f"the restore was undone, but no member was started: before the restore, {_who_had(members)} data of "
             f"{cluster.name}",
-            "run `recover` to rebuild the cluster from the remaining data, or `restore` to use a backup",
+            "run `recover` to rebuild the cluster from the remaining data, or `restore --from latest` to use a backup",
         )
     return todo
 
@@ -131,8 +131,8 @@ def _refuse_staying(
     names = [name for name in now.hosts if name in strays and name not in kept]
     who = ", ".join(names)
     way = (
-        f"take {who} out of the inventory and run `restore --undo`. Then put {who} back in, and run `replace-node` for "
-        "each"
+        f"take {who} out of the inventory and run `restore --undo`. Then put {who} back in, and run "
+        "`replace-node --name NODE` for each"
     )
     if names:
         raise Refused(
@@ -140,7 +140,7 @@ def _refuse_staying(
             "cluster; nothing was changed",
             way
             if 2 * len(names) < len(now.hosts)
-            else "`restore` a backup from that time: see `backup.list`",
+            else "find a backup from that time with `backup.list`, then run `restore --from BACKUP`",
         )
 
 
@@ -158,7 +158,7 @@ def _refuse_worse(
     raise Refused(
         f"before that restore, {_who_had(had)} data of {cluster.name}: an undo would leave the cluster without a quorum; "
         "nothing was changed",
-        "`restore` another backup (see `backup.list`)"
+        "find another backup with `backup.list`, then run `restore --from BACKUP`"
         + (
             "; to get the previous data back anyway, run `stop`, then `restore --undo`"
             if had

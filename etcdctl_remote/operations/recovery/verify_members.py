@@ -36,7 +36,7 @@ def verify_members(
         raise Failed(
             "the members are running, but do not hold "
             f"{f'the {describe(backup)} of the backup' if backup else 'the same data'}",
-            "run `restore` again, or choose another backup from `backup.list`",
+            "run the task again, or choose another backup from `backup.list`",
             {name: describe(each) for name, each in found.items()},
         )
     why = (

@@ -104,7 +104,7 @@ def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Versi
         raise unchanged(
             Refused(
                 f"{', '.join(learners)} {'is still a learner' if len(learners) == 1 else 'are still learners'}",
-                f"finish with {ways}, or cancel with `remove-node`; then run the task again",
+                f"finish with {ways}, or cancel with `remove-node --name NODE`; then run the task again",
             )
         )
     found = installed(cluster, now)

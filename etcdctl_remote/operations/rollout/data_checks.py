@@ -153,8 +153,8 @@ def advise_resync(differ: Collection[str], words: Mapping[str, Hashable], cluste
     """Advise how the members that differ get the data of the others."""
     if 2 * len(differ) >= len(words):
         return (
-            "check each member (`etcdctl --node N`) against what your applications expect before you replace one, "
-            "because no majority agrees"
+            "check each member (`etcdctl --node NODE -c 'get KEY'`) against what your applications expect before "
+            "you replace one, because no majority agrees"
         )
     ways = ", then ".join(f"`replace-node --name {name} --confirm {cluster}`" for name in differ)
     return f"run {ways} to copy the data from the other members"

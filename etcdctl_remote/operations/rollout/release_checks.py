@@ -62,7 +62,7 @@ def amid_downgrade(names: Collection[str], want: DesiredState, now: ClusterState
     seen = (
         f"etcd {want.cluster.version} cannot join while a downgrade to {line} is in progress. Finish it with "
         f"`downgrade --to {line}`, or cancel it with `upgrade --to {want.cluster.version}`. If a member is lost, "
-        "remove it with `remove-node` before that"
+        "remove it with `remove-node --name NODE` before that"
     )
     return dict.fromkeys(names, seen)
 

@@ -232,7 +232,7 @@ def _again(cluster: ClusterSpec, note: RestoreNote) -> str:
     if note.undone:
         return f"run {undo} to finish it"
     if note.task == "restore":
-        return f"run the same `restore` again to finish it, or {undo} to put the old data back"
+        return f"run the same restore command again to finish it, or {undo} to put the old data back"
     return f"run `{note.task} --confirm {cluster.name}` to finish it"
 
 

@@ -181,7 +181,7 @@ def refuse_lost_revocations(want: DesiredState, now: ClusterState) -> None:
         raise Refused(
             f"certs/{want.cluster.name} is older than a revocation: it lacks a list of revoked certificates that the "
             "members use. Without that list they would reject every connection; nothing was changed",
-            f"restore the newer certs folder (`certs.restore`). If it is lost, {_import_advice(want, now)}",
+            f"restore the newer certs folder (`certs.restore --from FILE`). If it is lost, {_import_advice(want, now)}",
             lacking,
         )
     _refuse_older(want, now)
@@ -206,7 +206,7 @@ def _refuse_older(want: DesiredState, now: ClusterState) -> None:
         raise Refused(
             f"certs/{want.cluster.name} is older than a revocation: its list lacks certificates that are revoked on "
             "the nodes. They would be accepted again; nothing was changed",
-            f"restore the newer certs folder (`certs.restore`). If it is lost, {_import_advice(want, now)}",
+            f"restore the newer certs folder (`certs.restore --from FILE`). If it is lost, {_import_advice(want, now)}",
             told,
         )
 
@@ -223,7 +223,7 @@ def _import_advice(want: DesiredState, now: ClusterState) -> str:
         for serial in want.generation.revocations.forgotten(port, there[file])
     ]
     if not lost:
-        return "create a new list by running `certs.revoke --serial` with the serials that were revoked"
+        return "create a new list by running `certs.revoke --serial SERIAL` for each serial that was revoked"
     files = [file for file, serials in there.items() if serials]
     return (
         f"copy {' and '.join(files)} from a node ({want.cluster.paths.config}/pki/current), then run "

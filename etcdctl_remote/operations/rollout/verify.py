@@ -36,7 +36,7 @@ def paths(want: DesiredState) -> dict[str, tuple[str, ...]]:
             *(f"{path}/." for path in directories(want.cluster)),
             *(list_path(want, name) for name in LISTS.values()),
             *bundle_paths(want),
-            *schedule.installed(want.cluster),
+            *schedule.UNITS,
             restore_note_path(want.cluster),
             pending_change.PATH,
         )

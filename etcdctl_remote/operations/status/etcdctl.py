@@ -17,8 +17,8 @@ from ..session import Session
 GATED = {
     "defrag": "defrag",
     "member add": "add-node",
-    "member promote": "promote",
-    "member remove": "remove-node",
+    "member promote": "promote --name NODE",
+    "member remove": "remove-node --name NODE",
     "member update": "readdress",
     "move-leader": "move-leader",
 }

@@ -62,7 +62,7 @@ class MoveLeader:
                 error.exit_status,
                 said,
                 f"{self.host} is still the leader, and its etcd is unchanged. Make sure that {self.to} is healthy, then "
-                "run the task again; or choose another member with `move-leader --to`",
+                "run the task again; or choose another member with `move-leader --to NODE`",
             ) from error
         return None
 

@@ -87,7 +87,7 @@ class JoinAsLearner:
 
 _WHY_NOT_ADDED = {
     UNHEALTHY: "etcd refuses to add a member while too many voters are disconnected (before 3.5.30 and 3.6.11, even one). "
-    "See `members` and `status`. Replace a dead voter with `replace-node`, which removes it first. "
+    "See `members` and `status`. Replace a dead voter with `replace-node --name NODE`, which removes it first. "
     "If all members are healthy, etcd's record of its connections is out of date: run `restart`",
     "too many learner": "etcd allows one learner at a time: `promote` the existing learner, or remove it",
     "Peer URLs already exists": "another member has this address: see `members`",

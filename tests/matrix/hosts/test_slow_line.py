@@ -45,7 +45,7 @@ def test_an_observation_takes_at_most_30_kb_from_a_host(
             assert [len(host.wire.links) for host in now.hosts.values()] == [2, 2, 2]
             assert line.received.keys() == hosts.keys()
             assert max(line.received.values()) <= MOST, line.received
-    drive.must(lab, "backup.schedule", "--off", "-y")
+    drive.must(lab, "backup.schedule", "--remove", "-y")
 
 
 @pytest.mark.alone

@@ -7,6 +7,7 @@ import shlex
 from functools import cache
 from pathlib import Path
 
+import pyrage
 import pytest
 from invoke.context import Context
 from invoke.exceptions import Exit
@@ -44,10 +45,11 @@ SAMPLES = {
     "-i": "inventory.yaml",
 }
 OWN_SAMPLES = {
-    "init": {"--node": "n1=10.0.0.1", "-i": "new.yaml"},
+    "init": {"--node": "n1=10.0.0.1", "-i": "new.yaml", "--inventory": "new.yaml"},
     "move-leader": {"--to": "n2"},
     "certs.issue": {"--name": "billing"},
 }
+RECIPIENT = pyrage.x25519.Identity.generate().to_public()
 INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}\n'
 
 
@@ -88,12 +90,12 @@ def printed_commands():
 
 
 def filled_in(command):
-    """Put a sample in place of each value that the message or the operator fills in."""
+    """Put a sample in place of each value that the message or the operator fills in; `init` has a list of nodes."""
     task, *words = shlex.split(command)
     samples = SAMPLES | OWN_SAMPLES.get(task, {})
     for number, word in enumerate(words):
         if number and (VALUE in word or word.isupper()):
-            words[number] = samples[words[number - 1]]
+            words[number] = samples.get(words[number - 1], "--node=n1=10.0.0.1")
     return [task, *words]
 
 
@@ -105,7 +107,7 @@ def offline(tmp_path, monkeypatch):
         raise Unreachable("the arguments were accepted")
 
     monkeypatch.chdir(tmp_path)
-    Path("inventory.yaml").write_text(INVENTORY)
+    Path("inventory.yaml").write_text(f"{INVENTORY}backup: {{encrypt: [{RECIPIENT}]}}\n")
     for module, name in ((session, "_connected"), (session, "_run"), (fetch, "located"), (lab, "_lab_nodes")):
         monkeypatch.setattr(module, name, end)
 
@@ -126,7 +128,7 @@ def test_every_printed_command_passes_the_parser_and_its_tasks_checks(capsys):
     for command, places in found.items():
         try:
             words = filled_in(command)
-            if words[0] == "init" and "-i" not in words:
+            if words[0] == "init" and "new.yaml" not in words:
                 words += ["-i", "new.yaml"]
             said = capsys.readouterr().err if exit_code(words) == 2 else ""
         except Exception as error:
@@ -147,7 +149,8 @@ def test_no_message_has_a_command_outside_backticks():
     """There it would get no inventory, and no check."""
     names = "|".join(map(re.escape, TASKS))
     bare = re.compile(rf"[ (]({names}) --[a-z]|\b(?:run|use) ({names})(?: and|[,.;]|$)|\bdeploy again\b")
-    assert [place for place, text in messages() if bare.search(re.sub("`[^`]*`", "", text))] == []
+    found = [f"{place}: {text}" for place, text in messages() if bare.search(re.sub("`[^`]*`", "", text))]
+    assert not found, "\n".join(found)
 
 
 STAGING = Commands(" -i staging.yaml", TASKS)
@@ -192,3 +195,10 @@ def test_advice_names_any_inventory_but_the_default(tmp_path, words, env, flag):
     done = program.run("certs.restore", "-o", "json", *words, folder=tmp_path, env=env)
     assert f"`certs.restore --from-hosts{flag}`" in done.stderr
     assert f"`certs.restore --from-hosts{flag}`" in json.loads(done.stdout)["hint"]
+
+
+def test_a_key_of_the_inventory_is_not_taken_for_a_task(tmp_path):
+    (tmp_path / "staging.yaml").write_text(f"{INVENTORY}bakup: {{}}\n")
+    assert "did you mean `backup`" in (
+        program.run("certs.export", "--name", "a", "--out", "a", "-i", "staging.yaml", folder=tmp_path).stderr
+    )
