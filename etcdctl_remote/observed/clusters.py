@@ -61,6 +61,8 @@ def copied(now: ClusterState, name: str) -> str:
     host = now.hosts.get(name)
     if not (host and host.told and (marker := host.marker)) or marker.name == name:
         return ""
+    if host.holds not in (None, marker.member_id):  # only the marker was copied: the data is its own
+        return ""
     original = now.hosts.get(marker.name)
     if not (original and original.marker == marker and original.data is Data.MEMBER and original.serving):
         return ""

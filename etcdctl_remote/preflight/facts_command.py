@@ -15,7 +15,7 @@ from ..remote.host import Command
 from .sockets import LISTEN, as_address, grep
 
 NEEDED = (
-    "base64 cat chmod chown cp date dd df dirname du env find flock getent grep groupadd gzip head id install "
+    "base64 cat chmod chown cp date dd df dirname du env find findmnt flock getent grep groupadd gzip head id install "
     "journalctl ln ls mkdir mktemp mountpoint mv nice od readlink rm rmdir runuser sed setpriv setsid sha256sum sleep "
     "sort stat sync systemctl systemd-analyze tail tar timeout touch tr uname useradd wc"
 )

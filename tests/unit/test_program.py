@@ -175,7 +175,8 @@ def test_an_error_in_json_is_one_document(task: str, tmp_path: Path) -> None:
     assert done.returncode == 2
     assert json.loads(done.stdout) == {
         "error": "/nonexistent/inventory.yaml: no such file",
-        "hint": "go to the folder of your inventory, or give its path with -i; for a new cluster, run `init`",
+        "hint": "go to the folder of your inventory, or give its path with -i; for a new cluster, run "
+        "`init --cluster NAME --node NAME=ADDRESS -i /nonexistent/inventory.yaml`",
         "hosts": {},
     }
     assert "error: /nonexistent" in done.stderr

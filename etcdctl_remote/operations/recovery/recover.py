@@ -62,7 +62,7 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     refuse_unrestorable(want, in_place)
     other_members.refuse_running(session, cluster, now)
     logs = read_logs(session, now)
-    best = choose(cluster, now, logs, node)
+    best = choose(cluster, now, logs, node) if node else _best_undamaged(cluster, now, logs)
     refuse_beyond_quota(cluster, best.node, best.size)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
@@ -75,6 +75,12 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
         with hint_next_best(cluster, logs, best):
             execute_and_verify(session, todo, job, best)
     return todo
+
+
+def _best_undamaged(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]) -> Survivor:
+    """Choose among the members that can start. The plan says if a damaged one has a longer log."""
+    sound = replace(now, hosts={name: now.hosts[name] for name in with_data(now)})
+    return choose(cluster, sound, {name: log for name, log in logs.items() if name in sound.hosts}, "")
 
 
 def plan(job: Rebuild, logs: Mapping[str, Survivor], best: Survivor, cost: str) -> Plan:

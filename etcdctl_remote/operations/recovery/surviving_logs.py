@@ -12,7 +12,6 @@ from ... import scripts
 from ...desired.host.hostspec import release_dir
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Problem, Refused
-from ...observed.data_loss import with_data
 from ...observed.state import ClusterState, Data, HostState
 from ...observed.wal import NAMED, Reading, Tail
 from ...plan.steps.recover import SnapshotFromData
@@ -77,7 +76,7 @@ def furthest(logs: Mapping[str, Survivor]) -> Survivor:
 
 
 def choose(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor], node: str) -> Survivor:
-    """Return the log of `node`. By default the newest with sound data, if all logs were read and are of one cluster."""
+    """Return the log of `node`. By default return the newest, if all logs were read and belong to one cluster."""
     if node in logs:
         return logs[node]
     if node:
@@ -86,7 +85,6 @@ def choose(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]
         )
     refuse_unread(now, logs)
     _refuse_mixed(cluster, logs)
-    logs = {name: log for name, log in logs.items() if name in with_data(now)}
     if not logs:
         raise Refused(
             "no member's log could be read; nothing was changed",
@@ -107,7 +105,7 @@ def snapshot_step(cluster: ClusterSpec, now: ClusterState, best: Survivor, into:
 
 def refuse_unread(now: ClusterState, found: Mapping[str, Survivor]) -> None:
     """Refuse to choose while a member's log could not be read: it may be the newest."""
-    if unread := [name for name in with_data(now) if name not in found]:
+    if unread := [name for name, host in now.hosts.items() if host.data is Data.MEMBER and name not in found]:
         told = now.hosts[unread[0]].told
         data = told.data if told else "DATA"
         raise Refused(

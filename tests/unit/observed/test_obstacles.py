@@ -180,6 +180,7 @@ def test_a_copy_is_blanked_only_while_its_original_is_healthy():
     assert copied(seen(clone), "n4").startswith("is a copy of n1")
     assert copied(seen(clone), "n1") == ""
     assert copied(seen(clone, down(1, data=Data.EMPTY)), "n4") == ""
+    assert copied(seen(member(2, marker=member(1).marker)), "n2") == ""
     swapped = seen(replace(member(1), node="n2"), replace(member(2), node="n1"))
     assert copied(swapped, "n2") == ""
 

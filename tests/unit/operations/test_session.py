@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.errors import ConnectionLost, Failed, TimedOut, Unreachable
-from etcdctl_remote.observed.state import ClusterState, HostState
+from etcdctl_remote.observed.state import ClusterState, HostState, UnitConfig, UnitState
 from etcdctl_remote.operations.session import cache_dir, resolved
 from tests.unit.observed.journals import entry
 from tests.unit.operations.here import Canned, cluster, said, session
@@ -78,7 +78,8 @@ def test_why_a_start_failed_is_read_from_the_journal_only() -> None:
     host = Canned("n1", {"read the journal": said(entry("Starting etcd...", systemd=True))})
     (node,) = cluster(1).nodes
     spec = replace(cluster(1), nodes=(replace(node, settings={"log-outputs": "/var/log/etcd/etcd.log"}),))
-    problem = session(host, spec=spec).explain(ClusterState({"n1": HostState("n1")}), "n1 is down")
-    assert problem.hosts["n1"].startswith("etcd is inactive")
+    failed = HostState("n1", unit=UnitState("failed"), told=UnitConfig("/d", "", "/c", "/etcdctl", ""))
+    problem = session(host, spec=spec).explain(ClusterState({"n1": failed}), "n1 is down")
+    assert problem.hosts["n1"].startswith("etcd is failed")
     assert "`logs`" in problem.hint
     assert len(host.asked) == 1

@@ -76,7 +76,7 @@ def bad_data(gate: Gate) -> None:
     for act in ACTS:
         mine, others = (gate.judge(gate.Act(act), [name], on) for name in ("n0", "n1"))
         assert told in others.refusals
-        replaced = "n0 raised the alarm CORRUPT: replace it with `replace-node`, and do nothing else to it"
+        replaced = "n0 raised the alarm CORRUPT: run `replace-node --name n0`, and do nothing else to it"
         assert (replaced in mine.refusals) == (act not in ("remove", "move-leader")), act
     assert gate.judge(gate.Act.REMOVE, ["n0"], on).refusals == ()
     assert not first.steady

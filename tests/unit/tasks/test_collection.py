@@ -207,7 +207,7 @@ def test_what_goes_past_the_gate_is_refused_before_anybody_is_reached(
     with pytest.raises(Exit) as caught:
         TASKS["etcdctl"](Context(), command="-w json member remove 1")
     assert (caught.value.code, seen) == (2, [])
-    assert "use the task `remove-node` instead" in capsys.readouterr().err
+    assert "use the task `remove-node --name NODE` instead" in capsys.readouterr().err
 
 
 def test_the_journal_gets_the_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -117,7 +117,7 @@ def test_a_pipe_is_read_once(here: Path) -> None:
         ("./inventory.yaml", "", ""),
         ("my prod.yaml", "", " -i 'my prod.yaml'"),
         ("", "other.yaml", " -i inventory.yaml"),
-        ("other.yaml", "other.yaml", ""),
+        ("other.yaml", "other.yaml", " -i other.yaml"),
     ],
 )
 def test_init_suggests_commands_that_use_the_new_inventory(

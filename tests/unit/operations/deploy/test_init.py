@@ -45,7 +45,7 @@ def test_what_only_the_reader_refuses_is_not_written_either(tmp_path: Path) -> N
         operation.init(
             str(tmp_path / "inventory.yaml"), cluster="demo", nodes=nodes, version="", login=Login()
         )
-    assert caught.value.hint == "nothing was written: correct the flags, and run `init` again"
+    assert caught.value.hint == "nothing was written: correct the flags, and run the task again"
     assert list(tmp_path.iterdir()) == []
 
 

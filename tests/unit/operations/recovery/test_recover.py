@@ -162,7 +162,7 @@ def test_a_quorum_is_not_recovered(tmp_path: Path) -> None:
     for name, world, said, way in (
         ("serves", struck(want, gone=1), "has a quorum, so there is nothing to recover", "replace-node"),
         ("could", struck(want, gone=0), "3 of 3 members of demo still have their data", "`start`"),
-        ("nothing", struck(want, gone=3), "no host has any data of demo", "restore --from latest"),
+        ("nothing", struck(want, gone=3), "no host has any usable data of demo", "restore --from latest"),
     ):
         if name == "could":
             world.stop_all()
