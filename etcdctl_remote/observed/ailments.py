@@ -11,6 +11,7 @@ from . import data_loss
 from .causes import Kind
 from .disk import full
 from .obstacles import Obstacle, hindrance, obstacles
+from .ports import rebinding
 from .state import YOUNG, ClusterState
 
 FALLS = 2
@@ -28,6 +29,10 @@ def cause(cluster: ClusterSpec, now: ClusterState, name: str) -> Obstacle | None
         )
     if found := hindrance(host):
         return found
+    if (old := rebinding(cluster, now).get(name)) and name not in data_loss.moved(cluster, now):
+        return Obstacle(
+            f"it binds {old}, but its address is now {cluster.node(name).bind}", "run `readdress`"
+        )
     if host.failure and host.failure.ended and not host.failure.means:
         return Obstacle(host.failure.seen, f"`logs --node {name}` shows more. Once it is fixed, run `start`")
     return None

@@ -83,7 +83,7 @@ def test_a_member_that_still_runs_at_its_old_address_is_restarted(named: Lab) ->
     drive.edit_node(named, "n2", f"{{host: {new['n2']}, address: {two.address}, advertise: {name_of(two)}}}")
     drive.fails(named, 4, f"n2: does not have the address {two.address}", task="readdress")
     publish(named, new)
-    obedient.obey(named)
+    assert obedient.obey(named) == ["readdress"]
     drive.must(named, "check")  # the connections from the old address are still listed
     assert_well(named)
 
