@@ -7,7 +7,8 @@ disks() { df -P "$1" -- "$data" ${wal:+"$wal"} 2>/dev/null; }
 unmounted() {
   set -- "${wal:-$data/member}"/wal/*.wal
   [ ! -e "$1" ] && [ -L "$config/member" ] || return 0
-  for place in "$data" $wal; do
+  # shellcheck disable=SC2086 # a path without blanks, or nothing
+  for place in $(readlink -m -- "$data" $wal); do
     while [ -n "$place" ]; do
       name=$(systemd-escape -p --suffix=mount -- "$place") || return 0
       case $(systemctl show -p LoadState -p ActiveState -- "$name") in

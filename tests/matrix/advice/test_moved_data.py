@@ -174,3 +174,21 @@ def test_data_that_all_hosts_moved_without_a_link_is_found_by_the_inventory(lab:
     drive.edit(lab, paths=f"{{data: {SSD}}}")
     assert obedient.obey(lab) == ["deploy"]
     assert_well(lab, *lab.nodes)
+
+
+def test_an_unmounted_disk_behind_a_link_is_mounted_and_not_replaced(lab: Lab) -> None:
+    """systemd knows the mount of the link's target."""
+    two, unit = lab.node("n2"), "/etc/systemd/system/mnt-ssd.mount"
+    mount = "[Mount]\nWhat=/srv/disk\nWhere=/mnt/ssd\nType=none\nOptions=bind"
+    execute(
+        two,
+        f'mkdir /srv/disk; echo "$1" >{unit}; systemctl daemon-reload; systemctl start mnt-ssd.mount',
+        mount,
+    )
+    try:
+        move(lab, two)
+        execute(two, "systemctl stop etcd; systemctl stop mnt-ssd.mount")
+        assert obedient.obey(lab)[0] == "sudo systemctl start mnt-ssd.mount"
+        assert_well(lab, two)
+    finally:
+        execute(two, "systemctl stop etcd; systemctl stop mnt-ssd.mount")
