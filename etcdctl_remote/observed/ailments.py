@@ -10,7 +10,7 @@ from ..desired.inventory.model import ClusterSpec
 from . import data_loss
 from .causes import Kind
 from .disk import full
-from .obstacles import Obstacle, hindrance, obstacles
+from .obstacles import Obstacle, hindrance, lacking, obstacles
 from .ports import rebinding
 from .state import YOUNG, ClusterState
 
@@ -22,16 +22,17 @@ def cause(cluster: ClusterSpec, now: ClusterState, name: str) -> Obstacle | None
     """Say what is wrong on a member's own host; None if nothing is seen there."""
     host = now.hosts[name]
     if host.well or "member list" in host.denied:
-        return next(iter(obstacles(host)), None)
+        return next(iter(obstacles(host)), lacking(host) if host.missing else None)
     if damage := data_loss.damaged(host):
         return Obstacle(
             damage, f"do not repair or delete it by hand: {data_loss.advise_replacement(cluster, now, name)}"
         )
     if found := hindrance(host):
         return found
-    if (old := rebinding(cluster, now).get(name)) and name not in data_loss.moved(cluster, now):
+    old = rebinding(cluster, now).get(name)
+    if old not in (None, "127.0.0.1", "::1") and name not in data_loss.moved(cluster, now):
         return Obstacle(
-            f"it binds {old}, but its address is now {cluster.node(name).bind}", "run `readdress`"
+            f"it still binds {old}, not its new address {cluster.node(name).bind}", "run `readdress`"
         )
     if host.failure and host.failure.ended and not host.failure.means:
         return Obstacle(host.failure.seen, f"`logs --node {name}` shows more. Once it is fixed, run `start`")
@@ -45,6 +46,8 @@ def explained(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
         return ""
     if host.unit.frozen:
         return f"does not respond: {found}"
+    if host.unit.running and host.unit.active == "active" and not obstacles(host):
+        return f"is running, but {found}"
     if host.unit.running and host.unit.active == "active":
         return f"is running but would not start again: {found.seen}. Do not restart it; {found.fix}"
     if host.unit.active == "activating":

@@ -204,7 +204,7 @@ KNOWN: tuple[Cause, ...] = (
         "run `replace-node --name {node}`",
     ),
     _cause(
-        DAMAGED,
+        rf"^(?!.*(?:permission denied|already locked|too many open files|cannot allocate memory)).*{DAMAGED}",
         "its data directory is damaged",
         "do not repair or delete it by hand; if the other members are healthy, run `replace-node --name {node}`",
         Kind.DATA,
@@ -215,7 +215,7 @@ KNOWN: tuple[Cause, ...] = (
         "run `alarms.resolve`, or raise `settings.quota-backend-bytes`",
     ),
     _cause(
-        r"(?:failed to lock file|db file is flocked by another process|boltdb.*timeout)",
+        r"(?:failed to lock file|file already locked|db file is flocked by another process|boltdb.*timeout)",
         "another etcd is using its data directory",
         "find the other etcd with `ps -C etcd -o pid,args` on {node}, and stop it",
     ),

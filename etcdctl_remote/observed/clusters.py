@@ -66,6 +66,8 @@ def copied(now: ClusterState, name: str) -> str:
     original = now.hosts.get(marker.name)
     if not (original and original.marker == marker and original.data is Data.MEMBER and original.serving):
         return ""
+    if host.unit.pid == original.unit.pid:  # two nodes lead to one machine
+        return ""
     told = host.told
     places = {told.data: "member"} | ({told.wal: "wal"} if told.wal else {})
     aside = [f"mv -T {path}/{what} {path}/moved-aside.copy" for path, what in places.items()]

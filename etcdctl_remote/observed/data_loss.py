@@ -8,7 +8,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..installed import page
 from .causes import Kind
 from .disk import unmounted
-from .obstacles import damaged_database, hindrance, obstacles
+from .obstacles import damaged_database, hindrance, just_failed, obstacles
 from .rows import StatusRow
 from .state import ClusterState, Data, HostState, quorum
 
@@ -140,7 +140,7 @@ def damaged(host: HostState) -> str:
         return found.seen
     if obstacles(host):  # on a full disk, etcd reports sound data as damaged
         return ""
-    return host.failure.seen if host.failure and host.failure.ended and host.failure.kind is Kind.DATA else ""
+    return host.failure.seen if host.failure and just_failed(host) and host.failure.kind is Kind.DATA else ""
 
 
 def with_data(now: ClusterState) -> tuple[str, ...]:

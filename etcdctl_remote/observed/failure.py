@@ -37,6 +37,8 @@ class Failure:
     kind: Kind | None = None
     ended: bool = False
     """Whether the process has exited. What a running one logs may be an effect, not the cause."""
+    at: float = 0.0
+    """When the last decisive line was logged, by the host's clock."""
 
     @property
     def seen(self) -> str:
@@ -80,12 +82,12 @@ def failure(node: str, journal: Iterable[str], running_at: float = 0.0) -> Failu
             cause, told = known
             values = _values(cause, told, node)
             means, fix = cause.means.format_map(values).rstrip(": "), cause.fix.format_map(values)
-            return Failure(tuple(map(_short, told[-SHOWN:])), means, fix, cause.kind, ended)
+            return Failure(tuple(map(_short, told[-SHOWN:])), means, fix, cause.kind, ended, told[-1].at)
         grave = [
             line for line in decisive if line.level in (*FATAL, "error") and not ENDING.search(line.tells)
         ]
         if grave := _distinct(grave or (line for line in decisive if _DIED.match(line.text))):
-            return Failure(tuple(map(_short, grave[-SHOWN:])), ended=ended)
+            return Failure(tuple(map(_short, grave[-SHOWN:])), ended=ended, at=grave[-1].at)
     return None
 
 

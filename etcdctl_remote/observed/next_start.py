@@ -46,8 +46,8 @@ class NextStart:
     read_only: str = ""
     """The mount point of its data or log, if that is mounted read-only."""
     memory: MemoryLimit | None = None
-    needs: tuple[str, ...] = ()
-    """Absent files and programs that its unit or a drop-in requires."""
+    needs: tuple[tuple[str, str], ...] = ()
+    """Absent files and programs that it requires, each with the drop-in that names it, if one does."""
     flags: tuple[str, ...] = ()
     """The names of the flags in the unit file."""
     damaged: bool = False
@@ -72,7 +72,7 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
         in_data="denied-data" in said,
         read_only=said.get("read-only", ""),
         memory=_memory(value for key, value in pairs if key == "memory"),
-        needs=tuple(value for key, value in pairs if key == "needs"),
+        needs=tuple(value.partition("|")[::2] for key, value in pairs if key == "needs"),
         flags=tuple(flag.lstrip("-") for flag in said.get("flags", "").split()),
         damaged="database" in said,
     )

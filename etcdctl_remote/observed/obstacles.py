@@ -15,11 +15,15 @@ from ..desired.host.hostspec import INSTALL_ROOT, UNIT_PATH
 from ..quantities import size
 from .causes import Kind
 from .disk import FEWEST_INODES, full
+from .failure import RECENT
 from .next_start import MemoryLimit
 from .state import Data, HostState
 
 LEAST_MEMORY = 32 << 20
 """Bytes. An empty etcd takes 30 to 60 MiB."""
+
+RETRY = 5.0
+"""Seconds after which a new process has got past the data that its predecessor could not read."""
 
 UNMASK = "find out why, then run `sudo systemctl unmask etcd` on that host, and `deploy`"
 MASKED = f"etcd.service is masked: {UNMASK}"
@@ -52,9 +56,15 @@ def hindrance(host: HostState) -> Obstacle | None:
         return Obstacle(f"its process is frozen by {by}", f"run `sudo systemctl {how} etcd` on {host.node}")
     if found := obstacles(host):
         return found[0]
+    if host.missing:
+        return lacking(host)
     failure, limit = host.failure, host.next_start.memory
     if not (failure and failure.ended and failure.fix) or failure.kind is Kind.PEERS:
         return None
+    if failure.kind is Kind.DATA and not just_failed(host):
+        return Obstacle(
+            f"at an earlier start, {failure.seen}", "run `start`, which shows whether that still holds"
+        )
     if host.unit.needs_reload:
         return Obstacle(
             failure.seen, "its unit or a drop-in has changed since: run `deploy` to load it", by_deploy=True
@@ -62,6 +72,12 @@ def hindrance(host: HostState) -> Obstacle | None:
     if failure.kind is Kind.MEMORY and limit:
         return Obstacle(f"{limit.file} sets {limit.setting}, and {failure.seen}", _raise_limit(host, limit))
     return Obstacle(failure.seen, failure.fix)
+
+
+def just_failed(host: HostState) -> bool:
+    """Whether the journal's failure is so recent that nobody has mended its cause, and no later start has got further."""
+    further = host.unit.running and (host.unit.age or 0) > RETRY
+    return bool(host.failure and host.failure.ended and host.clock - host.failure.at < RECENT and not further)
 
 
 def _unit(host: HostState) -> Iterator[Obstacle]:
@@ -74,11 +90,14 @@ def _unit(host: HostState) -> Iterator[Obstacle]:
     elif host.told and host.unit.load in ("bad-setting", "error"):
         fix = f"`systemctl status etcd` on {host.node} names the line. Correct it if it is in a drop-in, and run `deploy`"
         yield Obstacle("systemd rejects a setting of etcd.service", fix, by_deploy=True)
-    for path in host.next_start.needs:
-        fix = "put that file back, or take it out of `service` in the inventory and run `deploy`"
-        if host.dropins:
-            fix = f"put that file back. If a drop-in names it, {_disable(host, host.dropins[-1])}"
-        yield Obstacle(f"its unit requires {path}, which does not exist", fix, by_deploy=not host.dropins)
+    for path, drop_in in host.next_start.needs:
+        other = (
+            _disable(host, drop_in)
+            if drop_in
+            else "take it out of `service` in the inventory and run `deploy`"
+        )
+        seen = f"{drop_in or 'its unit'} requires {path}, which does not exist"
+        yield Obstacle(seen, f"put back what it requires, or {other}", by_deploy=not drop_in)
 
 
 def _flags(host: HostState) -> Iterator[Obstacle]:
@@ -180,7 +199,8 @@ def _disable(host: HostState, drop_in: str) -> str:
 
 
 def _files(host: HostState) -> Iterator[Obstacle]:
-    if host.missing:
+    """etcd needs neither etcdctl nor its certificate."""
+    if any(not path.rpartition("/")[2].startswith("etcdctl") for path in host.missing):
         yield lacking(host)
 
 

@@ -8,7 +8,6 @@ from typing import Literal
 
 from ..desired.inventory.model import ClusterSpec
 from .advice import advise, order
-from .data_loss import unasked
 from .diagnosis import Fault, diagnose, listed
 from .rows import StatusRow, endpoints, raised, rows
 from .state import CORRUPT, ClusterState, quorum
@@ -107,8 +106,10 @@ def _ailing(cluster: ClusterSpec, now: ClusterState, members: Collection[StatusR
 
 def _out_of_sight(cluster: ClusterSpec, now: ClusterState) -> bool:
     """Whether the members that we cannot ask could have a quorum on their own."""
-    unreachable = len(now.unreachable) >= quorum(now.size(len(cluster.nodes)))
-    return not now.has_quorum and (unreachable or unasked(cluster, now))
+    unasked = [
+        name for name in now.uncertain if not now.hosts[name].unit.frozen and not now.hosts[name].endpoint
+    ]
+    return not now.has_quorum and len(now.unreachable) + len(unasked) >= quorum(now.size(len(cluster.nodes)))
 
 
 def _leader(now: ClusterState) -> str | None:

@@ -56,6 +56,9 @@ class PathState:
         return self.owner == "root" and not writable and bool(self.mode >> shift & 0o1)
 
 
+IDLE = ("inactive", "failed")
+"""systemd's states of a unit that neither runs nor is about to."""
+
 YOUNG = 30.0
 """A process younger than this many seconds can be in a crash loop. systemd never resets its count of restarts."""
 
@@ -467,7 +470,11 @@ class ClusterState:
         told = [
             len(host.told.listed) for host in self.hosts.values() if host.told and host.data is Data.MEMBER
         ]
-        voters = sum(not member.learner for member in self.last_members)
+        # A member that could not be asked may have a newer list than those that were.
+        unasked = self.unreachable or any(
+            h.data is Data.MEMBER and h.unit.active in IDLE for h in self.hosts.values()
+        )
+        voters = sum(not member.learner for member in (self.members if unasked else self.last_members))
         return voters or min(filter(None, told), default=nodes)
 
     @property

@@ -22,6 +22,9 @@ def old_revisions(lab: Lab, ask: Asking) -> None:
     """One megabyte was written again and again."""
     overfill(ask, "again", 1)
     assert {alarm["alarm"] for alarm in drive.document(lab, "alarms")["alarms"]} == {"NOSPACE"}
+    said = drive.must(lab, "status").out
+    assert said.startswith(f"{lab.name} is degraded: writes are refused\n"), said
+    assert "tolerates" not in said
     drive.tells(drive.must(lab, "alarms.resolve", "-y"), "must list their keys again")
     filling.fill(ask, 1, "again")
     assert drive.document(lab, "alarms")["alarms"] == []

@@ -15,6 +15,7 @@ from collections.abc import Collection, Iterable, Sequence
 
 from ...errors import Failed, Refused
 from ...observed.data_loss import gone
+from ...observed.obstacles import lacking
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...plan import gates
 from ...plan.permit import refuse_hopeless
@@ -109,6 +110,8 @@ def _refuse_too_few(want: DesiredState, now: ClusterState) -> None:
 def _unfit(want: DesiredState, host: HostState) -> str:
     if host.data is not Data.MEMBER or gone(want.cluster, host):
         return f"{gone(want.cluster, host) or 'its data cannot be read'}, so it would not start again: see `status`"
+    if host.missing:
+        return str(lacking(host))
     return "" if host.unit.running else "etcd is not running: run `start`"
 
 

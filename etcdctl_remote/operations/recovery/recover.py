@@ -38,7 +38,7 @@ from ..rollout.safety_checks import refuse_unrestorable
 from ..session import Session, resolved
 from . import other_members, rebuild, resume, revisions
 from .rebuild import Rebuild
-from .surviving_logs import Survivor, choose, furthest, read_logs, same_cluster, snapshot_step
+from .surviving_logs import Survivor, choose, furthest, read_logs, refuse_mixed, same_cluster, snapshot_step
 from .verify_members import verify_members
 
 SNAPSHOT = "recovered.db"
@@ -62,7 +62,7 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     refuse_unrestorable(want, in_place)
     other_members.refuse_running(session, cluster, now)
     logs = read_logs(session, now)
-    best = choose(cluster, now, logs, node) if node else _best_undamaged(cluster, now, logs)
+    best = choose(cluster, now, logs, node) if node else best_undamaged(cluster, now, logs)
     refuse_beyond_quota(cluster, best.node, best.size)
 
     want = apply.with_archives(session, want, now, dry_run=consent.dry_run)
@@ -72,13 +72,14 @@ def recover(session: Session, consent: Consent, folder: Path, node: str = "") ->
     todo = plan(job, logs, best, cost)
 
     if consent.given_by_name(todo, consent.confirm, cluster.name, cost):
-        with hint_next_best(cluster, logs, best):
+        with hint_next_best(cluster, {name: logs[name] for name in with_data(now) if name in logs}, best):
             execute_and_verify(session, todo, job, best)
     return todo
 
 
-def _best_undamaged(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]) -> Survivor:
+def best_undamaged(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]) -> Survivor:
     """Choose among the members that can start. The plan says if a damaged one has a longer log."""
+    refuse_mixed(cluster, logs)
     sound = replace(now, hosts={name: now.hosts[name] for name in with_data(now)})
     return choose(cluster, sound, {name: log for name, log in logs.items() if name in sound.hosts}, "")
 

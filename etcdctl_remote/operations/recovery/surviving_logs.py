@@ -84,7 +84,7 @@ def choose(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]
             f"{node} has no readable data; nothing was changed", "see `status`, and check that host"
         )
     refuse_unread(now, logs)
-    _refuse_mixed(cluster, logs)
+    refuse_mixed(cluster, logs)
     if not logs:
         raise Refused(
             "no member's log could be read; nothing was changed",
@@ -121,7 +121,7 @@ def same_cluster(found: Mapping[str, Survivor], one: Survivor) -> dict[str, Surv
     return {name: each for name, each in found.items() if each.tail.cluster == one.tail.cluster}
 
 
-def _refuse_mixed(cluster: ClusterSpec, found: Mapping[str, Survivor]) -> None:
+def refuse_mixed(cluster: ClusterSpec, found: Mapping[str, Survivor]) -> None:
     """Refuse to choose among several clusters: a rebuilt cluster starts at a low term, but has the newer writes.
 
     A host that was down during the rebuild comes back with a log of the old cluster, and that log may rank higher.

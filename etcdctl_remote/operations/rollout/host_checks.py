@@ -8,6 +8,7 @@ from __future__ import annotations
 from ...desired.etcd import logs
 from ...desired.host.hostspec import INSTALL_ROOT
 from ...desired.host.render import ASSERTS
+from ...desired.inventory.words import SYSTEM
 from ...observed.data_location import directories, is_link
 from ...observed.obstacles import MASKED, missing_account
 from ...observed.state import ClearedKey, ClusterState, Data, HostState
@@ -31,6 +32,11 @@ def unfit_link(want: DesiredState, now: ClusterState) -> dict[str, str]:
                 found[name] = (
                     f"{link}, but there is no such directory: mount its disk. If the disk is lost, run "
                     f"`sudo rm {path}`, then run the task again"
+                )
+            elif there.owner != user and (there.others or host.paths[path].target in SYSTEM):
+                found[name] = (
+                    f"{link}, which is not only etcd's, and etcd needs it to itself (owner {user}, mode 0700): put the "
+                    "data into a directory of its own there, and link to that"
                 )
             elif there.owner not in (user, "root") and not there.orphan:
                 found[name] = (

@@ -46,7 +46,8 @@ def uninstall_steps(cluster: ClusterSpec, host: HostState, stamp: str, delete_da
     for path, data in data_paths(cluster, host):
         if data in OURS:
             link = is_link(host, path)
-            delete = Remove(host.node, f"{'empty' if link else 'delete'} {path}", (path + "/" * link,))
+            what = f"the data in {host.paths[path].target}" if link else path
+            delete = Remove(host.node, f"delete {what}", (path + "/" * link,))
             aside = MoveAside(host.node, path, stamp, identity_path(cluster), link)
             steps.append(delete if delete_data else aside)
     releases = tuple(f"/opt/etcd/v{version}" for version in sorted(host.releases))

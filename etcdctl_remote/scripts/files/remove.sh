@@ -1,7 +1,7 @@
 #!/bin/sh
 # Remove what a deploy installed.
 # Arguments: $1 a directory of certificates, of which only our generations go; then, up to `--`, paths to remove
-# (`LINK/` empties the link's directory); then directories to remove if they are empty.
+# (`LINK/` takes only etcd's files from the link's directory); then directories to remove if they are empty.
 # Writes: removes those.
 
 . lib/as_owner.sh
@@ -9,6 +9,7 @@
 
 four='[0-9a-f][0-9a-f][0-9a-f][0-9a-f]'
 sets=".etcdctl-remote.* $four$four$four$four current"
+etcds='member wal wal.tmp .touch moved-aside.* restored restored.new etcdctl-remote.identity'
 # shellcheck disable=SC2016 # the inner shell expands it
 his='if mountpoint -q -- "$1"; then find "$1" -mindepth 1 -delete; else rm -rf -- "$1"; fi'
 others "$1"
@@ -22,7 +23,8 @@ shift
 while [ "$1" != -- ]; do
   if [ "$1" != "${1%/}" ]; then
     linked "${1%/}" || { echo "${1%/} is not a link that only root can change" >&2; exit 1; }
-    hand_over "$real" '* .[!.]*' && as_owner "$real" find "$real" -mindepth 1 -delete || exit 1
+    # shellcheck disable=SC2016 # the inner shell expands it
+    hand_over "$real" && as_owner "$real" sh -c 'cd -- "$1" && rm -rf -- $2' sh "$real" "$etcds" || exit 1
   elif [ -e "$1" ] || [ -L "$1" ]; then
     others "${1%/*}"
     if [ -z "$at" ]; then take_away "$1"; else hand_over "$1" '* .[!.]*' && as_owner "$1" sh -c "$his" sh "$1"; fi || exit 1

@@ -37,14 +37,16 @@ EOF
     *) printf '%s\n' "denied=$f" ;;
   esac
 }
-# $1 a line of `systemctl show`: the file or program that it requires, if that is absent
+# $1 a line of `systemctl show`: the file or program that it requires, if that is absent, and which drop-in says so
 needed() {
   case $1 in
     EnvironmentFiles=/*' (ignore_errors=no)') f=${1#*=} f=${f% (*} ;;
     ExecStart*'={ path=/'*' ; ignore_errors=no ; '*) f=${1#*path=} f=${f%% ; *} ;;
     *) return ;;
   esac
-  case $f in *[*?]*|/run/*) ;; *) [ -e "$f" ] || printf '%s\n' "needs=$f" ;; esac
+  case $f in *[*?]*|/run/*) return ;; esac
+  # shellcheck disable=SC2086 # one path a line
+  [ -e "$f" ] || printf '%s\n' "needs=$f|$(grep -lF -- "$f" /dev/null $dropins | tail -n 1)"
 }
 # $1 an offset in the database: whether one of its two meta pages begins there, or that cannot be read
 bolt() {

@@ -144,10 +144,10 @@ section emptied; each empties
 section commanded; each commands
 [ $# = 0 ] || paths "$@"
 }
-# $1 a directory. Prints one name in it that none of our tasks creates; etcd's own directories are not searched.
+# $1 a directory. Prints one name in it that none of our tasks or etcd creates; other directories are not searched.
 crowded() {
   case $1 in
-    /opt/etcd|*/pki) ;;
+    /opt/etcd|*/pki|*/.) ;;
     "$config") [ -z "$(crowded "$1/pki")" ] || { theirs "$1|pki"; return; } ;;
     *) return ;;
   esac
@@ -155,7 +155,7 @@ crowded() {
     name=${f##*/}
     case $name in
       '*'|'.[!.]*'|pki|current|identity|member|before-restore|etcdctl.env|backup.sh|v[0-9]*|etcd-v[0-9]*) ;;
-      lost+found|.etcdctl-remote.*) ;;
+      lost+found|.etcdctl-remote.*|wal|wal.tmp|.touch|moved-aside.*|restored|restored.new|etcdctl-remote.identity) ;;
       ????????????????) case $name in *[!0-9a-f]*) theirs "$1|$name"; return ;; esac ;;
       *) theirs "$1|$name"; return ;;
     esac

@@ -192,3 +192,13 @@ def test_an_unmounted_disk_behind_a_link_is_mounted_and_not_replaced(lab: Lab) -
         assert_well(lab, two)
     finally:
         execute(two, "systemctl stop etcd; systemctl stop mnt-ssd.mount")
+
+
+def test_other_files_beside_linked_data_are_never_touched(lab: Lab) -> None:
+    """The link leads to a directory of root's that another program uses too."""
+    two = lab.node("n2")
+    move(lab, two)
+    execute(two, f"mkdir {SSD}/postgres && chown root: {SSD} && chmod 777 {SSD}")
+    drive.fails(lab, 4, "n2", "not only etcd's")
+    do(lab, "destroy", "--delete-data")
+    assert execute(two, f"ls -A {SSD}; stat -c %a {SSD}").split() == ["postgres", "777"]

@@ -223,3 +223,12 @@ def test_the_host_sends_no_info_lines_and_no_stack(tmp_path):
     (asked,) = host.asked
     assert (asked.writes, asked.args, asked.timeout) == (False, ("400",), 20)
     assert host.run(asked).text.splitlines() == [compact[1], compact[-1]]
+
+
+@pytest.mark.parametrize(
+    "error", ["permission denied", "fileutil: file already locked", "too many open files"]
+)
+def test_a_log_that_cannot_be_opened_is_not_called_damaged(error):
+    found = failure("n1", [zap("fatal", "failed to open WAL", error), FAILED])
+    assert found.means
+    assert "damaged" not in found.means

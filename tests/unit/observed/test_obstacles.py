@@ -3,6 +3,7 @@
 import os
 import subprocess
 from dataclasses import replace
+from datetime import UTC, datetime
 
 import pytest
 
@@ -27,7 +28,9 @@ from etcdctl_remote.observed.state import (
     UnitConfig,
     UnitState,
 )
-from etcdctl_remote.operations.recovery.recover import refuse_startable
+from etcdctl_remote.observed.wal import State, Tail
+from etcdctl_remote.operations.recovery.recover import best_undamaged, loss_note, refuse_startable
+from etcdctl_remote.operations.recovery.surviving_logs import Survivor
 from etcdctl_remote.operations.rollout.restart_member import restart_stages
 from etcdctl_remote.plan.steps.node import CreateUser
 from tests.shells import runs, sh
@@ -79,7 +82,7 @@ OBSTACLES = {
     "sudo chmod a+x /opt`": ["denied=/opt"],
     "sudo chown -Rh etcd: /var/lib/etcd/": ["denied-data=/var/lib/etcd/member/snap/db"],
     "/d/a.conf sets MemoryMax=8M": [f"memory={UNIT}|MemoryMax=1G", "memory=/d/a.conf|MemoryMax=8M"],
-    "requires /etc/mine": ["needs=/etc/mine"],
+    "sudo mv /d/a.conf /d/a.conf.off": ["needs=/etc/mine|/d/a.conf"],
     "--lisen, which etcd does not know": ["flags= --name --lisen --quota-backend-bytes"],
     "snap/db is damaged": ["database=damaged"],
 }  # fmt: skip
@@ -166,6 +169,51 @@ def test_running_members_that_cannot_be_asked_are_not_called_down():
     found = status(cluster(), seen(*lacking), {})
     assert (found.tolerates, status_document(found)["state"]) == (None, "unknown")
     assert [line[:13] for line in found.advice] == ["n1 is running", "n2 is running", "n3 is running"]
+    refusing = (
+        member(n, endpoint=None, members=None, endpoint_error="certificate has expired") for n in (1, 2, 3)
+    )
+    assert status(cluster(), seen(*refusing), {}).state == "unknown"
+
+
+def test_a_member_list_may_be_out_of_date_while_a_member_with_data_is_stopped():
+    old = (*MEMBERS, *(Member(n, f"n{n}", (f"https://10.0.0.{n}:2380",), ()) for n in (4, 5)))
+    said = printed(seen(leaderless(1, own_members=old), down(2, unit=UnitState()), down(3, data=Data.EMPTY)))
+    assert "`start`" in said
+    assert "recover" not in said
+
+
+def test_damage_in_an_old_log_leads_to_start_and_not_to_recover():
+    logged = Failure(
+        ("panic",), "its data directory is damaged", "replace it", Kind.DATA, ended=True, at=1000.0
+    )
+    fresh, old = (
+        printed(seen(leaderless(1), *(down(n, failure=logged, clock=clock) for n in (2, 3))))
+        for clock in (1004.0, 5000.0)
+    )
+    assert "`recover --confirm demo`" in fresh
+    assert "`start`" in old
+    assert "recover" not in old
+
+
+def test_etcd_starts_without_etcdctl():
+    host = member(2, missing=("/usr/local/bin/etcdctl",))
+    assert obstacles(host) == ()
+    assert "n2 is running, but /usr/local/bin/etcdctl is missing; run `deploy`" in printed(seen(host))
+
+
+def log(number, index, cluster_id=9):
+    tail = Tail(2, index, State(2), 0, 0, number, cluster=cluster_id)
+    return Survivor(f"n{number}", tail, "0.wal", datetime(2030, 1, 1, tzinfo=UTC), 100)
+
+
+def test_recover_takes_the_sound_member_and_names_what_a_damaged_one_has_more():
+    now = seen(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
+    logs = {each.node: each for each in (log(1, 10), log(2, 15), log(3, 10))}
+    best = best_undamaged(cluster(), now, logs)
+    assert best.node == "n1"
+    assert "still on n2 (log entries: 5); its data is damaged" in loss_note(cluster(), now, logs, best)
+    with pytest.raises(Refused, match="2 different clusters"):
+        best_undamaged(cluster(), now, {**logs, "n1": log(1, 10, cluster_id=8)})
 
 
 def test_under_an_alarm_no_tolerance_is_claimed():
@@ -181,6 +229,7 @@ def test_a_copy_is_blanked_only_while_its_original_is_healthy():
     assert copied(seen(clone), "n1") == ""
     assert copied(seen(clone, down(1, data=Data.EMPTY)), "n4") == ""
     assert copied(seen(member(2, marker=member(1).marker)), "n2") == ""
+    assert copied(seen(replace(member(1), node="n3")), "n3") == "", "both nodes lead to one machine"
     swapped = seen(replace(member(1), node="n2"), replace(member(2), node="n1"))
     assert copied(swapped, "n2") == ""
 
