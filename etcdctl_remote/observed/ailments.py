@@ -63,19 +63,17 @@ def silence(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
     if unit.active == "activating" and unit.fell > FALLS and (unit.age or 0) < YOUNG:
         return f"keeps exiting and restarting ({unit.fell} times so far): `logs --node {name}` shows why"
     why = host.endpoint_error or host.members_error or f"etcd does not respond ({unit.active})"
+    spare = now.has_quorum and (now.tolerates or 0) >= 0
+    way = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
+    by_hand = f"If it stays unhealthy, run `sudo systemctl restart --no-block etcd` on {name} ({way})"
     if (logged := host.failure) and logged.fix and logged.kind is not Kind.PEERS:
-        return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}"
+        return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}. {by_hand}"
     if unit.active == "activating":
         return (
             f"was started but is not ready: {why}. etcd may be loading a large database, which takes minutes, or "
             f"waiting for a quorum. Do not restart it. See `logs --node {name}` and `check`"
         )
-    spare = now.has_quorum and (now.tolerates or 0) >= 0
-    way = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
-    return (
-        f"is running but unhealthy: {why}. See `logs --node {name}`, and fix what `check` finds. If it stays "
-        f"unhealthy, run `sudo systemctl restart --no-block etcd` on {name} ({way})"
-    )
+    return f"is running but unhealthy: {why}. See `logs --node {name}`, and fix what `check` finds. {by_hand}"
 
 
 def unsteady(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:

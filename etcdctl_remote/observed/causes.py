@@ -19,6 +19,7 @@ class Kind(Enum):
     DATA = auto()
     """Its data is of no use any more. The fix depends on whether the others have a quorum."""
     MEMORY = auto()
+    SETTINGS = auto()
     PEERS = auto()
     """It does not reach the others. Members that are not the cause log this too."""
 
@@ -125,31 +126,37 @@ KNOWN: tuple[Cause, ...] = (
         r"flag provided but not defined: -(?P<flag>\S+)",
         "this etcd version does not support the flag --{flag}",
         "remove `{flag}` from `settings`, or deploy a version that supports it",
+        Kind.SETTINGS,
     ),
     _cause(
         r"unexpected TLS cipher suite (?P<value>\S+)",
         "this etcd version does not support the cipher suite {value}",
         "fix `settings.cipher-suites` in the inventory",
+        Kind.SETTINGS,
     ),
     _cause(
         r'invalid (?:boolean )?value "(?P<value>[^"]*)" for (?:flag )?-?(?P<flag>[\w-]+): (?P<why>.+)',
         "--{flag} cannot be {value}: {why}",
         "fix `settings.{flag}` in the inventory",
+        Kind.SETTINGS,
     ),
     _cause(
         r"error parsing CompactionRetention: (?P<why>.+)",
         "--auto-compaction-retention is invalid: {why}",
         "fix `settings.auto-compaction-retention` in the inventory (use `1h`, or a number)",
+        Kind.SETTINGS,
     ),
     _cause(
         r"panic: unrecognized level: \"(?P<value>[^\"]*)\"",
         "--log-level cannot be {value}",
         "fix `settings.log-level` in the inventory",
+        Kind.SETTINGS,
     ),
     _cause(
         r"failed to verify flags: (?P<why>.+)|(?:error verifying flags|unexpected error setting up etcd), (?P<why2>.+)",
         "etcd rejects its settings: {why}",
         "fix `settings` in the inventory",
+        Kind.SETTINGS,
     ),
     # -- identity and data ------------------------------------------------------------------------
     _cause(
@@ -234,7 +241,7 @@ KNOWN: tuple[Cause, ...] = (
     _cause(
         r"listen tcp (?P<address>\S+): bind: address already in use",
         "another process listens on {address}",
-        "find that process with `ss -ltnp` on {node} and stop it, or choose other `ports`",
+        "find that process with `sudo ss -ltnp` on {node} and stop it, or choose other `ports`",
     ),
     _cause(
         r"listen tcp (?P<address>\S+): bind: cannot assign requested address",

@@ -200,8 +200,9 @@ def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
     """Advise which task brings back the members that are down."""
     if waiting := [way for host in now.hosts.values() if (way := unmounted(host))]:
         return waiting[0]
-    if not now.unreachable and any(host.missing and not host.serving for host in now.hosts.values()):
-        return "run `deploy`"
+    lacking = [path for host in now.hosts.values() if not host.serving for path in host.missing]
+    if lacking and not now.unreachable and (way := _put_back(cluster, now, lacking)):
+        return way
     if now.has_quorum:
         return "run `start`" if now.unreachable or now.denied else "run `deploy` or `start`"
     if majority_readdressed(cluster, now):
@@ -229,6 +230,18 @@ def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
             task = f"run `recover --confirm {cluster.name}`"
         return f"make {' '.join(sorted(now.unreachable))} reachable, then {task}"
     return advise_recovery(cluster, now)
+
+
+def _put_back(cluster: ClusterSpec, now: ClusterState, lacking: list[str]) -> str:
+    """Name the task that writes missing files. `deploy` refuses while a member has lost its data."""
+    lost = " ".join(name for name, host in now.hosts.items() if host.marker and gone(cluster, host))
+    if now.has_quorum or not lost:
+        return "run `deploy`"
+    if not quorum_has_data(cluster, now):
+        return ""
+    if all("/pki/" in path for path in lacking):
+        return "run `rotate-certs`, which writes the missing certificates"
+    return f"take {lost} out of the inventory for one `deploy`, which repairs and starts the other members"
 
 
 def advise_start_or_replace(cluster: ClusterSpec, now: ClusterState) -> str:

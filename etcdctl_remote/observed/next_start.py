@@ -3,24 +3,23 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 
 from .. import untrusted
 
 _OWNER = re.compile(r"([0-9]{1,10}) ([0-9]{1,10}) (\S+) (\S+)")
-_MEMORY = re.compile(r"(/.+)\|(Memory(?:Max|Limit))\s*=\s*(.*)")
-_BYTES = re.compile(r"([0-9]{1,18}(?:\.[0-9]{1,9})?) ?([KMGT]?)")
+_LIMIT = re.compile(r"(/.+)\|(MemoryMax|MemoryLimit|LimitNOFILE|TasksMax)\s*=\s*(.*)")
+_AMOUNT = re.compile(r"([0-9]{1,18}(?:\.[0-9]{1,9})?) ?([KMGT]?)")
 
 
 @dataclass(frozen=True)
-class MemoryLimit:
-    """The limit on etcd's memory, and where it is set."""
+class Limit:
+    """A limit on etcd's memory, files or threads, and where it is set."""
 
     file: str
     setting: str
     size: int
-    """Bytes."""
 
 
 @dataclass(frozen=True)
@@ -45,11 +44,14 @@ class NextStart:
     """Whether that path is its data or log directory, or lies in one."""
     read_only: str = ""
     """The mount point of its data or log, if that is mounted read-only."""
-    memory: MemoryLimit | None = None
+    limits: Mapping[str, Limit] = field(default_factory=dict)
+    """By systemd's name, where the unit or a drop-in sets one to a number."""
     needs: tuple[tuple[str, str], ...] = ()
     """Absent files and programs that it requires, each with the drop-in that names it, if one does."""
     flags: tuple[str, ...] = ()
     """The names of the flags in the unit file."""
+    unusable: tuple[str, ...] = ()
+    """Its certificates and keys that are garbled. Only `certificates.unusable` looks for them."""
     damaged: bool = False
     """Whether both meta pages of its database are overwritten."""
 
@@ -71,20 +73,20 @@ def read_next_start(lines: Sequence[str]) -> NextStart:
         denied=said.get("denied") or said.get("denied-data", ""),
         in_data="denied-data" in said,
         read_only=said.get("read-only", ""),
-        memory=_memory(value for key, value in pairs if key == "memory"),
+        limits=_limits(value for key, value in pairs if key == "limit"),
         needs=tuple(value.partition("|")[::2] for key, value in pairs if key == "needs"),
         flags=tuple(flag.lstrip("-") for flag in said.get("flags", "").split()),
         damaged="database" in said,
     )
 
 
-def _memory(lines: Iterable[str]) -> MemoryLimit | None:
+def _limits(lines: Iterable[str]) -> dict[str, Limit]:
     """The last line counts, and systemd reads drop-ins by the order of their names. A percentage is not judged."""
-    found = [match for line in lines if (match := _MEMORY.fullmatch(line))]
-    found.sort(key=lambda match: (match[1].endswith(".conf"), match[1].rpartition("/")[2]))
-    if not found or not (amount := _BYTES.fullmatch(found[-1][3])):
-        return None
-    file, key, value = found[-1].groups()
-    return MemoryLimit(
-        file, f"{key}={value}", int(float(amount[1]) * 1024 ** " KMGT".index(amount[2] or " "))
-    )
+    found = [match.groups() for line in lines if (match := _LIMIT.fullmatch(line))]
+    found.sort(key=lambda each: (each[0].endswith(".conf"), each[0].rpartition("/")[2]))
+    last = {key.replace("MemoryLimit", "MemoryMax"): (file, key, value) for file, key, value in found}
+    return {
+        name: Limit(file, f"{key}={value}", int(float(amount[1]) * 1024 ** " KMGT".index(amount[2] or " ")))
+        for name, (file, key, value) in last.items()
+        if (amount := _AMOUNT.fullmatch(value.rpartition(":")[2]))  # Go raises the soft limit to the hard one
+    }

@@ -14,13 +14,13 @@ from ..desired.etcd import settings
 from ..desired.host.hostspec import INSTALL_ROOT, UNIT_PATH
 from ..quantities import size
 from .causes import Kind
-from .disk import FEWEST_INODES, full
+from .disk import FEWEST_INODES, SEGMENT, full
 from .failure import RECENT
-from .next_start import MemoryLimit
+from .next_start import Limit
 from .state import Data, HostState
 
-LEAST_MEMORY = 32 << 20
-"""Bytes. An empty etcd takes 30 to 60 MiB."""
+LEAST = {"MemoryMax": (32 << 20, "memory"), "LimitNOFILE": (151, "open files"), "TasksMax": (5, "threads")}
+"""Below these, etcd does not run. An empty one takes 30 to 60 MiB, and reserves 150 file descriptors."""
 
 RETRY = 5.0
 """Seconds after which a new process has got past the data that its predecessor could not read."""
@@ -58,7 +58,7 @@ def hindrance(host: HostState) -> Obstacle | None:
         return found[0]
     if host.missing:
         return lacking(host)
-    failure, limit = host.failure, host.next_start.memory
+    failure, limit = host.failure, host.next_start.limits.get("MemoryMax")
     if not (failure and failure.ended and failure.fix) or failure.kind is Kind.PEERS:
         return None
     if failure.kind is Kind.DATA and not just_failed(host):
@@ -71,6 +71,10 @@ def hindrance(host: HostState) -> Obstacle | None:
         )
     if failure.kind is Kind.MEMORY and limit:
         return Obstacle(f"{limit.file} sets {limit.setting}, and {failure.seen}", _raise_limit(host, limit))
+    if failure.kind is Kind.SETTINGS:
+        return Obstacle(
+            failure.seen, f"{failure.fix}, if it is wrong there. Then run `deploy`, which rewrites the unit"
+        )
     return Obstacle(failure.seen, failure.fix)
 
 
@@ -125,7 +129,7 @@ def _disk(host: HostState) -> Iterator[Obstacle]:
         share, at = 100 - 100 * disk.free // max(disk.size, 1), shlex.quote(disk.mount)
         yield Obstacle(
             f"the disk {disk.mount} on {host.node} is full ({share} %, {size(disk.free)} of {size(disk.size)} free), "
-            "and etcd exits when it cannot write",
+            f"and etcd exits without {size(SEGMENT)} for its log",
             f"{kept}free some space{then} (`sudo du -axh -d 2 {at} | sort -h | tail` shows what uses the space)",
         )
     if (inodes := host.inodes) and inodes.free < FEWEST_INODES:
@@ -179,14 +183,15 @@ def _below(path: str, directory: str) -> bool:
     return f"{path}/".startswith(f"{directory}/")
 
 
-def _memory(host: HostState) -> Iterator[Obstacle]:
-    if (limit := host.next_start.memory) and limit.size < LEAST_MEMORY:
-        seen = f"{limit.file} sets {limit.setting}, which is too little memory for etcd"
-        yield Obstacle(seen, _raise_limit(host, limit), by_deploy=limit.file == UNIT_PATH)
+def _limits(host: HostState) -> Iterator[Obstacle]:
+    for name, (least, what) in LEAST.items():
+        if (limit := host.next_start.limits.get(name)) and limit.size < least:
+            seen = f"{limit.file} sets {limit.setting}, and etcd needs more {what}"
+            yield Obstacle(seen, _raise_limit(host, limit), by_deploy=limit.file == UNIT_PATH)
 
 
-def _raise_limit(host: HostState, limit: MemoryLimit) -> str:
-    """Advise how to give a member more memory."""
+def _raise_limit(host: HostState, limit: Limit) -> str:
+    """Advise how to lift a limit."""
     if limit.file == UNIT_PATH:
         return "raise or remove that limit under `service` in the inventory, then run `deploy`"
     return f"raise the limit in that file, or {_disable(host, limit.file)}"
@@ -202,6 +207,10 @@ def _files(host: HostState) -> Iterator[Obstacle]:
     """etcd needs neither etcdctl nor its certificate."""
     if any(not path.rpartition("/")[2].startswith("etcdctl") for path in host.missing):
         yield lacking(host)
+    if files := host.next_start.unusable:
+        yield Obstacle(
+            f"etcd cannot load {' and '.join(files)}", "run `deploy` to write it again", by_deploy=True
+        )
 
 
 def lacking(host: HostState) -> Obstacle:
@@ -226,4 +235,4 @@ def damaged_database(host: HostState) -> Obstacle | None:
     return Obstacle(seen, f"replace the member with `replace-node --name {host.node}`")
 
 
-_CHECKS = (_unit, _disk, missing_account, _files, _permissions, _memory, _flags)
+_CHECKS = (_unit, _disk, missing_account, _files, _permissions, _limits, _flags)

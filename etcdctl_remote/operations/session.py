@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from ssl import SSLContext
 
     from ..observed.answers import MemberConnections
+    from ..observed.certificates.on_node import NodeCertificates
     from ..observed.links import Link, Trial
     from ..pki.generation import Due, Generation
     from ..pki.keyring import Keyring
@@ -273,6 +275,20 @@ class Session:
         )
         found = self.fleet.spread(hosts, lambda host: examine(self.running(host.name), held, now, host))
         return respelled(self.cluster, replace(now, hosts={**now.hosts, **answered(found, "examine")[0]}))
+
+    def certificates(self) -> dict[str, NodeCertificates]:
+        """Read the certificates on every host that answers."""
+        from ..observed.certificates.on_node import read
+
+        return answered(
+            self.fleet.spread(self.fleet.hosts, partial(read, self.cluster)), "read certificates"
+        )[0]
+
+    def with_unusable(self, now: ClusterState) -> ClusterState:
+        """Add the certificates that etcd could not load. For tasks that stop members without writing their files."""
+        from ..observed.certificates.unusable import with_unusable
+
+        return with_unusable(now, self.readable(), self.certificates())
 
     def explain(self, now: ClusterState, reason: str) -> Problem:
         """Say why the members that are unhealthy did not become healthy."""

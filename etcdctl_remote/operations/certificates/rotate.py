@@ -20,7 +20,7 @@ from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused, UsageError, none_reached
-from ...observed.state import ClusterState, HostState
+from ...observed.state import ClusterState, Data, HostState
 from ...pki import rotation
 from ...pki.generation import Due, Generation
 from ...pki.reasons import Reversal
@@ -195,8 +195,9 @@ def _crashed(now: ClusterState, todo: Collection[str]) -> tuple[str, ...]:
 
 
 def _stopped(host: HostState) -> bool:
-    """Whether this member was stopped on purpose. It gets its certificates but is not started."""
-    return not host.unit.running and host.unit.active == "inactive" and host.unit.result in ("", "success")
+    """Whether this member was stopped on purpose, or has lost its data. It gets its certificates but is not started."""
+    meant = host.unit.active == "inactive" and host.unit.result in ("", "success")
+    return not host.unit.running and (meant or (host.marker is not None and host.data is not Data.MEMBER))
 
 
 def _notes(want: DesiredState, now: ClusterState, broken: list[str], clock: datetime) -> Iterator[str]:

@@ -45,7 +45,7 @@ def check(session: Session) -> tuple[Finding, ...]:
 
 def _members(session: Session) -> Iterator[Finding]:
     """Report what `status` finds on the host of an installed member. What a deploy mends is only a warning."""
-    cluster, now = session.cluster, session.examined(session.observe())
+    cluster, now = session.cluster, session.with_unusable(session.examined(session.observe()))
     for name in now.hosts:
         if copy := copied(now, name):
             yield Finding(name, "member", Result.FAIL, f"this host {copy}")

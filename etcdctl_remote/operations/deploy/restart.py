@@ -35,7 +35,7 @@ from ..session import Session, resolved
 def restart(session: Session, consent: Consent, nodes: Sequence[str]) -> Plan:
     """Restart all members, or those named; return the plan that was carried out."""
     want = DesiredState(resolved(session.cluster), require_certificates(session))
-    now = apply.observe(session, want, links=True)
+    now = session.with_unusable(apply.observe(session, want, links=True))
     todo = plan(want, now, nodes)
     refuse_hopeless(todo)
     if todo and not consent.dry_run:

@@ -76,7 +76,7 @@ def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Gene
         else session.observe(paths)
     )
     refuse_other_store(session.cluster, held, now)
-    return now, held
+    return session.with_unusable(now), held
 
 
 def _majority_hint(cluster: ClusterSpec, now: ClusterState) -> str:

@@ -52,6 +52,7 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
         raise none_reached(session.unreachable)
     everybody = tuple(session.fleet.hosts)
     now = settled(lambda: session.observe(dials=everybody), len(session.cluster.nodes))
+    now = session.with_unusable(now)
     wanted, on = Act(act), quorum_view(now)
     _refuse_strangers(session, on, nodes)
     verdict = gate.may([Intent(wanted, node) for node in nodes], now)

@@ -6,10 +6,11 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
-from ...errors import NotOurs, Problem, none_reached
+from ...errors import NotOurs, none_reached
 from ...observed.ailments import cause
 from ...observed.certificates.fitness import bundle
-from ...observed.certificates.on_node import read
+from ...observed.certificates.on_node import NodeCertificates
+from ...observed.certificates.unusable import with_unusable
 from ...observed.clusters import copied
 from ...observed.data_loss import never_deployed, silent
 from ...observed.report import Status
@@ -20,7 +21,6 @@ from ...pki.profiles import Kind
 from ...pki.rotation import title, waits
 from ...plan import fault_tolerance
 from ...preflight import checks
-from ...remote.host import Host
 from ..deploy.former_backups import backups_note
 from ..ownership import restore_note_path
 from ..rollout import lost_certificates, pending_change, restore_state
@@ -41,7 +41,11 @@ def status(session: Session) -> Status:
     held = session.readable()
     dials = tuple(session.fleet.hosts) if held else ()
     now = session.examined(settled(lambda: session.observe(paths, dials), len(cluster.nodes), GLANCE))
-    days = session.fleet.each(lambda host: _days(session, host), doing="read certificates")
+    certificates = session.certificates()
+    now, days = (
+        with_unusable(now, held, certificates),
+        {name: _days(seen) for name, seen in certificates.items()},
+    )
     pending = pending_change.advice(cluster, now)
     found = report(cluster, now, days, _served(held, now), pending)
     if found.tolerates is not None:
@@ -100,7 +104,8 @@ def _blocked(session: Session, held: Generation | None, now: ClusterState) -> It
     if held and unwell and len(running) >= quorum(now.size(len(session.cluster.nodes))):
         fleet = replace(session.fleet, hosts={name: session.fleet.hosts[name] for name in running})
         found = checks.cut_off(session.cluster, held, fleet, unwell, leaves=True)
-        yield from (f"{finding.node}: {finding.message}" for finding in found)
+        # Every finding of a host has all of that host's firewall commands.
+        yield from {finding.node: f"{finding.node}: {finding.message}" for finding in found}.values()
 
 
 def _first(session: Session, now: ClusterState) -> Iterator[str]:
@@ -129,12 +134,8 @@ def _served(held: Generation | None, now: ClusterState) -> str:
     return str(held.formed) if held and held.formed and not (now.formed or now.unreachable) else ""
 
 
-def _days(session: Session, host: Host) -> int | None:
+def _days(seen: NodeCertificates) -> int | None:
     """Return the days until the first certificate on the node's disk expires."""
-    try:
-        found = read(session.cluster, host).files
-    except Problem:
-        return None
-    leaves = [bundle(file.pem)[:1] for name, file in found.items() if name in _LEAVES]
+    leaves = [bundle(file.pem)[:1] for name, file in seen.files.items() if name in _LEAVES]
     ends = [leaf.not_after for first in leaves for leaf in first]
     return (min(ends) - datetime.now(UTC)).days if ends else None

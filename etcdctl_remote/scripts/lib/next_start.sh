@@ -18,7 +18,9 @@ next_start() {
     [ ! -d "$f" ] || [ -w "$f" ] || findmnt -n -O ro -o TARGET -T "$f" | sed 's/^/read-only=/'
   done
   for f in /etc/systemd/system/etcd.service $dropins; do
-    text "$f" | while read -r line; do case $line in Memory*) printf '%s\n' "memory=$f|$line" ;; esac; done
+    while read -r line || [ -n "$line" ]; do
+      case $line in Memory*|LimitNOFILE*|TasksMax*) printf '%s\n' "limit=$f|$line" ;; esac
+    done <"$f"
   done
   printf '%s\n' "$unit" | while IFS= read -r line; do needed "$line"; done
   [ ! -s "$data/member/snap/db" ] || bolt 0 || bolt 4096 || bolt 16384 || bolt 65536 || echo database=damaged

@@ -131,6 +131,9 @@ WOULD_NOT_START = {
     "unit deleted": (f"rm {UNIT}", "etcd.service"),
     "unit masked": (f"mv {UNIT} {UNIT}.old; systemctl mask etcd", "masked"),
     "flag mistyped": (f"sed -i s/--listen-peer/--lisen-peer/ {UNIT}; systemctl daemon-reload", "--lisen-peer-urls"),
+    "CA garbled": ("sed -i '3s/.*/garbage/' /etc/etcd/pki/current/peer-ca.crt", "peer-ca.crt"),
+    "key garbled": ("echo garbage >/etc/etcd/pki/current/peer.key", "peer.key"),
+    "files limited": (drop_in("LimitNOFILE=16"), DROP_IN),
     "memory limited": (drop_in("MemoryMax=8M"), DROP_IN),
     "file of a drop-in absent": (drop_in("EnvironmentFile=/etc/mine") + "systemctl daemon-reload", "/etc/mine"),
 }  # fmt: skip
@@ -155,6 +158,14 @@ def test_members_without_binaries_are_reported_as_running(lab):
     assert "no quorum" not in says(lab, "degraded", "n1 is running", "missing", "`deploy`")
     assert ends_well(lab) == ["deploy"]
     assert drive.pids(lab) == before
+
+
+def test_a_lost_log_and_a_lost_certificate_end_well_together(lab):
+    """`deploy` would refuse because of the first, although it mends the second."""
+    execute(lab.node("n2"), "systemctl stop etcd; truncate -s 0 /var/lib/etcd/member/wal/*.wal")
+    execute(lab.node("n3"), f"systemctl stop etcd; : >/etc/etcd/pki/current/server.crt; {RESTART}")
+    crashes(lab.node("n3"))
+    assert ends_well(lab) == ["rotate-certs", "replace-node --name n2"]
 
 
 def test_a_frozen_leader_is_called_frozen(lab):

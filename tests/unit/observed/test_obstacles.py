@@ -81,7 +81,9 @@ OBSTACLES = {
     "sudo mount -o remount,rw /data": ["read-only=/data", "denied-data=/var/lib/etcd"],
     "sudo chmod a+x /opt`": ["denied=/opt"],
     "sudo chown -Rh etcd: /var/lib/etcd/": ["denied-data=/var/lib/etcd/member/snap/db"],
-    "/d/a.conf sets MemoryMax=8M": [f"memory={UNIT}|MemoryMax=1G", "memory=/d/a.conf|MemoryMax=8M"],
+    "/d/a.conf sets MemoryMax=8M": [f"limit={UNIT}|MemoryMax=1G", "limit=/d/a.conf|MemoryMax=8M"],
+    "LimitNOFILE=16, and etcd needs more open files": ["limit=/d/a.conf|LimitNOFILE=16"],
+    "TasksMax=3": ["limit=/d/a.conf|TasksMax=3", "limit=/d/a.conf|LimitNOFILE=16:4096"],
     "sudo mv /d/a.conf /d/a.conf.off": ["needs=/etc/mine|/d/a.conf"],
     "--lisen, which etcd does not know": ["flags= --name --lisen --quota-backend-bytes"],
     "snap/db is damaged": ["database=damaged"],
@@ -114,10 +116,10 @@ def test_an_obstacle_that_the_plan_removes_must_be_gone_before_the_restart():
 @pytest.mark.parametrize(
     "lines",
     [
-        ["memory=/d/a.conf|MemoryMax=8M", "memory=/c/b.conf|MemoryMax=infinity"],
-        [f"memory={UNIT}|MemoryMax=8M", "memory=/d/a.conf|MemoryMax="],
-        ["memory=/d/a.conf|MemoryMax=1%"],
-        ["memory=/d/a.conf|MemoryLow=8M"],
+        ["limit=/d/a.conf|MemoryMax=8M", "limit=/c/b.conf|MemoryMax=infinity"],
+        [f"limit={UNIT}|MemoryMax=8M", "limit=/d/a.conf|MemoryMax="],
+        ["limit=/d/a.conf|MemoryMax=1%"],
+        ["limit=/d/a.conf|MemoryLow=8M"],
         ["user=a;b", "absent=user"],
     ],
 )
@@ -127,7 +129,7 @@ def test_what_is_overridden_or_not_understood_is_no_obstacle(lines):
 
 def test_a_kill_for_memory_names_the_limit_and_its_file():
     killed = Failure(("oom-kill",), "the kernel killed etcd", "add more", Kind.MEMORY, ended=True)
-    said = printed(seen(down(2, "memory=/d/a.conf|MemoryMax=100M", failure=killed)))
+    said = printed(seen(down(2, "limit=/d/a.conf|MemoryMax=100M", failure=killed)))
     assert "n2 keeps crashing: /d/a.conf sets MemoryMax=100M" in said
     assert "add more" not in said
 

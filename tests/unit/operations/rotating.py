@@ -87,6 +87,9 @@ class Worldly(Session):
             now, hosts=hosts, unreachable={name: errors.bare(name, e) for name, e in self.unreachable.items()}
         )
 
+    def certificates(self):
+        return {}
+
     def examined(self, now: ClusterState) -> ClusterState:
         return now
 
