@@ -212,7 +212,7 @@ def test_a_member_that_hangs(lab: Lab) -> None:
     execute(hung, f"kill -STOP {pid}")
     try:
         done = drive.fails(lab, 1)
-        drive.tells(done, f"{hung.name} ", f"logs --node {hung.name}", "systemctl restart --no-block etcd")
+        drive.tells(done, f"{hung.name} ", "is frozen", "systemctl kill -s CONT etcd")
         assert drive.pids(lab)[hung.name] == pid
         drive.edit(lab, settings='{snapshot-count: "40000"}')
         assert "every member is healthy" in drive.deploy(lab).out

@@ -206,7 +206,7 @@ def test_a_disk_that_fills_up_half_way(small: Lab) -> None:
     assert [path for path in drive.leftovers(small) if path.startswith("n2:")] == []
     once = "test -e /run/etcd-filled || { touch /run/etcd-filled; fallocate -l 318M /mnt/disk/lab-ballast; }"
     drop_in(third, f"[Service]\nExecStartPre=-+/bin/sh -c '{once}'\n")
-    done = drive.fails(small, 1, "n3: the disk /mnt/disk on n3 is full", "Free some space, then run `start`")
+    done = drive.fails(small, 1, "n3: the disk /mnt/disk on n3 is full", "free some space, then run `start`")
     execute(third, "rm /etc/systemd/system/etcd.service.d/odd.conf")
     faults.free(third, "/mnt/disk")
     _deploy_in_the_end(small)

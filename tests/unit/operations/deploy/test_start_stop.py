@@ -92,6 +92,9 @@ class Seeing(Session):
     ) -> ClusterState:
         return next(self.states)
 
+    def certificates(self):
+        return {}
+
 
 def seeing(want: DesiredState, *states: ClusterState) -> Seeing:
     return Seeing(want.cluster, Fleet({}), None, UserInterface(), states=iter(states))
