@@ -86,6 +86,8 @@ class Facts:
     packages: tuple[Package, ...] = ()
     """Packages whose scripts would act on our etcd."""
     user_exists: bool = False
+    last_pid: int = 0
+    """The unit's latest process, read after the sockets."""
     os: str = ""
     machine: str = ""
     kernel: str = ""
@@ -174,9 +176,15 @@ class Facts:
         return self.owners.get(found.inode, Process(0, "an unknown process"))
 
     def strangers(self, port: int) -> tuple[tuple[Socket, Process], ...]:
-        """Listening sockets of this port that are not our etcd's, with their owners."""
+        """Listening sockets of this port that are not our etcd's, with their owners.
+
+        One that keeps crashing may have started, or exited, since its unit was read.
+        """
+        own = {self.pid} if self.ours else set()
+        if self.marker and self.unit.get("ActiveState") == "activating":
+            own |= {0, self.last_pid}
         held = ((found, self._owner(found)) for found in self.on(port))
-        return tuple((found, owner) for found, owner in held if not (self.ours and owner.pid == self.pid))
+        return tuple((found, owner) for found, owner in held if owner.pid not in own)
 
 
 def ask(cluster: ClusterSpec, node: NodeSpec, host: Host) -> Facts:
@@ -211,6 +219,7 @@ def _read(cluster: ClusterSpec, node: str, said: Mapping[str, list[str]]) -> Fac
         recorded=recording(lines("recorded", [])),
         packages=read_packages(cluster, lines("packaged", [])),
         user_exists=len(ids) > 1,
+        last_pid=_number(_one(said, "last") or "") or 0,
         os=system[0] if system else "",
         machine=system[1] if len(system) > 1 else "",
         kernel=system[2] if len(system) > 2 else "",

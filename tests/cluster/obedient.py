@@ -98,6 +98,7 @@ def obey(lab: Lab, *first: str, limit: int = LIMIT, **known: object) -> list[str
         if not message:
             talk.done.append(command.text)
             message = _look(talk)
+    print(*talk.said, sep="\n")  # shown if the test then fails
     return talk.commands
 
 

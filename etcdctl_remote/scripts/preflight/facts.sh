@@ -75,6 +75,7 @@ section sockets; if [ -n "$found" ]; then
     esac
   done
 fi
+section last; [ -z "$found" ] || systemctl show -p ExecMainPID --value etcd.service 2>/dev/null
 section places; set -- "$data" "${wal:-$data}" "$config" "$bin" /opt/etcd /etc/systemd/system
 for p do set -- "$@" "$(near "$p")"; done; shift 6
 df -Pk -- "$@" | sed 1d

@@ -167,7 +167,7 @@ def test_of_many_hosts_one_takes_another_for_a_third(lab3: labs.Lab, monkeypatch
         found = bad(lab3)
     finally:
         execute(one, "iptables -t nat -F OUTPUT")
-    assert [(finding.node, finding.result) for finding in found] == [("n1", Result.FAIL)] * 2
+    assert [(finding.node, finding.result) for finding in found] == [("n1", Result.FAIL)] * 2, found
     for finding, port in zip(found, (2379, 2380), strict=True):
         assert f"n1 → n3 ({three.address} port {port}): TLS failed" in finding.message
 

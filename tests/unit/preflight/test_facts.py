@@ -223,3 +223,11 @@ def needed(wish: ClusterSpec) -> set[str]:
     return {
         word for arg in facts_command.command(wish).args if arg.startswith("base64 ") for word in arg.split()
     }
+
+
+def test_a_crashing_member_that_started_after_its_unit_was_read_is_no_stranger():
+    crashing = replace(deployed(), unit={"MainPID": "0", "ActiveState": "activating"})
+    assert replace(crashing, last_pid=deployed().pid).strangers(2379) == ()
+    assert replace(crashing, last_pid=1).strangers(2379), (
+        "another etcd holds the port, and that is why it crashes"
+    )
