@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
+from ...observed.data_location import is_link
 from ...observed.data_loss import data_paths, gone, runs_without_data
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
@@ -72,7 +73,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
     strangers = {
         name: f"has an etcd that is not part of this {cluster.name} cluster ({host.unit.fragment or cluster.paths.data})"
         for name, host in now.hosts.items()
-        if name not in mine and (host.unit.running or host.data in (Data.MEMBER, Data.NO_LOG, Data.OTHER))
+        if name not in mine and (host.unit.running or _occupied(cluster, host))
     }
     if strangers:
         raise Refused(
@@ -105,6 +106,12 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
         tuple(stage for stage in stages if stage.steps),
         notes if up or take else (),
     )
+
+
+def _occupied(cluster: ClusterSpec, host: HostState) -> bool:
+    """Whether its data directory is in use. Under a link, other programs' files stay when ours are gone."""
+    other = host.data is Data.OTHER and not is_link(host, cluster.paths.data)
+    return other or host.data in (Data.MEMBER, Data.NO_LOG)
 
 
 def _refuse_moved(cluster: ClusterSpec, mine: Mapping[str, HostState]) -> None:
