@@ -95,10 +95,8 @@ MEMBERS: Advised = {
     copied_data: ("replace-node --name n3",),
     added_again: ("replace-node --name n3",),
     new_system: ("ssh-keygen", "ssh", "replace-node --name n3"),
-    tried_as_root: (
-        "deploy",
-        f"sudo chown -R etcd: {DATA}",
-    ),  # then it comes up by itself, or by another deploy
+    # then it comes up by itself, or by a deploy
+    tried_as_root: (f"sudo chown -Rh etcd: {DATA}/ && sudo -u etcd chmod -R u+rwX {DATA}/",),
     sent_away: ("deploy", "replace-node --name n3"),
 }
 HOSTS: Advised = {
