@@ -85,8 +85,13 @@ def _refuse_outdated(session: Session, now: ClusterState, name: str) -> None:
 
 def lacks_address(session: Session, name: str, address: str) -> bool:
     """Whether a host reports that it does not have an address."""
-    script = scripts.load("observe/has_address")
-    command = Command(script, (address,), about="look for the address", writes=False, root=False)
+    command = Command(
+        scripts.load("observe/has_address"),
+        (address,),
+        about="look for the address",
+        writes=False,
+        root=False,
+    )
     return session.fleet.hosts[name].run(command).text.split() == ["absent"]
 
 
