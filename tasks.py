@@ -1,8 +1,8 @@
 """`invoke TASK` in a checkout; the installed `etcdctl-remote TASK` runs the same collection."""
 
-from etcdctl_remote.checkout import adopt
+from etcdctl_remote.checkout import patch_invoke
 from etcdctl_remote.tasks import namespace as ns
 
-adopt()
+patch_invoke()
 
 __all__ = ["ns"]

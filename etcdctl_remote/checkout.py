@@ -15,7 +15,7 @@ from .typos import explained
 _LIST_FLAT = Program.list_flat
 
 
-def adopt() -> None:
+def patch_invoke() -> None:
     """Patch Invoke's classes: its program is running already when it loads `tasks.py`.
 
     `invoke --help` exits before that, so `invoke` and `invoke --list` show the tasks by subject.
@@ -26,6 +26,10 @@ def adopt() -> None:
     Program.list_flat = _list  # type: ignore[method-assign,assignment]
     sys.excepthook = hook
     atexit.register(flushed)
+
+
+adopt = patch_invoke
+"""The name that a `tasks.py` copied from 0.2.0 imports."""
 
 
 def _explained(error: ParseError) -> str:

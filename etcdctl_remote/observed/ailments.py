@@ -60,8 +60,8 @@ def silence(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
     host, unit = now.hosts[name], now.hosts[name].unit
     if found := explained(cluster, now, name):
         return found
-    if unit.active == "activating" and unit.fell > FALLS and (unit.age or 0) < YOUNG:
-        return f"keeps exiting and restarting ({unit.fell} times so far): `logs --node {name}` shows why"
+    if unit.active == "activating" and unit.crashes > FALLS and (unit.age or 0) < YOUNG:
+        return f"keeps exiting and restarting ({unit.crashes} times so far): `logs --node {name}` shows why"
     why = host.endpoint_error or host.members_error or f"etcd does not respond ({unit.active})"
     spare = now.has_quorum and (now.tolerates or 0) >= 0
     way = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
@@ -78,7 +78,7 @@ def silence(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
 
 def unsteady(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
     """Describe the members that run but are unhealthy, or are healthy between two crashes on a full disk."""
-    crashed = [name for name, host in now.hosts.items() if host.serving and host.unit.fell and full(host)]
+    crashed = [name for name, host in now.hosts.items() if host.serving and host.unit.crashes and full(host)]
     return {
         name: f"{name} {silence(cluster, now, name)}" for name in sorted((*data_loss.silent(now), *crashed))
     }

@@ -59,7 +59,7 @@ def copied(now: ClusterState, name: str) -> str:
     Only if the original is healthy and has its data: otherwise the copy may be all that is left.
     """
     host = now.hosts.get(name)
-    if not (host and host.told and (marker := host.marker)) or marker.name == name:
+    if not (host and host.installed and (marker := host.marker)) or marker.name == name:
         return ""
     if host.holds not in (None, marker.member_id):  # only the marker was copied: the data is its own
         return ""
@@ -68,7 +68,7 @@ def copied(now: ClusterState, name: str) -> str:
         return ""
     if host.unit.pid == original.unit.pid:  # two nodes lead to one machine
         return ""
-    told = host.told
+    told = host.installed
     places = {told.data: "member"} | ({told.wal: "wal"} if told.wal else {})
     aside = [f"mv -T {path}/{what} {path}/moved-aside.copy" for path, what in places.items()]
     marks = f"{UNIT_PATH} {told.config}/pki {told.config}/identity {told.config}/member"
@@ -83,7 +83,7 @@ def copied(now: ClusterState, name: str) -> str:
 def another(now: ClusterState, host: HostState) -> str:
     """Warn if a stopped host has the data of another member or cluster: starting it would make two of them."""
     serving = {each.cluster_id for each in now.hosts.values() if each.serving}
-    if host.unit.running or host.told is None or host.data is not Data.MEMBER or host.written_by is None:
+    if host.unit.running or host.installed is None or host.data is not Data.MEMBER or host.written_by is None:
         return ""
     if owner := _owner(now, host, host.written_by[1]):
         return (

@@ -94,7 +94,7 @@ def other_data_dir(host: HostState) -> str:
     """Return the data directory of the running process, if its unit names another one."""
     flags = dict(flag.split("=", 1) for flag in host.unit.flags or () if "=" in flag)
     runs = flags.get("--data-dir", "").rstrip("/")
-    return runs if host.told and runs and runs != host.told.data else ""
+    return runs if host.installed and runs and runs != host.installed.data else ""
 
 
 def _usable(place: DataLocation) -> bool:

@@ -43,7 +43,9 @@ NOT_OURS = (
 def data_paths(cluster: ClusterSpec, host: HostState) -> tuple[tuple[str, Data], ...]:
     """Return each data directory with its state: those of the installed etcd, or else of the inventory."""
     data, wal = (
-        (host.told.data, host.told.wal) if host.told else (cluster.paths.data, cluster.paths.wal or "")
+        (host.installed.data, host.installed.wal)
+        if host.installed
+        else (cluster.paths.data, cluster.paths.wal or "")
     )
     return ((data, host.data), (wal, host.wal)) if wal else ((data, host.data),)
 
@@ -65,7 +67,7 @@ def runs_without_data(cluster: ClusterSpec, host: HostState) -> bool:
     A member that was never ready is still starting, and has no data yet.
     """
     was_ready = host.endpoint is not None or host.serving or host.marker is not None
-    return host.unit.running and was_ready and host.told is not None and bool(gone(cluster, host))
+    return host.unit.running and was_ready and host.installed is not None and bool(gone(cluster, host))
 
 
 def runs_without_data_advice(name: str, what: str) -> str:
@@ -97,7 +99,7 @@ def never_deployed(now: ClusterState) -> tuple[str, ...]:
     return tuple(
         name
         for name, host in now.hosts.items()
-        if host.told is None
+        if host.installed is None
         and host.marker is None
         and not host.unit.running
         and host.data is not Data.MEMBER
@@ -109,7 +111,7 @@ def unowned_data(now: ClusterState) -> tuple[str, ...]:
     return tuple(
         name
         for name, host in now.hosts.items()
-        if host.told is None and host.marker is None and host.data is Data.MEMBER and not now.formed
+        if host.installed is None and host.marker is None and host.data is Data.MEMBER and not now.formed
     )
 
 
@@ -172,7 +174,7 @@ def _alive(cluster: ClusterSpec, now: ClusterState) -> list[HostState]:
 def peer_of(host: HostState) -> str:
     """Return the peer URL of a host's member according to its unit; empty if the unit has none."""
     name = host.marker.name if host.marker else host.node
-    listed = dict(pair.split("=", 1) for pair in host.told.listed) if host.told else {}
+    listed = dict(pair.split("=", 1) for pair in host.installed.listed) if host.installed else {}
     return listed.get(name, "")
 
 

@@ -12,9 +12,9 @@ from . import data_loss, matching
 from .ailments import explained, silence
 from .clusters import another, copied
 from .disk import few_inodes, unmounted
-from .replacement import vacancies
 from .rows import StatusRow, rows
 from .state import ClusterState, Data, HostState, Member
+from .vacancies import vacancies
 
 
 class Fault(enum.Enum):
@@ -70,7 +70,10 @@ def diagnose(cluster: ClusterSpec, now: ClusterState) -> tuple[Diagnosis, ...]:
 def has_data_only(host: HostState) -> bool:
     """Whether a host has a member's data but nothing else of etcd, as after a reinstall of the system."""
     return (
-        host.told is None and host.marker is not None and host.data is Data.MEMBER and not host.unit.running
+        host.installed is None
+        and host.marker is not None
+        and host.data is Data.MEMBER
+        and not host.unit.running
     )
 
 
@@ -130,7 +133,9 @@ def _first_start(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str
             f"its host has the data of another member ({host.holds:x}). Run `replace-node --name {row.node}`"
         )
     url = matching.peer_url(cluster, cluster.node(host.node))
-    token = next((each.told.token for each in now.hosts.values() if each.told and each.told.token), "")
+    token = next(
+        (each.installed.token for each in now.hosts.values() if each.installed and each.installed.token), ""
+    )
     if host.data is Data.MEMBER or (url and token and row.id == member_id([url], token)):
         return "run `deploy`"
     going_on = f"run `add-node --name {row.node}` to finish adding it"
@@ -192,7 +197,7 @@ def _ailing(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostS
 
 def _risks(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
-        if (host := now.hosts.get(row.node or "")) and host.told:
+        if (host := now.hosts.get(row.node or "")) and host.installed:
             if warning := few_inodes(host):
                 yield row, warning
             if host.well and host.unit.enabled == "disabled":

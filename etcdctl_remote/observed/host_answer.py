@@ -39,7 +39,7 @@ def parse(node: str, output: str) -> HostState:
     written_by, marker = log_ids(said.get("data", [])), _marker("\n".join(said.get("marker", [])))
     by = next((line[3:] for line in said.get("told", []) if line.startswith("by=")), "")
     marked = (marker.cluster_id, marker.member_id) if marker and marker.cluster else None
-    put, astray = found(places(said), marked, by)
+    put, wrong_dir = found(places(said), marked, by)
     if put:
         (data, wal), written_by = put.holds, put.ids
     near = read_activity(said.get("around", []))
@@ -51,11 +51,11 @@ def parse(node: str, output: str) -> HostState:
         releases=_releases(said.get("releases", [])),
         paths=_paths(said),
         unit=_unit(said),
-        told=_told(said.get("told", []), put),
+        installed=_unit_config(said.get("told", []), put),
         dropins_hash=_dropins(said.get("dropins", [])),
         dropins=tuple(sorted({untrusted.clean(line.partition("  ")[2]) for line in said.get("dropins", [])})),
-        missing=(*map(untrusted.clean, said.get("missing", [])), *((str(astray),) if astray else ())),
-        astray=astray,
+        missing=(*map(untrusted.clean, said.get("missing", [])), *((str(wrong_dir),) if wrong_dir else ())),
+        wrong_dir=wrong_dir,
         disk=disk(said.get("disk", [])),
         inodes=inodes(said.get("inodes", [])),
         next_start=read_next_start(said.get("start", [])),
@@ -129,7 +129,7 @@ def _unit(said: Mapping[str, list[str]]) -> UnitState:
         result=show.get("Result", ""),
         pid=_number(show.get("MainPID", "")),
         job=_number(show.get("Job", "")),
-        fell=_number(show.get("NRestarts", "")),
+        crashes=_number(show.get("NRestarts", "")),
         age=since(said.get("around", []), show.get("ExecMainStartTimestampMonotonic", "")),
         program=untrusted.clean(process[0]) if process else None,
         digest=untrusted.matching(untrusted.SHA256, process[1]) or None if len(process) > 1 else None,
@@ -160,7 +160,7 @@ def _flags(line: list[str]) -> tuple[str, ...] | None:
     return tuple(untrusted.CONTROL.sub("?", word) for word in given) or None
 
 
-def _told(lines: list[str], put: DataLocation | None) -> UnitConfig | None:
+def _unit_config(lines: list[str], put: DataLocation | None) -> UnitConfig | None:
     """Read an installed unit. If its paths are not valid in an inventory, it is not ours."""
     fields = dict(line.split("=", 1) for line in lines if "=" in line)
     if not fields:
@@ -202,7 +202,7 @@ def _marker(text: str) -> Marker | None:
     if not text:
         return None
     try:
-        found = identity.Marker.decode(text.encode("utf-8", "replace"))
+        found = identity.Identity.decode(text.encode("utf-8", "replace"))
     except ValueError:
         # A marker we cannot read still says: a member lived here.
         return Marker(cluster="", cluster_id=0, member_id=0, name="")

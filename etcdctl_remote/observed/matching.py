@@ -37,10 +37,10 @@ def respelled(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
         host = replace(
             host, members=host.members and listed(host.members), own_members=listed(host.own_members)
         )
-        if host.told:
-            pairs = (pair.partition("=") for pair in host.told.listed)
+        if host.installed:
+            pairs = (pair.partition("=") for pair in host.installed.listed)
             initial = tuple(f"{name}={spelled(url)}" for name, _, url in pairs)
-            host = replace(host, told=replace(host.told, listed=initial))
+            host = replace(host, installed=replace(host.installed, listed=initial))
         return host
 
     return replace(now, hosts={name: of(host) for name, host in now.hosts.items()})

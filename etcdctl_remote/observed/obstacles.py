@@ -87,11 +87,11 @@ def just_failed(host: HostState) -> bool:
 def _unit(host: HostState) -> Iterator[Obstacle]:
     if host.unit.enabled == "masked":
         yield Obstacle("etcd.service is masked", UNMASK)
-    elif host.told is None and host.marker and host.unit.digest:
+    elif host.installed is None and host.marker and host.unit.digest:
         yield Obstacle(
             f"{UNIT_PATH} is missing or was replaced", "run `deploy` to put it back", by_deploy=True
         )
-    elif host.told and host.unit.load in ("bad-setting", "error"):
+    elif host.installed and host.unit.load in ("bad-setting", "error"):
         fix = f"`systemctl status etcd` on {host.node} names the line. Correct it if it is in a drop-in, and run `deploy`"
         yield Obstacle("systemd rejects a setting of etcd.service", fix, by_deploy=True)
     for path, drop_in in host.next_start.needs:
@@ -115,7 +115,7 @@ def _flags(host: HostState) -> Iterator[Obstacle]:
 
 
 def _disk(host: HostState) -> Iterator[Obstacle]:
-    if host.told is None:
+    if host.installed is None:
         return
     kept, then = ("", "") if host.serving else ("its data is not lost: ", ", then run `start`")
     if mount := host.next_start.read_only:
@@ -161,7 +161,7 @@ def missing_account(host: HostState) -> Iterator[Obstacle]:
 
 
 def _permissions(host: HostState) -> Iterator[Obstacle]:
-    path, told, user = host.next_start.denied, host.told, host.next_start.user.name
+    path, told, user = host.next_start.denied, host.installed, host.next_start.user.name
     if not (path and told) or host.next_start.read_only:
         return
     seen = f"the user {user} has no access to {path}"
@@ -215,12 +215,12 @@ def _files(host: HostState) -> Iterator[Obstacle]:
 
 def lacking(host: HostState) -> Obstacle:
     """Describe the missing binaries and certificates of an installed etcd, or its wrong data directory."""
-    astray, told = host.astray, host.told
-    if astray and told:
+    wrong_dir, told = host.wrong_dir, host.installed
+    if wrong_dir and told:
         place = " and ".join(filter(None, (told.data, told.wal)))
-        seen = f"{astray.by or 'etcd.service'} points etcd to {astray.sent}, but its data is in {place}"
-        if astray.by:
-            return Obstacle(seen, f"correct the directories in that file, or {_disable(host, astray.by)}")
+        seen = f"{wrong_dir.by or 'etcd.service'} points etcd to {wrong_dir.sent}, but its data is in {place}"
+        if wrong_dir.by:
+            return Obstacle(seen, f"correct the directories in that file, or {_disable(host, wrong_dir.by)}")
         return Obstacle(seen, "run `deploy` to fix the unit", by_deploy=True)
     more = f" and {len(host.missing) - 2} more" if len(host.missing) > 2 else ""
     seen = f"{', '.join(host.missing[:2])}{more} {'is' if len(host.missing) == 1 else 'are'} missing"
@@ -229,9 +229,9 @@ def lacking(host: HostState) -> Obstacle:
 
 def damaged_database(host: HostState) -> Obstacle | None:
     """Find an overwritten database. Without a marker it may still be in the making."""
-    if not (host.next_start.damaged and host.told and host.marker):
+    if not (host.next_start.damaged and host.installed and host.marker):
         return None
-    seen = f"its database {host.told.data}/member/snap/db is damaged: the header is overwritten"
+    seen = f"its database {host.installed.data}/member/snap/db is damaged: the header is overwritten"
     return Obstacle(seen, f"replace the member with `replace-node --name {host.node}`")
 
 

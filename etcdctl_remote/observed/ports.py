@@ -17,7 +17,7 @@ _DIALLED = "--initial-advertise-peer-urls="
 
 def listening(host: HostState) -> dict[str, int]:
     """Name its client and its peer port; one that is not known is left out."""
-    client = host.told.endpoint if host.told else ""
+    client = host.installed.endpoint if host.installed else ""
     peer = next((flag for flag in host.unit.flags or () if flag.startswith(_PEERS)), "")
     found = {"client": _PORT.search(client), "peer": _PORT.search(untrusted.url(re.split("[=,]", peer)[-1]))}
     return {kind: int(port[1]) for kind, port in found.items() if port}
@@ -52,8 +52,8 @@ def rebinding(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
     return {
         node.name: bound
         for node in cluster.nodes
-        if node.address and (host := now.hosts.get(node.name)) and host.told and host.data is Data.MEMBER
-        if (bound := _address(host, _PEERS) or urlsplit(host.told.endpoint).hostname)
+        if node.address and (host := now.hosts.get(node.name)) and host.installed and host.data is Data.MEMBER
+        if (bound := _address(host, _PEERS) or urlsplit(host.installed.endpoint).hostname)
         if bound != node.address
     }
 

@@ -84,7 +84,7 @@ class UnitState:
     """The binary the running process executes, links resolved."""
     flags: tuple[str, ...] | None = None
     """The running process's command line, `--name=value` each; None where a drop-in of the operator's gives it."""
-    fell: int = 0
+    crashes: int = 0
     """How often systemd has restarted it after a crash since it was last started explicitly."""
     load: str = ""
     """systemd's LoadState: whether it accepts the unit."""
@@ -326,7 +326,7 @@ class HostState:
     """Versions whose directory under /opt/etcd is complete."""
     paths: Mapping[str, PathState] = field(default_factory=dict)
     unit: UnitState = UnitState()
-    told: UnitConfig | None = None
+    installed: UnitConfig | None = None
     """None: no etcd of ours is installed, and `data` is about the wanted directory."""
     dropins_hash: str = ""
     """Digest of the operator's drop-ins, empty if there are none."""
@@ -334,8 +334,8 @@ class HostState:
     """Their paths on disk."""
     missing: tuple[str, ...] = ()
     """Missing binaries and certificates of the installed etcd. It keeps running, but would not start again."""
-    astray: WrongDataDir | None = None
-    """Set if the unit or a drop-in points etcd away from its data. `told` and `data` then describe the real data."""
+    wrong_dir: WrongDataDir | None = None
+    """Set if the unit or a drop-in points etcd away from its data. `installed` and `data` then describe the real data."""
     former: tuple[str, ...] = ()
     """Directories with an older state of this member, from before it continued in another directory."""
     emptied: tuple[ClearedKey, ...] = ()
@@ -468,7 +468,9 @@ class ClusterState:
         The inventory's count, `nodes`, is the last resort: a node is in the inventory before it joins.
         """
         told = [
-            len(host.told.listed) for host in self.hosts.values() if host.told and host.data is Data.MEMBER
+            len(host.installed.listed)
+            for host in self.hosts.values()
+            if host.installed and host.data is Data.MEMBER
         ]
         # A member that could not be asked may have a newer list than those that were.
         unasked = self.unreachable or any(

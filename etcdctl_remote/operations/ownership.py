@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from ..desired.host.identity import Marker, member_id
+from ..desired.host.identity import Identity, member_id
 from ..desired.inventory.model import ClusterSpec
 from ..observed import state
 from ..observed.data_loss import HOLDS, NOT_OURS, data_paths
@@ -29,7 +29,7 @@ def restore_note_path(cluster: ClusterSpec) -> str:
 
 def token_of(host: HostState) -> str | None:
     """Read the cluster token from the installed unit; two clusters of one name differ in it."""
-    return (host.told.token or None) if host.told else None
+    return (host.installed.token or None) if host.installed else None
 
 
 def foreign(cluster: ClusterSpec, host: HostState, token: str) -> str:
@@ -102,7 +102,7 @@ def _name(cluster: ClusterSpec, host: HostState) -> str:
         return host.marker.cluster
     identity = host.paths.get(identity_path(cluster))
     try:
-        return Marker.decode((identity.text or "").encode()).cluster if identity else ""
+        return Identity.decode((identity.text or "").encode()).cluster if identity else ""
     except ValueError:
         return ""
 

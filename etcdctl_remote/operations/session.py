@@ -1,6 +1,6 @@
 """What an operation works with: its cluster, the hosts, the certificates, the journal.
 
-An operation never learns how these were made: see `etcdctl_remote.session`.
+An operation never learns how these were made: see `etcdctl_remote.open_session`.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ class Session:
     """Decrypts the CA keys and remembers what was typed. None: use the inventory's settings."""
     listening: dict[str, HostState] = field(default_factory=dict)
     """Each host as last seen. Its member may listen on another address than the inventory asks for."""
-    lines: MemberConnections | None = None
+    connections: MemberConnections | None = None
     """Direct connections to the members. Without them, `etcdctl` is run on every host."""
     link_trials: dict[Link, Trial] = field(default_factory=dict)
     """The last result of testing each link between members with a new connection."""
@@ -132,7 +132,7 @@ class Session:
             return self.held()
         return None
 
-    def shown(self, node: str) -> SSLContext:
+    def tls_context(self, node: str) -> SSLContext:
         """Return the TLS context for asking a node's member, from the certificates on this laptop now."""
         from ..observed.certificates.tls import client
 
@@ -229,19 +229,19 @@ class Session:
 
         Also use `etcdctl` if certificates are missing: a member that fails new connections must not count as healthy.
         """
-        if self.lines is None or host.name in self.lines.given_up:
+        if self.connections is None or host.name in self.connections.given_up:
             return observe(self.cluster, question, host)
         running = self.running(host.name)
         address, port = running.node(host.name).bind, running.ports.client
-        answers = self.lines.asking(host, address, port)
+        answers = self.connections.asking(host, address, port)
         seen = observe(self.cluster, replace(question, etcdctl=False), host)
         if seen.unit.active != "active":
             return seen
-        ours = seen.told is not None and seen.told.endpoint == url(address, port)
+        ours = seen.installed is not None and seen.installed.endpoint == url(address, port)
         if ours and not any("/pki/" in path for path in seen.missing) and (found := answers()):
             return found.of(seen)
         if as_running(self.cluster, seen).node(host.name).bind == address:  # else it has just moved
-            self.lines.given_up.add(host.name)
+            self.connections.given_up.add(host.name)
         return observe(self.cluster, question, host)
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> ClusterState | None:
@@ -261,7 +261,7 @@ class Session:
 
     def examined(self, now: ClusterState) -> ClusterState:
         """Look deeper at the members that are unhealthy, unless they were stopped in order: see `observed.examine`."""
-        unwell = (host for host in now.hosts.values() if host.told and not host.well)
+        unwell = (host for host in now.hosts.values() if host.installed and not host.well)
         names = [
             host.node for host in unwell if host.unit.active != "inactive" or host.unit.result == "exit-code"
         ]

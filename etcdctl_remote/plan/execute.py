@@ -18,7 +18,7 @@ from ..remote.fence import Due, Fenced
 from ..remote.fleet import Fleet
 from ..remote.host import Host
 from .events import Listener, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
-from .keys import refuse_recorded
+from .key_uploads import refuse_recorded
 from .permit import Permit, disturbance, refuse_unpermitted, stops
 from .step import Gate, Plan, Stage, Step, Transient
 from .steps.leadership import MoveLeader
@@ -211,7 +211,7 @@ class Executor:
         began = self.clock()
         end = began + stage.deadline
         gone: dict[str, float] = {}
-        fell: dict[str, int] = {}
+        at_first: dict[str, int] = {}
         while True:
             now = self.observe(AllLinks(self.fleet.hosts, stage.dials) if whole else stage.dials)
             reason = gate(now)
@@ -229,9 +229,11 @@ class Executor:
                     lost,
                     rerun=True,
                 )
-            falls = {node: now.hosts[node].unit.fell for node in stage.hosts if node in now.hosts}
-            fell = falls | fell
-            if looping := sorted(node for node, count in falls.items() if count - fell[node] >= CRASHES):
+            crashes = {node: now.hosts[node].unit.crashes for node in stage.hosts if node in now.hosts}
+            at_first = crashes | at_first
+            if looping := sorted(
+                node for node, count in crashes.items() if count - at_first[node] >= CRASHES
+            ):
                 raise self.explain(now, f"{stage.title}: etcd keeps crashing on {', '.join(looping)}")
             if crashed or self.clock() > end:
                 raise self.explain(now, f"{stage.title}: {reason}")

@@ -6,7 +6,7 @@ from ..desired.inventory.model import ClusterSpec
 from ..errors import Failed, Problem, TimedOut
 from ..observed.ailments import cause
 from ..observed.state import ClusterState
-from .gates import silence
+from .conditions import silence
 
 MEND = "fix the error in etcd's log (`logs` shows all of it; settings are in the inventory), then run the task again"
 

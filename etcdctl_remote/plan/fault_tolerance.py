@@ -12,7 +12,7 @@ from itertools import combinations
 from math import comb
 
 from ..observed.state import ClusterState, quorum
-from .may import together
+from .quorum_gate import together
 from .quorum_view import MemberView, quorum_view
 
 TRIALS = 10_000

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 
 from ..errors import Refused
 from ..observed.state import ClusterState
-from .may import ABSENT, Act, Intent, Risk, judge, may
+from .quorum_gate import ABSENT, Act, Intent, Risk, judge, may
 from .quorum_view import MemberView, QuorumView, quorum_view
 from .step import Gate, Plan, Step, Transient
 from .steps.leadership import MoveLeader
@@ -90,15 +90,15 @@ def stopping(now: ClusterState) -> Permit:
 
 
 def planned(
-    *intents: Intent, now: ClusterState, mended: Collection[str] = (), also: Gate | None = None
+    *intents: Intent, now: ClusterState, repaired: Collection[str] = (), also: Gate | None = None
 ) -> Permit:
     """Make a gate that accepts the risks visible during planning; the plan shows them.
 
-    `mended` are the nodes that earlier stages will have made healthy. A host that has just booted
+    `repaired` are the nodes that earlier stages will have made healthy. A host that has just booted
     counts as steady, because it will be by then.
     """
     seen = quorum_view(without_recent_boots(now))
-    imagined = replace(seen, members=_mended(seen, mended))
+    imagined = replace(seen, members=_repaired(seen, repaired))
     verdicts = [judge(intent.act, (intent.target,), imagined) for intent in intents]
     lasting = replace(imagined, members=tuple(map(_calm, imagined.members)))
     hopeless = [
@@ -130,7 +130,7 @@ def without_recent_boots(now: ClusterState) -> ClusterState:
     return replace(now, hosts={name: replace(host, booted=None) for name, host in now.hosts.items()})
 
 
-def _mended(on: QuorumView, nodes: Collection[str]) -> tuple[MemberView, ...]:
+def _repaired(on: QuorumView, nodes: Collection[str]) -> tuple[MemberView, ...]:
     return tuple(
         replace(member, live=True, started=True, lag=0, unsteady="") if member.name in nodes else member
         for member in on.members

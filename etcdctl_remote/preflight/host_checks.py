@@ -23,7 +23,7 @@ from .storage import access, config, data, disk, mounts, sandbox_findings
 OLDEST_SYSTEMD = 239
 """The version in RHEL 8. It ignores the options of our unit that it does not know: see `unit`."""
 RECORDED = "sudo log"
-"""This check blocks only changes that upload keys: see `plan.keys`."""
+"""This check blocks only changes that upload keys: see `plan.key_uploads`."""
 LISTENER = "systemd-socket-"
 """The name of the network probe's listener, cut to fifteen characters as the kernel does."""
 SKEW_WARN = 0.5

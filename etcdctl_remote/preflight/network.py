@@ -98,7 +98,7 @@ def probe(
     found = network.look(near, roles, shake_hands)
     if far:
         found |= network.look(far, {}, connect)
-        if again := _astray(found):
+        if again := _unconfirmed(found):
             others = tuple(trial for trial in found.trials if trial.way not in again)
             found = replace(found, trials=others) | network.look(again, roles, shake_hands)
         place = {way: number for number, way in enumerate(todo)}
@@ -106,7 +106,7 @@ def probe(
     return replace(found, resolved=source_addresses.resolve(generation, fleet, hosts, found.sources))
 
 
-def _astray(found: Probe) -> list[Connection]:
+def _unconfirmed(found: Probe) -> list[Connection]:
     """List the connections that succeeded but are missing from the target's table. TLS will show what responds."""
     ways = [trial.way for trial in found.trials if trial.outcome == "connected"]
     return [way for way in ways if (way.source, way.target) not in found.sources]

@@ -37,14 +37,14 @@ def backup_save(
     """
     from ..backups.open import opened as stores_of
     from ..backups.spool import spool
-    from ..console.backup import saved, saved_document
+    from ..console.backup_results import saved, saved_document
     from ..console.progress import progress
     from ..desired.inventory.reader import load
+    from ..open_session import session
     from ..operations.backups.save import backup as operation
     from ..operations.backups.save import refuse_locked_out, sealed_pki
     from ..operations.members import arguments
     from ..operations.session import spool_dir
-    from ..session import session
 
     out, path = screen(output), inventory_path(inventory)
     arguments.known(path, node)
@@ -83,11 +83,11 @@ def backup_verify(
     """
     from ..backups.open import opened as stores_of
     from ..backups.spool import spool
-    from ..console.backup import verified, verified_document
+    from ..console.backup_results import verified, verified_document
     from ..console.progress import progress
+    from ..open_session import session
     from ..operations.backups.verify import verify as operation
     from ..operations.session import spool_dir
-    from ..session import session
 
     out, path = screen(output), inventory_path(inventory)
     noted = {"name": name, "all": all_}
@@ -124,7 +124,7 @@ def backup_list(
     from pathlib import Path
 
     from ..backups.open import opened
-    from ..console.backups import BackupsView, document
+    from ..console.backup_list import BackupsView, document
     from ..desired.inventory.reader import load
     from ..operations.backups.list import listed, write_metrics
     from ..operations.prometheus import writable
@@ -159,10 +159,10 @@ def backup_prune(
 
     from ..backups.open import opened
     from ..console.ask import Asker
-    from ..console.backups import BackupsView, pruned, question
+    from ..console.backup_list import BackupsView, pruned, question
+    from ..open_session import recorded
     from ..operations.backups.list import listed
     from ..operations.backups.prune import Pruned, prune, staying
-    from ..session import recorded
 
     out = screen(output)
     ui, noted = user_interface(out), {"yes": yes, "dry_run": dry_run}

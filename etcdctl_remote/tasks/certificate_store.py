@@ -39,11 +39,11 @@ def certs_init(
 
     Example: `etcdctl-remote certs.init --import ca.crt,ca.key`
     """
+    from ..open_session import offline, session
     from ..operations.certificates.init import Imports, refuse_second
     from ..operations.certificates.init import certs_init as operation
     from ..operations.rollout.lost_certificates import deployed
     from ..pki.store import Store
-    from ..session import offline, session
 
     out = screen(output)
     ui = user_interface(out)
@@ -88,9 +88,9 @@ def certs_backup(
     from pathlib import Path
 
     from ..errors import UsageError
+    from ..open_session import offline
     from ..operations.certificates.backup import backup as operation
     from ..pki.store import Store
-    from ..session import offline
 
     if recipient and passphrase:
         raise UsageError("--recipient cannot be used with --passphrase", "leave out one of the two")
@@ -142,9 +142,9 @@ def certs_restore(
 
     from ..backups.manifest import PKI
     from ..errors import UsageError
+    from ..open_session import offline
     from ..operations.certificates.backup import restore as operation
     from ..pki.store import Store
-    from ..session import offline
 
     if bool(from_) == from_hosts:
         raise UsageError(
@@ -172,8 +172,8 @@ def certs_restore(
 def _regain(inventory: str, out: Output, ui: UserInterface) -> None:
     from datetime import UTC, datetime
 
+    from ..open_session import session
     from ..operations.certificates.from_hosts import restore_from_hosts
-    from ..session import session
 
     noted = {"from_hosts": True}
     with session(

@@ -125,9 +125,9 @@ def certs_issue(
     from datetime import UTC, datetime
 
     from ..console import applications
+    from ..open_session import offline
     from ..operations.certificates.issue import issue as operation
     from ..pki.applications import IssueOptions
-    from ..session import offline
 
     screened, wanted = screen(output), IssueOptions(name, kind, usage, names, days, out, csr)
     noted = {"name": name, "kind": kind, "usage": usage, "out": bool(out), "csr": bool(csr)}
@@ -165,9 +165,9 @@ def certs_export(
     from datetime import UTC, datetime
 
     from ..console import applications
+    from ..open_session import addressed, offline
     from ..operations.certificates.export import export as operation
     from ..pki.applications import IssueOptions
-    from ..session import addressed, offline
 
     screened, path = screen(output), inventory_path(inventory)
     ui = user_interface(screened)
@@ -181,8 +181,8 @@ def certs_export(
 
 
 def _with_auth_state(cluster: ClusterSpec, handed: Issuance, path: Path, ui: UserInterface) -> Issuance:
+    from ..open_session import session
     from ..operations.certificates.auth_state import with_auth_state
-    from ..session import session
 
     return with_auth_state(cluster, handed, lambda: session(path, "read auth state", partial=True, ui=ui))
 

@@ -71,8 +71,8 @@ def check(context: Context, inventory: str = "", output: str = "text") -> None:
     """
     from ..console.progress import progress
     from ..observed.findings import Result, document
+    from ..open_session import session
     from ..operations.deploy.check import check as operation
-    from ..session import session
 
     out = screen(output)
     with progress(out) as listen:
@@ -99,8 +99,8 @@ def plan(context: Context, inventory: str = "", output: str = "text") -> None:
 
     Example: `etcdctl-remote plan`
     """
+    from ..open_session import session
     from ..operations.deploy.deploy import deploy as operation
-    from ..session import session
 
     out = screen(output)
     with session(inventory_path(inventory), "plan", ui=user_interface(out)) as opened:

@@ -167,13 +167,13 @@ def readdress(context: Context, asked: ChangeFlags, name: str = "", address: str
     mistakes.readdress(inventory_path(asked.inventory), name, address)
 
     def run(opened: Session, consent: Consent) -> Plan:
-        from ..operations.members.readdress import readdress as one
-        from ..operations.members.relocate import relocate
+        from ..operations.members.readdress_one import readdress_one
+        from ..operations.members.readdress_rolling import readdress_rolling
 
         if address and opened.cluster.node(name).advertised != address:
-            return one(opened, consent, name, address)
+            return readdress_one(opened, consent, name, address)
         with spool(spool_dir()) as folder:
-            return relocate(opened, consent, folder, name)
+            return readdress_rolling(opened, consent, folder, name)
 
     noted = {"name": name, "address": address}
     done = (

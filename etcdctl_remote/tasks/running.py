@@ -20,13 +20,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator, Mapping
 
     from ..console.output import Output
+    from ..open_session import Mode
     from ..operations.consent import Consent
     from ..operations.session import Session, UserInterface
     from ..plan.canary import Report
     from ..plan.events import Event, Listener
     from ..plan.journal import Journal
     from ..plan.step import Plan
-    from ..session import Mode
 
     Operation = Callable[[Session, Consent], Plan]
 
@@ -97,7 +97,7 @@ def screen(output: str) -> Output:
 
 def look(task: str, operation: Callable[[Session], T], inventory: str, output: str) -> T:
     """Run an operation that changes nothing. Unreachable hosts are skipped."""
-    from ..session import session
+    from ..open_session import session
 
     ui = user_interface(screen(output))
     with session(inventory_path(inventory), task, partial=True, ui=ui) as opened:
@@ -119,9 +119,9 @@ def change(
     With `quiet`, print nothing if there is nothing to do (for cron).
     """
     from ..console.progress import progress
+    from ..open_session import session
     from ..operations.rollout.restore_state import refuse_task
     from ..plan.events import broadcast
-    from ..session import session
 
     out = screen(asked.output)
     path = inventory_path(asked.inventory)

@@ -94,9 +94,9 @@ def etcdctl(context: Context, command: str = "", inventory: str = "", node: str 
     import sys
 
     from ..console.passthrough import passthrough
+    from ..open_session import session
     from ..operations.status.etcdctl import run_etcdctl as operation
     from ..operations.status.etcdctl import split, verb
-    from ..session import session
 
     words = split(command)
     out, path = screen("text"), inventory_path(inventory)
@@ -134,8 +134,8 @@ def logs(
 
     Example: `etcdctl-remote logs --node n2 --lines 50`
     """
+    from ..open_session import session
     from ..operations.status.logs import elsewhere, streams
-    from ..session import session
 
     if follow and output == "json":
         raise UsageError("--follow cannot be used with --output json", "leave out one of the two")

@@ -35,7 +35,7 @@ class Counting(Here):
 
 
 def lines(etcd: Etcd) -> MemberConnections:
-    return MemberConnections(etcd.session([]).shown)
+    return MemberConnections(etcd.session([]).tls_context)
 
 
 def told(etcd: Etcd) -> Answers:

@@ -13,7 +13,7 @@ import pytest
 
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.errors import LoginFailed, Refused, Unreachable
-from etcdctl_remote.plan.keys import refuse_recorded
+from etcdctl_remote.plan.key_uploads import refuse_recorded
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import WriteFiles
 from etcdctl_remote.remote import privilege

@@ -297,12 +297,12 @@ def known(version: Version) -> tuple[str, ...]:
     """List the other known problems of a version and their fixes, one line each, security first."""
     hits = [each for each in ADVISORIES if each.hits(version) and not each.avoid]
     return tuple(
-        f"known issue in etcd {version}: {each.what} ({each.name}{_mended(each.way_out(version))})"
+        f"known issue in etcd {version}: {each.what} ({each.name}{_fixed_in(each.way_out(version))})"
         for each in sorted(hits, key=lambda each: not each.security)
     )
 
 
-def _mended(release: str) -> str:
+def _fixed_in(release: str) -> str:
     return f", fixed in {release}" if release else ""
 
 

@@ -39,7 +39,7 @@ class Membership:
     pki: Pki
     """Its certificates and keys."""
     identity: bytes | None = None
-    """Content of the identity file (`identity.Marker`). A link to it marks that a member has run here.
+    """Content of the identity file (`identity.Identity`). A link to it marks that a member has run here.
     systemd creates the link when etcd is first ready, so the link is only required after that."""
     initial_cluster: str = ""
     """For a joining member: the member list at that time, including itself. Empty: the inventory's nodes."""

@@ -18,7 +18,7 @@ from ..inventory.words import NAME
 
 
 @dataclass(frozen=True)
-class Marker:
+class Identity:
     """The content of `<config>/member` on a host: which member of which cluster it is. Ids are hex strings."""
 
     cluster: str
@@ -31,7 +31,7 @@ class Marker:
         return (json.dumps(asdict(self), sort_keys=True) + "\n").encode()
 
     @classmethod
-    def decode(cls, content: bytes) -> Marker:
+    def decode(cls, content: bytes) -> Identity:
         """Read the file's content; ValueError if it is not a marker."""
         try:
             marker = cls(**json.loads(content))

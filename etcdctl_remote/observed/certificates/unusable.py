@@ -20,7 +20,7 @@ def with_unusable(
     hosts = {
         name: replace(host, next_start=replace(host.next_start, unusable=tuple(_unusable(held, read[name]))))
         for name, host in now.hosts.items()
-        if name in read and host.told and not host.missing
+        if name in read and host.installed and not host.missing
     }
     return replace(now, hosts={**now.hosts, **hosts})
 

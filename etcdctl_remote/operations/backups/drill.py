@@ -59,7 +59,7 @@ class DrillSite:
                 programs, held.node_files(node), snapshot, spool_dir(), compact
             )
         for name in self._nodes():
-            told, host = self.now.hosts[name].told, self.session.fleet.hosts[name]
+            told, host = self.now.hosts[name].installed, self.session.fleet.hosts[name]
             if told:
                 pki = f"{told.config}/pki/current"
                 there = release_dir(self.version)
@@ -105,12 +105,12 @@ def asked(session: Session, source: HostState, mine: Content, whole: int) -> tup
 
     The member may be failing, and this may be its last snapshot. So a missing answer does not fail the drill.
     """
-    if source.told is None:
+    if source.installed is None:
         return None, f"the backup was not compared with {source.node}: its etcd settings are unknown"
     small = whole <= LARGEST
     try:
         found = drill.content_at(
-            session.fleet.hosts[source.node], source.told.argv, mine.revision, hashed=small
+            session.fleet.hosts[source.node], source.installed.argv, mine.revision, hashed=small
         )
     except drill.Compacted:
         return (

@@ -183,13 +183,13 @@ def choose_member(now: ClusterState, node: str = "") -> str:
     able = {
         name: -now.apart(name)
         for name, host in now.hosts.items()
-        if host.serving and host.told and host.endpoint and (name in sound or name == node)
+        if host.serving and host.installed and host.endpoint and (name in sound or name == node)
     }
     if node in able:
         return node
     denied = [name for name in now.denied if node in ("", name)]
     if denied and (node or not able):
-        told = now.hosts[denied[0]].told
+        told = now.hosts[denied[0]].installed
         etcdctl = told.etcdctl if told else PathsSpec().etcdctl
         raise _denied(denied, {name: auth.denial(name, now.hosts[name]) for name in denied}, etcdctl)
     if node or not able:
@@ -210,14 +210,14 @@ def _denied(nodes: Sequence[str], seen: Mapping[str, str], etcdctl: str) -> Refu
 
 
 def _save_snapshot(doing: StageReporter, host: HostState, path: Path, taken_at: datetime) -> Manifest:
-    if host.told is None or host.endpoint is None:
+    if host.installed is None or host.endpoint is None:
         raise Failed(f"the etcd settings of {host.node} are unknown", "see `status`")
     session, began = doing.session, time.monotonic()
     refuse_full(path.parent, host.endpoint.db_size)
     with doing.stage("save a snapshot", host.node, host.endpoint.db_size) as sent:
         try:
             there = session.fleet.hosts[host.node]
-            sums = snapshot.fetch(there, host.told.argv, path, sent, host.endpoint.db_size)
+            sums = snapshot.fetch(there, host.installed.argv, path, sent, host.endpoint.db_size)
         except snapshot.Incomplete as error:
             if not (denial := DENIAL.search(error.why)):
                 raise
@@ -226,7 +226,7 @@ def _save_snapshot(doing: StageReporter, host: HostState, path: Path, taken_at: 
             raise _denied(
                 tuple(nodes),
                 {host.node: f"{auth.user(host.node)} does not have that role ({denial[1]})"},
-                host.told.etcdctl,
+                host.installed.etcdctl,
             ) from error
     told = host.endpoint.version
     release = Version.leading(told) if told else session.cluster.version

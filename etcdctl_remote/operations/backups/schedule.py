@@ -146,7 +146,7 @@ def plan(cluster: ClusterSpec, seen: ScheduleState, wanted: ScheduleRequest) -> 
 
 
 def _has_member(cluster: ClusterSpec, host: HostState, seen: ScheduleState) -> bool:
-    return host.told is not None and ours(cluster, host, seen.token)
+    return host.installed is not None and ours(cluster, host, seen.token)
 
 
 def _had(seen: ScheduleState, able: Mapping[str, HostState]) -> Schedule:
@@ -203,7 +203,7 @@ def told(wish: Schedule) -> str:
 def plan_removal(cluster: ClusterSpec, seen: ScheduleState) -> Plan:
     """Stop the timers, and remove whatever is left of the schedule."""
     steps = tuple(
-        step for host in seen.now.hosts.values() if host.told is None or ours(cluster, host, seen.token)
+        step for host in seen.now.hosts.values() if host.installed is None or ours(cluster, host, seen.token)
         for step in unschedule_steps(cluster, host)
     )  # fmt: skip
     lost = tuple(name for node in cluster.nodes if (name := node.name) in seen.now.unreachable)

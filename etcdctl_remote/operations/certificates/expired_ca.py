@@ -13,9 +13,9 @@ from ...errors import Failed
 from ...observed.state import ClusterState
 from ...pki import rotation
 from ...pki.generation import Generation, State, renewed
-from ...plan import gates
-from ...plan.may import Act, Intent, Risk
+from ...plan import conditions
 from ...plan.permit import permit
+from ...plan.quorum_gate import Act, Intent, Risk
 from ...plan.reconcile import files
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import RestartEtcd, StartEtcd
@@ -90,7 +90,7 @@ def plan(want: DesiredState, now: ClusterState) -> Plan:
                 accepted=(Risk.OUTAGE,),
                 also=data_stayed(want, now, tuple(now.hosts)),
             ),
-            until=gates.all_serve(tuple(now.hosts)),
+            until=conditions.all_serve(tuple(now.hosts)),
             deadline=RESTART_DEADLINE,
         ),
     )

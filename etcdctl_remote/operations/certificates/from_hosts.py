@@ -48,7 +48,7 @@ def restore_from_hosts(session: Session, now: datetime) -> Result:
         raise none_reached(session.unreachable)
     cluster, store = session.cluster, session.store()
     seen = session.observe({node.name: (identity_path(cluster),) for node in cluster.nodes})
-    hosts = {name: host for name, host in seen.hosts.items() if named(cluster, host) and host.told}
+    hosts = {name: host for name, host in seen.hosts.items() if named(cluster, host) and host.installed}
     token = _token(session, hosts)
     if _store_is_complete(session, token):
         return Result()
@@ -102,7 +102,7 @@ def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str
                 "so the private keys would end up in its log",
                 kept.way_out,
             )
-        told = hosts[host.name].told
+        told = hosts[host.name].installed
         place = f"{told.config if told else ''}/pki/current"
         about = f"read the certificates in {place}"
         files = _parsed(

@@ -24,7 +24,7 @@ from ...observed.state import ClusterState, Data, HostState
 from ...pki import rotation
 from ...pki.generation import Due, Generation
 from ...pki.reasons import Reversal
-from ...plan import gates
+from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import WriteFiles
 from ..consent import Consent
@@ -151,7 +151,7 @@ def _refuse_sick(want: DesiredState, now: ClusterState, others: list[str], todo:
     Expired certificates anywhere may be the reason, even for a member whose own certificates are new.
     """
     expired = any(renewal.expired for renewal in want.generation.renewals)
-    sick = {name: gates.silence(now, name) for name in others if now.hosts[name].unit.running}
+    sick = {name: conditions.silence(now, name) for name in others if now.hosts[name].unit.running}
     if sick and now.has_quorum and todo and not expired:
         raise Refused(
             f"{', '.join(sick)}: running but unhealthy, although the certificates are correct. "
@@ -167,8 +167,8 @@ def _repair(
     """Give unhealthy members their certificates, and start those that crashed."""
     awaited = [name for name in todo if not _stopped(now.hosts[name])]
     dead = [name for name in awaited if not now.hosts[name].unit.running]
-    ready = gates.every(
-        *(switch_certificates.shows(want, name) for name in awaited), gates.all_serve(awaited)
+    ready = conditions.every(
+        *(switch_certificates.shows(want, name) for name in awaited), conditions.all_serve(awaited)
     )
     write = Stage(
         "Install certificates on unhealthy members",

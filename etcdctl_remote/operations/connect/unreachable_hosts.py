@@ -8,8 +8,8 @@ from copy import copy
 
 from ...errors import HostKeyRefused, LoginFailed, Problem, Unreachable, gather
 from ...observed.matching import member_of
-from ...observed.replacement import vacancies
 from ...observed.state import ClusterState
+from ...observed.vacancies import vacancies
 from ..rollout import lost_certificates
 from ..session import Session
 

@@ -17,7 +17,7 @@ from ...observed.data_location import is_link
 from ...observed.data_loss import data_paths, gone, runs_without_data
 from ...observed.state import ClusterState, Data, HostState
 from ...pki.generation import Generation
-from ...plan import gates
+from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ..consent import Consent
 from ..ownership import ours, refuse_other_store
@@ -89,7 +89,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
     up = [name for name, host in mine.items() if host.unit.active not in ("inactive", "failed")]
     stages = (
         *stop_all_stages(cluster, up, now),
-        Stage("Remove what was installed", take, gate=gates.nobody_runs(tuple(mine))),
+        Stage("Remove what was installed", take, gate=conditions.nobody_runs(tuple(mine))),
     )
     note = (
         "data directories are DELETED"

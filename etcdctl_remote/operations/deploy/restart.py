@@ -17,7 +17,7 @@ from ...errors import Failed, Refused
 from ...observed.data_loss import gone
 from ...observed.obstacles import lacking
 from ...observed.state import ClusterState, Data, HostState, quorum
-from ...plan import gates
+from ...plan import conditions
 from ...plan.permit import refuse_hopeless
 from ...plan.step import Gate, Plan
 from ..consent import Consent
@@ -76,7 +76,7 @@ def plan(want: DesiredState, now: ClusterState, nodes: Sequence[str]) -> Plan:
 
 def _restarted(before: HostState) -> Gate:
     """Return the gate that waits until a new process runs, is healthy, and has caught up."""
-    return gates.restarted(before.node, lambda unit: unit.pid == before.unit.pid)
+    return conditions.restarted(before.node, lambda unit: unit.pid == before.unit.pid)
 
 
 def _notes(now: ClusterState) -> Iterable[str]:
@@ -117,6 +117,6 @@ def _unfit(want: DesiredState, host: HostState) -> str:
 
 def _verify(todo: Plan, before: ClusterState, now: ClusterState) -> None:
     """Fail unless every member of the plan has a new process and is healthy."""
-    serve = gates.every(*(_restarted(before.hosts[name]) for name in todo.hosts))
+    serve = conditions.every(*(_restarted(before.hosts[name]) for name in todo.hosts))
     if reason := serve(now):
         raise Failed(f"the restarts ran, but {reason}", "check `health` and `logs`, then run the task again")

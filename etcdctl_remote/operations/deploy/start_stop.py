@@ -25,7 +25,7 @@ from ...observed.disk import unmounted
 from ...observed.obstacles import MASKED, damaged_database, lacking
 from ...observed.state import ClusterState, Data, HostState, quorum
 from ...pki.generation import Generation
-from ...plan import gates
+from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ..consent import Consent
 from ..ownership import identity_path, ours, refuse_other_store, restore_note_path
@@ -128,7 +128,7 @@ def plan_start(cluster: ClusterSpec, now: ClusterState, held: Generation | None 
     stage = Stage(
         "Start all members",
         start_steps(cluster, down, held),
-        until=gates.all_serve(tuple(able)),
+        until=conditions.all_serve(tuple(able)),
         deadline=DEADLINE,
     )
     missing = sorted(left_out.keys() - voting)
@@ -176,7 +176,7 @@ def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str
         if host.marker is None and listed:
             return f"{what}, but it is in the member list: run `replace-node --name {host.node}`"
         if host.marker is None:
-            return f"etcd {'was never ready' if host.told else 'is not installed'} there, and {what}: run `deploy`"
+            return f"etcd {'was never ready' if host.installed else 'is not installed'} there, and {what}: run `deploy`"
         return f"{what}: a member without its data must be replaced, never started ({GUIDE})"
     if host.data is not Data.MEMBER:
         return f"its data directory {HOLDS[host.data]}: check the directory, then run `start` again"
@@ -184,7 +184,7 @@ def _unsafe(cluster: ClusterSpec, now: ClusterState, host: HostState, token: str
         return str(cause(cluster, now, host.node))
     if host.missing and not host.unit.running:
         return f"it would not start: {lacking(host)}"
-    if host.told is None:
+    if host.installed is None:
         return "the host has data, but this cluster's etcd is not installed: `deploy` installs it, or shows what to do"
     return "" if ours(cluster, host, token) else f"the etcd installed there does not belong to {cluster.name}"
 

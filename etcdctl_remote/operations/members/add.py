@@ -17,8 +17,8 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Refused
 from ...observed.matching import member_of
-from ...observed.replacement import vacancies
 from ...observed.state import ClusterState, HostState
+from ...observed.vacancies import vacancies
 from ...plan.step import Plan, Stage
 from ...preflight.packages import with_package_warnings
 from ..backups.schedule import unscheduled

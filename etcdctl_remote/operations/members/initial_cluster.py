@@ -44,7 +44,7 @@ def updating(
     """
     nodes, wanted = nodes_by_id(cluster, now), value(cluster, members)
     staying = {nodes[member.id].name for member in members if member.id in nodes}
-    hosts = {name: host for name, host in now.hosts.items() if name in staying and host.told}
+    hosts = {name: host for name, host in now.hosts.items() if name in staying and host.installed}
     steps: list[Step] = []
     for name, host in sorted({**hosts, **joined}.items()):
         unit = host.paths.get(UNIT_PATH)

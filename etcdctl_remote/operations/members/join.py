@@ -13,7 +13,7 @@ from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, NodeSpec, Version, url
 from ...observed.matching import at
 from ...observed.state import ClusterState, Data, HostState, Member, quorum
-from ...plan import gates
+from ...plan import conditions
 from ...plan.quorum_view import LAG
 from ...plan.step import Gate, Stage
 from ...plan.steps.membership import JoinAsLearner
@@ -119,7 +119,7 @@ def _install_and_add(joiner: Joiner, now: ClusterState) -> Iterator[Stage]:
     name, spec = joiner.node.name, joiner.spec()
     install = (*installing(joiner.want, spec, joiner.host), installed(joiner.want, now, spec))
     by_hand = joiner.member is not None and not joiner.member.learner
-    gate = _blank(name) if by_hand else gates.every(_blank(name), _addable(joiner))
+    gate = _blank(name) if by_hand else conditions.every(_blank(name), _addable(joiner))
     yield Stage(f"Install on {name}", install, gate=gate)
     title = f"Set up {name} as the voter that was already added" if by_hand else f"Add {name} as a learner"
     yield Stage(title, (replace(_add(joiner, now), listed=by_hand),), gate=gate)
@@ -216,8 +216,8 @@ def _wants_all(version: str) -> bool:
         running = Version.leading(version)
     except ValueError:
         return True
-    mended = {"3.5": Version(3, 5, 30), "3.6": Version(3, 6, 11)}.get(running.line)
-    return running < mended if mended else running.line == "3.4"
+    fixed_in = {"3.5": Version(3, 5, 30), "3.6": Version(3, 6, 11)}.get(running.line)
+    return running < fixed_in if fixed_in else running.line == "3.4"
 
 
 def _listed(joiner: Joiner) -> Gate:
@@ -246,9 +246,9 @@ class CatchUp:
     def __call__(self, now: ClusterState) -> str | None:
         host = now.hosts.get(self.node)
         if host is None or not host.unit.running:
-            return gates.why_silent(now, self.node)
+            return conditions.why_silent(now, self.node)
         if host.endpoint is None:
-            return self._takes_in(now, host.taken_in) or gates.why_silent(now, self.node)
+            return self._takes_in(now, host.taken_in) or conditions.why_silent(now, self.node)
         furthest, applied = now.furthest, host.endpoint.raft_applied
         if host.serving or (furthest - applied <= LAG and applied >= NEAR * furthest):
             return None

@@ -18,9 +18,9 @@ from ...observed import rows
 from ...observed.matching import peer_url
 from ...observed.state import ClusterState, HostState, Member
 from ...pki.generation import Generation
-from ...plan import gates
-from ...plan.may import Act, Intent
+from ...plan import conditions
 from ...plan.permit import Permit, permit
+from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Gate, Stage, StageKind, Step
 from ...plan.steps.membership import RemoveMember
 from ...plan.steps.node import StopEtcd
@@ -69,7 +69,7 @@ def from_list(leaver: Leaver, now: ClusterState, gate: Permit) -> Iterator[Stage
     yield Stage(
         f"Remove {target.name} from the member list",
         (RemoveMember(voter, target.name, member.id, etcdctl),),
-        gate=replace(gate, also=None if member.learner else gates.up_long_enough),
+        gate=replace(gate, also=None if member.learner else conditions.up_long_enough),
         until=membership.absent(member, node),
         deadline=membership.CONFIRMED,
     )
@@ -90,7 +90,7 @@ def once_stopped(leaver: Leaver, host: HostState, title: str, steps: Sequence[St
     if host.unit.active not in ("inactive", "failed"):
         stop = permit(Intent(Act.STOP, host.node), also=unlisted)
         yield Stage(f"Stop {host.node}", (StopEtcd(host.node),), gate=stop, kind=StageKind.STOP_REMOVED)
-    stopped = gates.every(gates.nobody_runs([host.node]), unlisted)
+    stopped = conditions.every(conditions.nobody_runs([host.node]), unlisted)
     yield Stage(title, tuple(steps), gate=stopped, kind=StageKind.UNINSTALL_REMOVED)
 
 

@@ -6,8 +6,8 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...observed.matching import member_of
 from ...observed.state import ClusterState, Member
-from ...plan.may import Act, Intent
 from ...plan.permit import planned, without_recent_boots
+from ...plan.quorum_gate import Act, Intent
 from ...plan.quorum_view import JUST_BOOTED, quorum_view
 from ...plan.step import Fact, Gate, Plan, Stage, Transient
 from ...plan.steps.leadership import MoveLeader
@@ -40,7 +40,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
         )
     if to == leader:
         return Plan(title, notes=(Fact(f"{to} is already the leader"),))
-    successor, told = _successor(cluster, now, to, leader), now.hosts[leader].told
+    successor, told = _successor(cluster, now, to, leader), now.hosts[leader].installed
     if told is None:
         raise Refused(
             f"{leader} is the leader, but its etcd was not installed by etcdctl-remote; nothing was changed",

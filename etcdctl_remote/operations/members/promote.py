@@ -8,9 +8,9 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...observed.matching import member_of
 from ...observed.state import ClusterState, Member
-from ...plan import gates
-from ...plan.may import Act, Intent
+from ...plan import conditions
 from ...plan.permit import planned
+from ...plan.quorum_gate import Act, Intent
 from ...plan.step import Fact, Gate, Plan, Stage
 from ...plan.steps.membership import PromoteMember
 from ..consent import Consent
@@ -88,8 +88,11 @@ def promoting(now: ClusterState, name: str, url: str) -> Iterator[Stage]:
         f"Promote {name} to a voter",
         (PromoteMember(via, name, url, etcdctl),),
         gate=planned(Intent(Act.PROMOTE, name), now=now),
-        until=gates.every(
-            membership.voter_at(url, name), _votes(name), gates.caught_up([name]), gates.linked(name)
+        until=conditions.every(
+            membership.voter_at(url, name),
+            _votes(name),
+            conditions.caught_up([name]),
+            conditions.linked(name),
         ),
         deadline=DEADLINE,
         dials=(name,),

@@ -24,8 +24,8 @@ from ...observed.data_location import is_link, other_data_dir
 from ...observed.data_loss import advise_start
 from ...observed.diagnosis import has_data_only
 from ...observed.state import ClusterState, Data
-from ...plan.may import Act, judge
 from ...plan.permit import Permit, permit, planned, without_recent_boots
+from ...plan.quorum_gate import Act, judge
 from ...plan.quorum_view import MemberView, quorum_view
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import ForgetUnit, MoveAside, Remove
@@ -42,7 +42,7 @@ from ..session import Session
 from . import initial_cluster, leave, new_hosts
 from .join import Joiner, join, unaddable
 from .leave import Leaver
-from .replacement import (
+from .replaced_member import (
     Replacement,
     data_to_move,
     find_old,

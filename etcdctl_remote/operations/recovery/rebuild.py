@@ -13,12 +13,12 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from pathlib import Path
 
-from ...desired.host.identity import Marker, cluster_id, member_id
+from ...desired.host.identity import Identity, cluster_id, member_id
 from ...desired.inventory.model import ClusterSpec, NodeSpec
 from ...errors import Problem, Unreachable
 from ...observed.data_loss import INSTEAD
 from ...observed.state import ClusterState, Data, quorum
-from ...plan import gates
+from ...plan import conditions
 from ...plan.permit import over
 from ...plan.step import Gate, Plan, Stage, Step
 from ...plan.steps.node import CreateUser, InstallRelease, InstallUnit, Remove
@@ -67,7 +67,7 @@ class Rebuild:
     def marker(self, node: NodeSpec) -> bytes:
         """Return the identity file of a node's new member."""
         ids = f"{self.cluster_id:x}", f"{self._member_id(node):x}"
-        return Marker(self.cluster.name, *ids, node.name).encode()
+        return Identity(self.cluster.name, *ids, node.name).encode()
 
     def _member_id(self, node: NodeSpec) -> int:
         return member_id([self.cluster.peer_url(node)], self.token)
@@ -116,7 +116,7 @@ def swap(job: Rebuild, suffix: str = "unused") -> Stage:
         steps += [step for step in _install(job, node) if not _harmless(step)]
     # The new cluster has the inventory's members, with new ids, so a pending member change no longer applies.
     steps += [pending_change.deleting(change.host) for change in pending_change.read(job.now)]
-    return Stage("Switch to the new data", tuple(steps), gate=gates.nobody_runs(job.note.hosts))
+    return Stage("Switch to the new data", tuple(steps), gate=conditions.nobody_runs(job.note.hosts))
 
 
 def start(job: Rebuild) -> Stage:
@@ -155,7 +155,7 @@ def _harmless(step: Step) -> bool:
 
 def _all_serve(job: Rebuild) -> Gate:
     """Wait until all members are healthy with the new id. A leftover old member would report the old id."""
-    serve, new = gates.all_serve(job.note.hosts), job.cluster_id
+    serve, new = conditions.all_serve(job.note.hosts), job.cluster_id
 
     def gate(now: ClusterState) -> str | None:
         old = {name: id for id, names in now.cluster_ids.items() if id != new for name in names}

@@ -25,7 +25,7 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused
 from ...observed.data_loss import INSTEAD, advise_start, damaged, majority_readdressed, with_data
 from ...observed.state import ClusterState, Data, HostState, quorum
-from ...plan import gates
+from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...plan.steps.recover import Unreadable
 from ..consent import Consent
@@ -103,7 +103,8 @@ def _stages(job: Rebuild, best: Survivor) -> tuple[Stage, ...]:
     cluster = job.cluster
     return (
         replace(
-            write_note(cluster, job.note, "Record where the current data will be kept"), gate=gates.no_quorum
+            write_note(cluster, job.note, "Record where the current data will be kept"),
+            gate=conditions.no_quorum,
         ),
         *rebuild.stop(cluster, job.now),
         Stage(f"Copy the data of {best.node}", (snapshot_step(cluster, job.now, best, job.snapshot),)),

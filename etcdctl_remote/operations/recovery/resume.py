@@ -64,7 +64,9 @@ def data_to_recover(session: Session, now: ClusterState) -> tuple[RestoreNote | 
         return None, now
     before = with_old_data(now, note, moved_aside(session.cluster, note, session.observe))
     # A host without a unit cannot have started its new member.
-    swapped = {name: host for name, host in now.hosts.items() if host.told and host != before.hosts[name]}
+    swapped = {
+        name: host for name, host in now.hosts.items() if host.installed and host != before.hosts[name]
+    }
     logs = read_logs(session, replace(now, hosts=swapped))
     refuse_unread(replace(now, hosts=swapped), logs)
     return (None, now) if any(log.had_leader for log in logs.values()) else (note, before)
@@ -75,10 +77,10 @@ def with_old_data(now: ClusterState, note: RestoreNote, kept: Mapping[str, Moved
     hosts, place = dict(now.hosts), f"{ASIDE}.{note.stamp}"
     for name, old in kept.items():
         host = hosts[name]
-        if old.member and host.told:
-            wal = host.told.wal and f"{host.told.wal}/{place}"
-            told = replace(host.told, data=f"{host.told.data}/{place}", wal=wal)
-            hosts[name] = replace(host, data=Data.MEMBER, told=told)
+        if old.member and host.installed:
+            wal = host.installed.wal and f"{host.installed.wal}/{place}"
+            told = replace(host.installed, data=f"{host.installed.data}/{place}", wal=wal)
+            hosts[name] = replace(host, data=Data.MEMBER, installed=told)
         else:
             hosts[name] = replace(host, data=Data.ABSENT)
     return replace(now, hosts=hosts)

@@ -60,7 +60,7 @@ class Survivor:
 
 def read_logs(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
     """Read on every host where its log ends."""
-    holding = [name for name, host in now.hosts.items() if host.data is Data.MEMBER and host.told]
+    holding = [name for name, host in now.hosts.items() if host.data is Data.MEMBER and host.installed]
     answers = session.fleet.spread(
         {name: session.fleet.hosts[name] for name in holding}, lambda host: _read(host, now.hosts[host.name])
     )
@@ -97,16 +97,16 @@ def snapshot_step(cluster: ClusterSpec, now: ClusterState, best: Survivor, into:
     """Return the step that copies all data of a member into a file on this computer."""
     host = now.hosts[best.node]
     version = version_of(f"{cluster.paths.bin}/etcd", host) or cluster.version
-    if host.told is None:
+    if host.installed is None:
         raise Refused(f"the etcd settings of {best.node} are unknown; nothing was changed", "see `status`")
-    places, pki = (host.told.data, host.told.wal), f"{host.told.config}/pki/current"
+    places, pki = (host.installed.data, host.installed.wal), f"{host.installed.config}/pki/current"
     return SnapshotFromData(best.node, *places, release_dir(version), pki, best.last, best.tail, into)
 
 
 def refuse_unread(now: ClusterState, found: Mapping[str, Survivor]) -> None:
     """Refuse to choose while a member's log could not be read: it may be the newest."""
     if unread := [name for name, host in now.hosts.items() if host.data is Data.MEMBER and name not in found]:
-        told = now.hosts[unread[0]].told
+        told = now.hosts[unread[0]].installed
         data = told.data if told else "DATA"
         raise Refused(
             f"the log of {', '.join(unread)} could not be read, and it may have the newest writes; nothing was changed",
@@ -147,7 +147,7 @@ class _Enough(Exception):
 
 def _read(host: Host, state: HostState) -> Survivor:
     """Read the last file of a log. If it has no entry yet, also read the file before it."""
-    places = (state.told.data, state.told.wal) if state.told else ("", "")
+    places = (state.installed.data, state.installed.wal) if state.installed else ("", "")
     last = _file(host, places, 0)
     if last is None:
         raise Failed(f"{host.name}: there is no log in {places[1] or places[0]}", "check that directory")

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.state import ClusterState, Data, quorum
-from ...plan import gates
+from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import ASIDE
 from ...plan.steps.restore import Places, PutBack
@@ -110,7 +110,7 @@ def _back(cluster: ClusterSpec, now: ClusterState, note: RestoreNote, at: dateti
     if note.done:
         yield write_note(cluster, replace(note, done=False), "Record that the undo has started")
     back = tuple(PutBack(name, places) for name in note.hosts)
-    yield Stage("Move the previous data back", back, gate=gates.nobody_runs(tuple(now.hosts)))
+    yield Stage("Move the previous data back", back, gate=conditions.nobody_runs(tuple(now.hosts)))
 
 
 def _made(at: datetime) -> str:

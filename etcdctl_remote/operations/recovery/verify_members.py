@@ -17,7 +17,7 @@ def verify_members(
 ) -> None:
     """Compare the members with each other, and with the `backup` that `command` restored if its content is known."""
     endpoints = {name: host.endpoint for name, host in now.hosts.items() if host.endpoint}
-    argv = {name: host.told.argv for name, host in now.hosts.items() if host.told and host.endpoint}
+    argv = {name: host.installed.argv for name, host in now.hosts.items() if host.installed and host.endpoint}
     if not argv:
         session.ui.tell("the members' data was not compared: etcd auth denies access to it")
         return

@@ -17,7 +17,7 @@ from ..session import Session
 def refuse_status_denied(session: Session, now: ClusterState, stops: Collection[Version]) -> None:
     """Refuse a version on the path that would deny us the status: we could not observe its first member."""
     hiding = [version for version in stops if advisories.hides_status(version)]
-    told = {name: host.told for name, host in now.hosts.items() if host.told}
+    told = {name: host.installed for name, host in now.hosts.items() if host.installed}
     if not hiding or not told:
         return
     said = session.fleet.each(

@@ -17,7 +17,7 @@ from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable
 from ...observed.state import ClusterState
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import AwaitSnapshot, CancelDowngrade, EnableDowngrade
-from ...plan.version_gates import agreed_on
+from ...plan.version_conditions import agreed_on
 from ..session import Session
 from .steps import GO_ON, ReleaseChange, newest_etcdctl
 

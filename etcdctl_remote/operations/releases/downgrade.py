@@ -20,7 +20,7 @@ from datetime import UTC, datetime
 from ...desired.etcd import advisories, upgrade_path
 from ...desired.inventory.model import Version
 from ...observed.state import ClusterState
-from ...plan import gates, version_gates
+from ...plan import conditions, version_conditions
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import EnableDowngrade
@@ -109,15 +109,16 @@ def _preparation(change: ReleaseChange, target: Version, now: ClusterState) -> P
     """
     first = preparation(change, now, datetime.now(UTC))
     running = running_releases(change.cluster, now)
-    if min(running.values()).line == target.line and version_gates.no_downgrade(now) is None:
+    if min(running.values()).line == target.line and version_conditions.no_downgrade(now) is None:
         return first
     newer = [name for name, version in running.items() if version.line != target.line]
     node, etcdctl = newest_etcdctl(change.cluster, now)
     announce = Stage(
         f"Convert the data to the format of {target.line}",
         (EnableDowngrade(node, target.line, etcdctl),),
-        until=gates.every(
-            version_gates.agreed_on(target.line, change.nodes), version_gates.stored_as(target.line, newer)
+        until=conditions.every(
+            version_conditions.agreed_on(target.line, change.nodes),
+            version_conditions.stored_as(target.line, newer),
         ),
         dials=change.nodes,
     )

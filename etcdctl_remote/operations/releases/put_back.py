@@ -19,7 +19,7 @@ from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ...desired.inventory.model import Version
 from ...errors import Failed, Interrupted, Problem
 from ...observed.state import ClusterState, HostState, UnitState
-from ...plan import gates, version_gates
+from ...plan import conditions, version_conditions
 from ...plan.permit import risks, within
 from ...plan.reconcile import files
 from ...plan.step import Plan
@@ -98,7 +98,7 @@ def _left_down(change: ReleaseChange, now: ClusterState, target: Version) -> Fal
         host = now.hosts[node]
         stopped = (host.unit.active, host.unit.result) == ("inactive", "success")
         failed = not (host.unit.running or stopped)
-        downgrading = target <= has or version_gates.going_back(now)
+        downgrading = target <= has or version_conditions.going_back(now)
         allowed = old < has or (old > has and downgrading)
         if failed and allowed and str(old) in host.releases:
             return Fallback(has, old, change.spec(old, now, node))
@@ -121,7 +121,7 @@ def plan(change: ReleaseChange, back: Fallback, now: ClusterState) -> Plan:
     """Plan to write a member's former files and to restart it."""
     node = back.node
     stayed = data_stayed(change.desired(back.old), now, [node])
-    restarted = gates.restarted(node, lambda unit: unit.digest != back.spec.digest)
+    restarted = conditions.restarted(node, lambda unit: unit.digest != back.spec.digest)
     stages = restart_stages(node, now, files(back.spec, now.hosts[node]), stayed, restarted)
     return Plan(f"roll {node} back to etcd {back.old}", tuple(stage for stage in stages if stage.steps))
 
@@ -190,7 +190,7 @@ def _tried(host: HostState, new: Version, wanted: HostSpec) -> bool:
 
 def _too_late(now: ClusterState, back: Fallback) -> str:
     """Say why the old release would not start any more; empty if it would."""
-    others = [version_gates.agreed(now, name) for name in now.hosts if name != back.node]
+    others = [version_conditions.agreed(now, name) for name in now.hosts if name != back.node]
     if back.old.line == back.new.line or not others:
         return ""
     if not any(others):

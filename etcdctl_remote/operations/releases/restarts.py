@@ -9,7 +9,7 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec, Version
 from ...errors import Failed, Interrupted, Locked, Problem, Refused, Unreachable, UsageError
 from ...observed.state import ClusterState
-from ...plan import gates, version_gates
+from ...plan import conditions, version_conditions
 from ...plan.permit import within
 from ...plan.step import Plan, Stage
 from ...plan.steps.node import RestartEtcd
@@ -61,7 +61,9 @@ def observe_serving(session: Session, change: ReleaseChange, version: Version) -
 
 def await_cluster_version(session: Session, change: ReleaseChange, version: Version) -> None:
     """Wait until the cluster version matches this version, and no downgrade is in progress."""
-    gate = gates.every(version_gates.agreed_on(version.line, change.nodes), version_gates.no_downgrade)
+    gate = conditions.every(
+        version_conditions.agreed_on(version.line, change.nodes), version_conditions.no_downgrade
+    )
     awaited(lambda: session.observe(dials=change.nodes), gate, AGREEMENT, f"all members run {version}")
 
 
@@ -95,8 +97,8 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
         except Problem:
             raise problem from None
         old, new = _releases(cluster, before), _releases(cluster, now)
-        back = version_gates.going_back(now)
-        if all(old[name] == new[name] for name in new) and back == version_gates.going_back(before):
+        back = version_conditions.going_back(now)
+        if all(old[name] == new[name] for name in new) and back == version_conditions.going_back(before):
             raise
         kind = Unreachable if isinstance(problem, Unreachable) else Failed
         # Where an error claims that nothing was changed, that is true only of its own step.

@@ -16,8 +16,8 @@ from ...errors import Failed, Refused, unchanged
 from ...observed import rows
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
-from ...plan import gates, version_gates
-from ...plan.may import Risk
+from ...plan import conditions, version_conditions
+from ...plan.quorum_gate import Risk
 from ...plan.step import Plan, Stage, Step
 from ...plan.steps.node import InstallRelease, RestartEtcd
 from ...plan.steps.release import CheckV2Store, SaveSnapshot
@@ -83,7 +83,7 @@ def certificates(session: Session) -> Generation:
 
 def running_releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
     """Return each member's version; Refused if a member is unhealthy or its version is unknown."""
-    if hosts := {name: why for name in sorted(now.hosts) if (why := gates.silence(now, name))}:
+    if hosts := {name: why for name in sorted(now.hosts) if (why := conditions.silence(now, name))}:
         way = (
             "run " + " and ".join(f"`replace-node --name {name}`" for name in hosts)
             if replaceable(cluster, now)
@@ -122,7 +122,7 @@ def replaceable(cluster: ClusterSpec, now: ClusterState) -> bool:
     3.5 members do not report a downgrade, so a minor version below the inventory's counts as one.
     """
     below = any(has.minor < cluster.version.minor for has in installed(cluster, now).values())
-    return now.has_quorum and len(cluster.nodes) > 2 and not (below or version_gates.going_back(now))
+    return now.has_quorum and len(cluster.nodes) > 2 and not (below or version_conditions.going_back(now))
 
 
 def installed(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
@@ -217,9 +217,9 @@ def snapshot(cluster: ClusterSpec, now: ClusterState, clock: datetime) -> SaveSn
     """Save a snapshot through the leader, or else the member that has applied most; Refused if none can."""
     for node in sorted(now.hosts, key=lambda name: (name != now.leader, now.apart(name))):
         host = now.hosts[node]
-        if host.told and host.endpoint and host.serving:
+        if host.installed and host.endpoint and host.serving:
             path = _snapshots(cluster) / f"{clock:{STAMP}}-etcd-{installed(cluster, now)[node]}.db"
-            return SaveSnapshot(node, host.told.argv, path, size=host.endpoint.db_size)
+            return SaveSnapshot(node, host.installed.argv, path, size=host.endpoint.db_size)
     raise Refused(
         f"no member of {cluster.name} can provide a snapshot; nothing was changed",
         "check `health` and `status`, then run the task again",
@@ -257,7 +257,7 @@ def newest_etcdctl(cluster: ClusterSpec, now: ClusterState) -> tuple[str, tuple[
     """
     running = running_releases(cluster, now)
     node = max(running, key=lambda name: (running[name], name == now.leader))
-    told = now.hosts[node].told
+    told = now.hosts[node].installed
     if told is None:
         raise Failed(f"{node}: this cluster's etcd is not installed there")
     return node, (f"{release_dir(running[node])}/etcdctl", *told.argv[1:])

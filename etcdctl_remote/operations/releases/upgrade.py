@@ -25,7 +25,7 @@ from ...desired.etcd import advisories, upgrade_path, versions
 from ...desired.inventory.model import Version
 from ...errors import Failed
 from ...observed.state import ClusterState
-from ...plan import version_gates
+from ...plan import version_conditions
 from ...plan.permit import risks
 from ...plan.step import Plan, Stage
 from ...plan.steps.release import CancelDowngrade, RewriteMembers
@@ -131,13 +131,13 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
 def _preparation(change: ReleaseChange, now: ClusterState) -> Plan:
     """Plan the stages before the first restart. A downgrade in progress is cancelled, even if no restart follows."""
     first = preparation(change, now, datetime.now(UTC)) if change.releases else Plan("no member restarts")
-    if version_gates.no_downgrade(now) is None:
+    if version_conditions.no_downgrade(now) is None:
         return first
     lowest = min(running_releases(change.cluster, now).values())
     cancel = Stage(
         "Cancel the downgrade in progress",
         (CancelDowngrade(*newest_etcdctl(change.cluster, now)),),
-        until=version_gates.agreed_on(lowest.line, change.nodes),
+        until=version_conditions.agreed_on(lowest.line, change.nodes),
         dials=change.nodes,
     )
     return replace(first, stages=(*first.stages, cancel))

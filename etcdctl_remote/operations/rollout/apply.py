@@ -14,7 +14,7 @@ from ...desired.inventory.model import Version
 from ...errors import Problem, UsageError, refuse_mistakes
 from ...observed.state import ClusterState
 from ...plan.execute import AllLinks
-from ...plan.keys import refuse_recorded
+from ...plan.key_uploads import refuse_recorded
 from ...plan.permit import risks
 from ...plan.step import Plan
 from ...plan.steps.node import InstallUnit, RestartEtcd, StartEtcd

@@ -132,10 +132,10 @@ class Canary:
             name = f"canary-{member.name}"
             threading.Thread(target=self._look, args=(member,), daemon=True, name=name).start()
         end = time.monotonic() + FIRST
-        while time.monotonic() < end and not self._sings():
+        while time.monotonic() < end and not self._has_results():
             time.sleep(PAUSE / 5)
 
-    def _sings(self) -> bool:
+    def _has_results(self) -> bool:
         """Whether writes work or are permanently refused, and every member has responded or failed."""
         looked = all(member.error or self._tally.knows(member.name) for member in self._members)
         return bool(self._why) or (looked and self._tally.acknowledged > 0)
@@ -290,7 +290,7 @@ def connect(session: Session, name: str) -> Gateway:
         session.fleet.hosts[name],
         client_addresses(session.cluster.node(name))[-1],
         session.running(name).ports.client,
-        partial(session.shown, name),
+        partial(session.tls_context, name),
     )
 
 

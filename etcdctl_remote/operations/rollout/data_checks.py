@@ -51,7 +51,9 @@ def left_out(now: ClusterState) -> str:
 def refuse_hash_mismatch(session: Session, now: ClusterState) -> None:
     """Refuse if members hold different data. If it cannot be compared, only warn."""
     asked = {
-        name: host.told for name, host in now.hosts.items() if host.serving and host.told and host.endpoint
+        name: host.installed
+        for name, host in now.hosts.items()
+        if host.serving and host.installed and host.endpoint
     }
     if len(asked) < 2 or left_out(now):
         return
@@ -92,7 +94,9 @@ def refuse_list_mismatch(cluster: ClusterSpec, now: ClusterState) -> None:
 def held(session: Session, now: ClusterState) -> dict[str, Hash]:
     """Ask every healthy member for its hash, whatever the size. Meant for a cluster that rejects writes anyway."""
     asked = {
-        name: host.told for name, host in now.hosts.items() if host.serving and host.told and host.endpoint
+        name: host.installed
+        for name, host in now.hosts.items()
+        if host.serving and host.installed and host.endpoint
     }
     return {name: hashed(session.fleet.hosts[name], told, AT_NOW, WHOLE) for name, told in asked.items()}
 

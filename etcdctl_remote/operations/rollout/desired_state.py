@@ -8,7 +8,7 @@ from typing import Literal
 
 from ...acquire import Archive
 from ...desired.host.hostspec import BOOTSTRAP_ONLY, UNIT_PATH, Membership, host_spec
-from ...desired.host.identity import Marker, cluster_id, member_id
+from ...desired.host.identity import Identity, cluster_id, member_id
 from ...desired.host.render import FOUNDING
 from ...desired.host.spec import HostSpec, Platform
 from ...desired.inventory.model import ClusterSpec, NodeSpec
@@ -57,7 +57,7 @@ class DesiredState:
             ids = now.marker.cluster_id, now.marker.member_id
         else:
             ids = self.bootstrap_ids(node)
-        return Marker(self.cluster.name, f"{ids[0]:x}", f"{ids[1]:x}", node.name).encode()
+        return Identity(self.cluster.name, f"{ids[0]:x}", f"{ids[1]:x}", node.name).encode()
 
     def bootstrap_ids(self, node: NodeSpec) -> tuple[int, int]:
         """Return the cluster id and the member id that etcd derives from peer URLs and token."""

@@ -29,7 +29,7 @@ def started_without_log(now: ClusterState) -> tuple[str, ...]:
     return tuple(
         name
         for name, host in now.hosts.items()
-        if not idle(host) and host.data is not Data.MEMBER and host.told is not None
+        if not idle(host) and host.data is not Data.MEMBER and host.installed is not None
     )
 
 

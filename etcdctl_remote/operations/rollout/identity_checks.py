@@ -36,7 +36,7 @@ def undeployed(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return {
         name: "etcdctl-remote has not installed etcd on this host: run `deploy` first"
         for name, host in now.hosts.items()
-        if host.told is None
+        if host.installed is None
     }
 
 
@@ -87,7 +87,7 @@ def _reinstalled(want: DesiredState, now: ClusterState, name: str) -> str:
     """Give the advice for a member whose host was reinstalled and has data that is not that member's."""
     host, peer = now.hosts[name], want.cluster.peer_url(want.cluster.node(name))
     listed = now.has_quorum and any(peer in member.peer_urls for member in now.members)
-    if not listed or host.data is not Data.MEMBER or host.told or host.marker or host.foreign:
+    if not listed or host.data is not Data.MEMBER or host.installed or host.marker or host.foreign:
         return ""
     paths = want.cluster.paths
     old = {paths.data: "member"} | ({paths.wal: "[0-9]*"} if paths.wal else {})

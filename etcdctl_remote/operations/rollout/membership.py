@@ -137,10 +137,12 @@ def not_leading(name: str, member: int | None) -> Gate:
 def voter_to_ask(now: ClusterState, but: Collection[str] = ()) -> tuple[str, tuple[str, ...]]:
     """Choose the voter that gets a request, the leader if possible: its node, and etcdctl there."""
     able = [
-        name for name, host in sorted(now.hosts.items()) if host.serving and host.told and name not in but
+        name
+        for name, host in sorted(now.hosts.items())
+        if host.serving and host.installed and name not in but
     ]
     able.sort(key=lambda name: (bool(now.hosts[name].missing), name != now.leader))
-    told = now.hosts[able[0]].told if able else None
+    told = now.hosts[able[0]].installed if able else None
     if told is None:
         raise Refused(
             "no other member responds, so the request cannot be sent; nothing was changed",

@@ -51,7 +51,7 @@ def retrying_elsewhere(now: ClusterState) -> tuple[str, ...]:
         name
         for name, host in now.hosts.items()
         if not idle(host) and host.unit.active != "active"
-        if host.astray or host.unit.needs_reload or other_data_dir(host)
+        if host.wrong_dir or host.unit.needs_reload or other_data_dir(host)
     )
 
 
@@ -69,20 +69,20 @@ def _misplaced(cluster: ClusterSpec, now: ClusterState, name: str) -> str | None
     host = now.hosts[name]
     if Data.MEMBER not in (host.data, host.wal):
         return None
-    if host.astray and host.astray.by:
+    if host.wrong_dir and host.wrong_dir.by:
         return str(lacking(host))
     return _elsewhere(cluster, now, host) or moved(cluster, host)
 
 
 def _elsewhere(cluster: ClusterSpec, now: ClusterState, host: HostState) -> str:
     """Advise replacing a member that has continued in another directory."""
-    if Data.MEMBER not in (host.data, host.wal) or (host.astray and host.astray.by):
+    if Data.MEMBER not in (host.data, host.wal) or (host.wrong_dir and host.wrong_dir.by):
         return ""
     if host.serving and (place := other_data_dir(host)):
         return _gone_on(host, place)
     if at_home(cluster, host) or not _some_at_home(cluster, now):
         return ""
-    return f"{_gone_on(host, host.told.data if host.told else '')}. Or {BACK}"
+    return f"{_gone_on(host, host.installed.data if host.installed else '')}. Or {BACK}"
 
 
 def _gone_on(host: HostState, place: str) -> str:
@@ -100,7 +100,7 @@ def _some_at_home(cluster: ClusterSpec, now: ClusterState) -> bool:
 
 def at_home(cluster: ClusterSpec, host: HostState) -> bool:
     """Whether the installed etcd has its data and its log where the inventory says."""
-    paths, told = cluster.paths, host.told
+    paths, told = cluster.paths, host.installed
     return told is None or (told.data, told.wal) == (paths.data, paths.wal or "")
 
 
@@ -111,9 +111,9 @@ def moved(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str 
 
 
 def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Iterator[str]:
-    if host.told is None:
+    if host.installed is None:
         return
-    paths, told, unit = cluster.paths, host.told, host.paths.get(UNIT_PATH)
+    paths, told, unit = cluster.paths, host.installed, host.paths.get(UNIT_PATH)
     user = re.search(r"^User=(\S+)$", unit.text or "", re.M) if unit else None
     place = directory(host, told.data)
     if place and place.owner == cluster.user:

@@ -26,7 +26,7 @@ from ...observed.data_location import other_data_dir
 from ...observed.data_loss import majority_readdressed
 from ...observed.etcdctl import argv
 from ...observed.state import ClusterState, Data, HostState, Member
-from ...plan import gates
+from ...plan import conditions
 from ...plan.permit import over
 from ...plan.reconcile import files
 from ...plan.step import Gate, Plan, Stage, Step
@@ -84,7 +84,7 @@ def bootstrap(want: DesiredState, now: ClusterState) -> Plan:
             "Start all members together",
             tuple(start),
             gate=over(start, also=_may_begin(want, seen, start)),
-            until=gates.all_serve(names),
+            until=conditions.all_serve(names),
             deadline=START_DEADLINE,
         ),
     )
@@ -120,12 +120,12 @@ def rolling(want: DesiredState, now: ClusterState) -> Plan:
             "Start the members that are down",
             start_steps(want.cluster, [node.name for node in down], want.generation),
             gate=data_stayed(want, now, [node.name for node in down]),
-            until=gates.all_serve([node.name for node in down]),
+            until=conditions.all_serve([node.name for node in down]),
             deadline=RESTART_DEADLINE,
         ),
     ]
-    mended = [*(node.name for node in (*down, *restart)), *moving(want, now)]
-    stages += _one_by_one(want, specs, order((node.name for node in restart), now), now, mended)
+    repaired = [*(node.name for node in (*down, *restart)), *moving(want, now)]
+    stages += _one_by_one(want, specs, order((node.name for node in restart), now), now, repaired)
     serve = [name for name, host in now.hosts.items() if host.serving]
     stages += [
         switch_certificates.switch(want, want.cluster.node(name), steps, serve)
@@ -165,14 +165,14 @@ def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
         Stage(
             "Stop the members that keep restarting with a wrong unit",
             stop,
-            gate=over(stop, also=data_stayed(want, seen, stopping, gates.no_quorum)),
+            gate=over(stop, also=data_stayed(want, seen, stopping, conditions.no_quorum)),
         ),
         Stage("Write files", tuple(install)),
         Stage(
             "Start the members",
             tuple(start),
-            gate=over(start, also=data_stayed(want, now, specs, gates.no_quorum if outdated else None)),
-            until=gates.all_serve([node.name for node in want.cluster.nodes]),
+            gate=over(start, also=data_stayed(want, now, specs, conditions.no_quorum if outdated else None)),
+            until=conditions.all_serve([node.name for node in want.cluster.nodes]),
             deadline=RESTART_DEADLINE,
         ),
     )
@@ -188,7 +188,7 @@ def _side_by_side(
 ) -> Iterator[Step]:
     """Write the files of members that do not restart, except certificates that clients are using."""
     for name, steps in turning.items():
-        yield from _install(want, _unturned(want, specs[name], steps), now)
+        yield from _install(want, _without_certificates(want, specs[name], steps), now)
 
 
 def _turn(want: DesiredState, spec: HostSpec, now: ClusterState) -> tuple[WriteFiles, ...]:
@@ -197,7 +197,7 @@ def _turn(want: DesiredState, spec: HostSpec, now: ClusterState) -> tuple[WriteF
     return switch_certificates.write_steps(want, spec, host) if host.serving else ()
 
 
-def _unturned(want: DesiredState, spec: HostSpec, turn: tuple[WriteFiles, ...]) -> HostSpec:
+def _without_certificates(want: DesiredState, spec: HostSpec, turn: tuple[WriteFiles, ...]) -> HostSpec:
     return switch_certificates.split_off_pki(want, spec)[1] if turn else spec
 
 
@@ -229,11 +229,11 @@ def _start(spec: HostSpec, host: HostState) -> list[Step]:
     return [RestartEtcd(spec.node)] if stale(spec, host.unit) else []
 
 
-def _restart(want: DesiredState, spec: HostSpec, now: ClusterState, mended: Collection[str]) -> list[Stage]:
+def _restart(want: DesiredState, spec: HostSpec, now: ClusterState, repaired: Collection[str]) -> list[Stage]:
     """Write one member's files and restart it, unless its data was removed: it would never serve again."""
-    back = gates.restarted(spec.node, partial(stale, spec))
+    back = conditions.restarted(spec.node, partial(stale, spec))
     return restart_stages(
-        spec.node, now, _install(want, spec, now), data_stayed(want, now, [spec.node]), back, mended
+        spec.node, now, _install(want, spec, now), data_stayed(want, now, [spec.node]), back, repaired
     )
 
 
@@ -242,16 +242,16 @@ def _one_by_one(
     specs: Mapping[str, HostSpec],
     turns: Sequence[str],
     now: ClusterState,
-    mended: Collection[str],
+    repaired: Collection[str],
 ) -> Iterator[Stage]:
     """Write each member's files and restart it. A new peer URL goes into the member list between the two."""
     away = moving(want, now)
     for number, name in enumerate(turns, 1):
-        prepare, restarting = _restart(want, specs[name], now, mended)
+        prepare, restarting = _restart(want, specs[name], now, repaired)
         yield prepare
         if name in away:
             step = _moving(want, now, away[name], turns[:number])
-            yield from _told(step, now, away, turns[:number], mended)
+            yield from _told(step, now, away, turns[:number], repaired)
         yield restarting
 
 
@@ -268,16 +268,16 @@ def _told(
     now: ClusterState,
     away: Mapping[str, Member],
     gone: Collection[str],
-    mended: Collection[str],
+    repaired: Collection[str],
 ) -> Iterator[Stage]:
     """Update a peer URL. Hosts may swap addresses, so a member that still has this one gets a dummy URL first."""
     for name, member in away.items():
         if name not in gone and step.peer_url in member.peer_urls:
             nowhere = f"https://member-{member.id:x}.invalid:2380"
             yield from peer_url_stages(
-                replace(step, target=name, member_id=member.id, peer_url=nowhere), now, mended
+                replace(step, target=name, member_id=member.id, peer_url=nowhere), now, repaired
             )
-    yield from peer_url_stages(step, now, mended)
+    yield from peer_url_stages(step, now, repaired)
 
 
 def _moving(want: DesiredState, now: ClusterState, member: Member, turns: Sequence[str]) -> MoveMember:

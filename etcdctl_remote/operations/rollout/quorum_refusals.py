@@ -9,7 +9,7 @@ from ...observed import auth
 from ...observed.ailments import explained
 from ...observed.data_loss import advise_recovery, advise_start, majority_readdressed, with_data
 from ...observed.state import ClusterState, Data, quorum
-from ...plan import gates
+from ...plan import conditions
 from .desired_state import DesiredState
 
 
@@ -34,7 +34,7 @@ def stop_by_hand(want: DesiredState, now: ClusterState, names: Collection[str]) 
 
 
 def _why_unhealthy(want: DesiredState, now: ClusterState, name: str) -> str:
-    return explained(want.cluster, now, name) or gates.silence(now, name)
+    return explained(want.cluster, now, name) or conditions.silence(now, name)
 
 
 def lost_quorum(want: DesiredState, now: ClusterState) -> Refused:
@@ -60,7 +60,7 @@ def lost_quorum(want: DesiredState, now: ClusterState) -> Refused:
         return Refused(f"{want.cluster.name} has lost its quorum; nothing was changed", hint, reasons)
     enough = len(with_data(now)) >= quorum(now.size(len(want.cluster.nodes)))
     hint = "run `start`" if enough else advise_recovery(want.cluster, now)
-    if enough and any(host.data is Data.MEMBER and host.told is None for host in now.hosts.values()):
+    if enough and any(host.data is Data.MEMBER and host.installed is None for host in now.hosts.values()):
         gone = " ".join(sorted(name for name, host in now.hosts.items() if host.data is not Data.MEMBER))
         hint = (
             f"put back the data of {gone}, then run `deploy`. If the data is lost, remove {gone} from the inventory "

@@ -9,7 +9,7 @@ from ...desired.etcd import versions
 from ...desired.inventory.model import Version
 from ...observed.advice import together
 from ...observed.state import ClusterState, Data, HostState
-from ...plan import version_gates
+from ...plan import version_conditions
 from .desired_state import DesiredState
 
 
@@ -56,7 +56,7 @@ def unlike_others(names: Collection[str], want: DesiredState, now: ClusterState)
 
 def amid_downgrade(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
     """During a downgrade etcd rejects a new member of the newer version. By then the old member would be removed."""
-    line = version_gates.line_of(version_gates.going_back(now))
+    line = version_conditions.line_of(version_conditions.going_back(now))
     if line in ("", want.cluster.version.line):
         return {}
     seen = (

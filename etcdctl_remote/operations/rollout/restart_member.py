@@ -12,9 +12,9 @@ from ...observed.obstacles import obstacles
 from ...observed.state import ClusterState
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
-from ...plan import gates
-from ...plan.may import Act, Intent
+from ...plan import conditions
 from ...plan.permit import permit, planned, stopping
+from ...plan.quorum_gate import Act, Intent
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Gate, Stage, Step
 from ...plan.steps.leadership import MoveLeader
@@ -51,18 +51,18 @@ def restart_stages(
     prepare: Iterable[Step],
     stayed: Gate,
     back: Gate,
-    mended: Collection[str] = (),
+    repaired: Collection[str] = (),
 ) -> list[Stage]:
     """Prepare one member, then ask the gate again, transfer leadership and restart it.
 
     Preparing takes time, so the member itself checks whether it is the leader right before it restarts.
-    `stayed` checks that the member can come back, and `back` that it has. `mended` are the nodes that will be
+    `stayed` checks that the member can come back, and `back` that it has. `repaired` are the nodes that will be
     healthy by then. Raises Refused if the member has an obstacle that `prepare` does not remove.
     """
     prepare = tuple(prepare)
     refuse_obstacles(now, [name] if now.hosts[name].well else [], rewritten=bool(prepare))
     restart = Intent(Act.RESTART, name)
-    gate = planned(restart, now=now, mended=mended, also=stayed)
+    gate = planned(restart, now=now, repaired=repaired, also=stayed)
     move = move_leader_steps(name, now)
     moves = [Intent(Act.MOVE_LEADER, name)] if move else []
     return [
@@ -70,8 +70,10 @@ def restart_stages(
         Stage(
             f"Restart {name}",
             (*move, RestartEtcd(name)),
-            gate=replace(gate, intents=(restart, *moves), also=gates.every(stayed, gates.would_start(name))),
-            until=gates.every(back, gates.linked(name)),
+            gate=replace(
+                gate, intents=(restart, *moves), also=conditions.every(stayed, conditions.would_start(name))
+            ),
+            until=conditions.every(back, conditions.linked(name)),
             deadline=RESTART_DEADLINE,
             dials=(name,),
         ),
@@ -103,7 +105,7 @@ def stop_all_stages(
     after = {now.leader: tuple(others)} if not replaced else {}
     steps = tuple(StopEtcd(name, after=after.get(name, ()), replaced=replaced) for name in up)
     if steps:
-        yield Stage("Stop all members", steps, gate=stopping(now), until=gates.nobody_runs(tuple(up)))
+        yield Stage("Stop all members", steps, gate=stopping(now), until=conditions.nobody_runs(tuple(up)))
 
 
 def move_leader_steps(name: str, now: ClusterState, *, stops: bool = True) -> tuple[MoveLeader, ...]:
@@ -119,7 +121,7 @@ def move_leader_steps(name: str, now: ClusterState, *, stops: bool = True) -> tu
         if (node := now.node_of(voter)) not in (None, name) and now.hosts[node].serving
     ]
     others = sorted(able, key=lambda voter: now.node_of(voter) not in steady)
-    told = now.hosts[name].told
+    told = now.hosts[name].installed
     if not (others and told and now.hosts[name].endpoint):
         return ()
     return (MoveLeader(name, others[0].name, others[0].id, told.argv, stops),)
@@ -137,7 +139,7 @@ def led_by_another(name: str, now: ClusterState, happens: str) -> Iterator[Stage
         )
 
 
-def peer_url_stages(step: MoveMember, now: ClusterState, mended: Collection[str] = ()) -> Iterator[Stage]:
+def peer_url_stages(step: MoveMember, now: ClusterState, repaired: Collection[str] = ()) -> Iterator[Stage]:
     """Transfer leadership, then update one member's peer URL. Its restart at the new address must come next.
 
     Until that restart the others cannot reach it.
@@ -147,7 +149,7 @@ def peer_url_stages(step: MoveMember, now: ClusterState, mended: Collection[str]
     yield Stage(
         f"Update the peer URL of {name} in the member list",
         (step,),
-        gate=planned(Intent(Act.RESTART, name), now=now, mended=mended),
+        gate=planned(Intent(Act.RESTART, name), now=now, repaired=repaired),
         until=membership.listed_at(step.peer_url, name, now),
         deadline=membership.CONFIRMED,
     )

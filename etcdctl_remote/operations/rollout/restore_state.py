@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 from itertools import chain
 
 from ... import scripts
-from ...desired.host.identity import Marker
+from ...desired.host.identity import Identity
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, Unreachable
@@ -182,7 +182,7 @@ def _cluster_id(node: str, path: str, identity: PathState | None) -> int:
             f"run `sudo ls -ld {path}` on {node}: it must be a regular file with the same owner as the data",
         )
     try:
-        return int(Marker.decode(identity.text.encode()).cluster_id, 16)
+        return int(Identity.decode(identity.text.encode()).cluster_id, 16)
     except ValueError:
         return 0
 

@@ -16,7 +16,7 @@ from ...errors import Refused
 from ...observed.state import ClusterState, HostState
 from ...pki import crl
 from ...pki.profiles import Kind
-from ...plan import gates
+from ...plan import conditions
 from ...plan.reconcile import files
 from ...plan.step import Gate, Plan, Stage, StageKind
 from ...plan.steps.node import WriteFiles
@@ -61,8 +61,8 @@ def switch(
     return Stage(
         f"Switch {node.name} to its new certificates",
         steps,
-        gate=gates.all_serve(serve),
-        until=gates.every(shows(want, node.name), gates.all_serve([node.name])),
+        gate=conditions.all_serve(serve),
+        until=conditions.every(shows(want, node.name), conditions.all_serve([node.name])),
         deadline=DEADLINE,
         dials=(node.name,),
         kind=StageKind.SWITCH_CERTIFICATES,
@@ -101,12 +101,12 @@ def restarting(todo: Plan) -> tuple[str, ...]:
 
 def shows(want: DesiredState, node: str) -> Gate:
     """The gate for a member that shows the wanted leaves."""
-    return gates.shows(node, *_fingerprints(want, node))
+    return conditions.shows(node, *_fingerprints(want, node))
 
 
 def not_shown(want: DesiredState, now: ClusterState, node: str) -> str:
     """Say why a member does not pass that gate; empty if it does."""
-    return gates.not_shown(now, node, *_fingerprints(want, node))
+    return conditions.not_shown(now, node, *_fingerprints(want, node))
 
 
 def _fingerprints(want: DesiredState, node: str) -> tuple[str, str]:

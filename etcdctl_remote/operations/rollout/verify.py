@@ -12,8 +12,8 @@ from ...observed.ailments import silence
 from ...observed.data_location import directories
 from ...observed.data_loss import silent
 from ...observed.state import ClusterState, HostState
-from ...plan.may import Risk
 from ...plan.permit import UNNAMED, within
+from ...plan.quorum_gate import Risk
 from ...plan.step import Plan
 from ..ownership import restore_note_path
 from ..session import Session

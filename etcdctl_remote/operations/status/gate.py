@@ -8,9 +8,9 @@ from pathlib import Path
 
 from ...desired.inventory import reader
 from ...errors import UsageError, none_reached, refuse_mistakes
-from ...plan import gates
-from ...plan import may as gate
-from ...plan.may import Act, Intent, Verdict
+from ...plan import conditions
+from ...plan import quorum_gate as gate
+from ...plan.quorum_gate import Act, Intent, Verdict
 from ...plan.quorum_view import MemberView, QuorumView, quorum_view
 from ..rollout.stability import settled
 from ..session import Session
@@ -56,7 +56,7 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     wanted, on = Act(act), quorum_view(now)
     _refuse_strangers(session, on, nodes)
     verdict = gate.may([Intent(wanted, node) for node in nodes], now)
-    stopped = (gates.would_start(node)(now) for node in nodes if wanted in (Act.STOP, Act.RESTART))
+    stopped = (conditions.would_start(node)(now) for node in nodes if wanted in (Act.STOP, Act.RESTART))
     verdict = replace(verdict, refusals=(*verdict.refusals, *filter(None, stopped)))
     return GateAnswer(session.cluster.name, wanted, tuple(nodes), on.members, verdict)
 

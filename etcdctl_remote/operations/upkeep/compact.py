@@ -98,9 +98,9 @@ def reached(now: ClusterState) -> tuple[int, int]:
 def stage(now: ClusterState, revision: int) -> Stage:
     """Compact through every voter. The first request starts it everywhere; each returns when its member is done."""
     steps = tuple(
-        Compact(name, host.told.argv, revision)
+        Compact(name, host.installed.argv, revision)
         for name, host in sorted(now.hosts.items())
-        if host.serving and host.told
+        if host.serving and host.installed
     )
     return Stage(f"Discard history before revision {revision}", steps)
 

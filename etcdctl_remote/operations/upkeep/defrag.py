@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from ...desired.inventory.model import ClusterSpec
 from ...observed.quota import wasted
 from ...observed.state import ClusterState, HostState
-from ...plan import gates
+from ...plan import conditions
 from ...plan.permit import risks
 from ...plan.step import Fact, Plan
 from ...quantities import size
@@ -111,7 +111,7 @@ def _silent(now: ClusterState, name: str) -> str:
     host = now.hosts.get(name)
     if host and host.learns:
         return "it is a learner, and etcd does not defragment learners"
-    return gates.silence(now, name)
+    return conditions.silence(now, name)
 
 
 def _due(cluster: ClusterSpec, at: DefragState, worth: Thresholds) -> list[str]:

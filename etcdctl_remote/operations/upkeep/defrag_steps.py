@@ -16,10 +16,10 @@ from ...errors import Failed, Problem, Refused, gather
 from ...observed.data_loss import gone, runs_without_data, runs_without_data_advice
 from ...observed.database_copies import DatabaseCopies, look
 from ...observed.state import ClusterState, HostState
-from ...plan import gates
+from ...plan import conditions
 from ...plan.events import Defragmented, Event, StepDone, broadcast
-from ...plan.may import Act, Intent, Risk
 from ...plan.permit import planned, within
+from ...plan.quorum_gate import Act, Intent, Risk
 from ...plan.step import Plan, Stage
 from ...plan.steps.upkeep import Defragment, RemoveCopies
 from ...quantities import seconds, size
@@ -76,7 +76,9 @@ def observe_databases(
             removed,
         )
     told = {
-        name: host.told.data for name, host in now.hosts.items() if host.told and host.well and name in nodes
+        name: host.installed.data
+        for name, host in now.hosts.items()
+        if host.installed and host.well and name in nodes
     }
     found = session.fleet.each(
         lambda host: look(host, told[host.name]), tuple(told), doing="checking free space"
@@ -89,7 +91,7 @@ def remove_leftover_copies(at: DefragState) -> Iterator[Stage]:
     steps = tuple(
         RemoveCopies(name, told.data, each.left)
         for name, each in sorted(at.beside.items())
-        if each.left and (told := at.now.hosts[name].told)
+        if each.left and (told := at.now.hosts[name].installed)
     )
     if steps:
         yield Stage("Remove leftover copies of the database", steps)
@@ -106,12 +108,12 @@ def turn(name: str, now: ClusterState, known: DefragLimits) -> Iterator[Stage]:
     if name == now.leader:
         yield from led_by_another(name, now, "is defragmented")
     follows = [membership.not_leading(name, now.hosts[name].member_id)] if len(now.voters) > 1 else []
-    there = gates.caught_up([name])
+    there = conditions.caught_up([name])
     yield Stage(
         f"Defragment {name}",
         (step(now.hosts[name], known),),
-        gate=planned(Intent(Act.DEFRAGMENT, name), now=now, also=gates.every(there, *follows)),
-        until=gates.every(there, gates.linked(name)),
+        gate=planned(Intent(Act.DEFRAGMENT, name), now=now, also=conditions.every(there, *follows)),
+        until=conditions.every(there, conditions.linked(name)),
         deadline=CAUGHT_UP,
         dials=(name,),
     )
@@ -119,13 +121,15 @@ def turn(name: str, now: ClusterState, known: DefragLimits) -> Iterator[Stage]:
 
 def step(host: HostState, known: DefragLimits) -> Defragment:
     """Build the step for one member, with its estimated downtime."""
-    if host.endpoint is None or host.told is None:
+    if host.endpoint is None or host.installed is None:
         raise Failed(f"{host.node} does not report the size of its database", "see `status`")
     used = host.endpoint.db_in_use
     stalls = defrag_time.estimate(host.node, used, known.seen).seconds
     version = host.endpoint.version
     sync = not version or advisories.has(advisories.UNSYNCED, Version.leading(version))
-    return Defragment(host.node, host.told.argv, host.told.data, host.endpoint.db_size, used, stalls, sync)
+    return Defragment(
+        host.node, host.installed.argv, host.installed.data, host.endpoint.db_size, used, stalls, sync
+    )
 
 
 def steps(todo: Plan) -> list[Defragment]:

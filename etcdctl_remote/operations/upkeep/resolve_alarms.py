@@ -22,9 +22,9 @@ from ...desired.inventory.model import ClusterSpec
 from ...errors import Failed, Refused
 from ...observed.alarms import NOSPACE
 from ...observed.quota import NEARLY, filled, full, quota_of
-from ...observed.replacement import vacancies
 from ...observed.rows import raised
 from ...observed.state import CORRUPT, ClusterState, Data
+from ...observed.vacancies import vacancies
 from ...plan.permit import Permit, risks
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Fact, Plan, Stage
@@ -135,9 +135,9 @@ def disarm_stage(now: ClusterState, case: Case) -> Iterator[Stage]:
     """Disarm, and check that every voter accepts writes. One that is still too big would raise the alarm again."""
     yield _disarming(now, agreed=CORRUPT in case.kinds and not case.full)
     steps = tuple(
-        ProveWrites(name, host.told.argv)
+        ProveWrites(name, host.installed.argv)
         for name, host in sorted(now.hosts.items())
-        if host.serving and host.told
+        if host.serving and host.installed
     )
     yield Stage("Check that every member accepts writes", steps, until=_silent, deadline=SILENT)
 

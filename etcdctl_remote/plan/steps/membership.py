@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TypeVar
 
 from ... import scripts
-from ...desired.host.identity import Marker
+from ...desired.host.identity import Identity
 from ...desired.host.spec import FileSpec
 from ...errors import CommandFailed, Failed, Refused
 from ...observed import etcdctl as answers
@@ -64,7 +64,7 @@ class JoinAsLearner:
                 f"see `members`; if its data is lost, run `replace-node --name {self.host}`",
             )
         whose, _ = _read(host, self.etcdctl, answers.listed_by)
-        marker = Marker(self.cluster, f"{whose:x}", f"{mine.id:x}", self.host)
+        marker = Identity(self.cluster, f"{whose:x}", f"{mine.id:x}", self.host)
         files.write(host, files=(FileSpec(self.identity, marker.encode()),))
 
     def _added(self, host: Host) -> Member:

@@ -10,7 +10,7 @@
 # locks `held` in its directory as long as its shell lives, and the file gets that name only once it is locked.
 # Process ids would not do: another container may share the place.
 
-. lib/fell.sh
+. lib/etcd_log.sh
 . lib/key_count.sh
 
 programs=$1 pki=$2 from=$3 need=$4 place=$5 compact=$6 former=$7
@@ -67,8 +67,8 @@ ask() {
     --key="$pki/etcdctl.key" --command-timeout=600s "$@"
 }
 until [ -S localhost:0 ] && ask --command-timeout=5s get etcdctl-remote --limit=1 >/dev/null 2>said; do
-  kill -0 "$etcd" 2>/dev/null || { fell >said; wait "$etcd"; bad; }
-  ! turned_away >&2 || exit 1
+  kill -0 "$etcd" 2>/dev/null || { exit_reason >said; wait "$etcd"; bad; }
+  ! rejection >&2 || exit 1
   ! grep -q "etcdserver: \(user name\|permission denied\)" said || { cat said >&2; exit 1; }
   sleep 0.1 4>&-
 done

@@ -3,7 +3,7 @@
 # Arguments: those of `restore/revive.sh`.
 # Writes: the copy, removed at the end.
 
-. lib/fell.sh
+. lib/etcd_log.sh
 . lib/piped.sh
 
 data=$1 wal=$2 programs=$3 pki=$4 last=$5 at=$6 record=$7
@@ -31,8 +31,8 @@ ask() {
     --cert="$pki/etcdctl.crt" --key="$pki/etcdctl.key" "$@"
 }
 until [ -S localhost:0 ] && ask get etcdctl-remote --limit=1 >/dev/null 2>said; do
-  kill -0 "$etcd" 2>/dev/null || { fell >&2; exit 1; }
-  ! turned_away >&2 || exit 1
+  kill -0 "$etcd" 2>/dev/null || { exit_reason >&2; exit 1; }
+  ! rejection >&2 || exit 1
   ! grep -qs "etcdserver: \(user name\|permission denied\)" said || { cat said >&2; exit 1; }
   sleep 0.1
 done

@@ -16,7 +16,7 @@ from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node, Shape
 from etcdctl_remote.observed.state import HostState
-from etcdctl_remote.session import session
+from etcdctl_remote.open_session import session
 from tests.cluster import drive
 
 pytestmark = pytest.mark.cluster

@@ -128,9 +128,9 @@ def test_a_source_address_no_certificate_names_is_found(
     assert f"n2 sees n1 as {new}" in finding.message
     with connected(lab3) as (cluster, _, fleet):
         one, *others = cluster.nodes
-        mended = replace(cluster, nodes=(replace(one, names=(new,)), *others))
-        generation = Store.beside(mended).prepare(mended, datetime.now(UTC))
-        found = checks.run(mended, generation, fleet)
+        repaired = replace(cluster, nodes=(replace(one, names=(new,)), *others))
+        generation = Store.beside(repaired).prepare(repaired, datetime.now(UTC))
+        found = checks.run(repaired, generation, fleet)
     assert {finding.result for finding in found} == {Result.PASS}
 
 

@@ -9,15 +9,18 @@ from pathlib import Path
 
 from tests.unit.plan import gate, gate_told
 from tests.unit.plan.mutants import module, mutants
-from tests.unit.plan.test_may import CODES, PACKAGE, SOURCES, WHOLE
+from tests.unit.plan.test_quorum_gate import CODES, PACKAGE, SOURCES, WHOLE
 
 ROOT = Path(__file__).parents[3]
 KNOWN = Path(__file__).with_name("noticed.sha256")
 """As sha256sum writes and checks it."""
 FILES = (
     *(f"etcdctl_remote/{name}.py" for name in ("observed/auth", "observed/state")),
-    *(f"etcdctl_remote/plan/{name}.py" for name in ("quorum_view", "may", "permit")),
-    *(f"tests/unit/plan/{name}.py" for name in ("clusters", "gate", "gate_told", "mutants", "test_may")),
+    *(f"etcdctl_remote/plan/{name}.py" for name in ("quorum_view", "quorum_gate", "permit")),
+    *(
+        f"tests/unit/plan/{name}.py"
+        for name in ("clusters", "gate", "gate_told", "mutants", "test_quorum_gate")
+    ),
     "tests/matrix/gate/test_mutants.py",
 )
 SUMS = "".join(f"{hashlib.sha256((ROOT / file).read_bytes()).hexdigest()}  {file}\n" for file in FILES)

@@ -6,10 +6,10 @@ import pytest
 
 from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.model import Lab
+from etcdctl_remote.open_session import session
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.verify import paths
 from etcdctl_remote.plan.execute import AllLinks
-from etcdctl_remote.session import session
 from tests.cluster import drive, kept
 from tests.cluster.slow_line import slow_line
 from tests.conftest import LabFactory

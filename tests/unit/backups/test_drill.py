@@ -167,7 +167,7 @@ def test_why_etcd_has_ended(tmp_path: Path, why: str) -> None:
     before = "2026-12-20 18:59:28.581000 I | embed: snapshot count = 100000\n"
     (tmp_path / "log").write_text(f"{before}{why}\n{stack}")
     done = subprocess.run(
-        sh(scripts.load("lib/fell") + "fell"), cwd=tmp_path, capture_output=True, check=True
+        sh(scripts.load("lib/etcd_log") + "exit_reason"), cwd=tmp_path, capture_output=True, check=True
     )
     assert done.stdout.decode() == f"{why}\n"
 
@@ -175,7 +175,7 @@ def test_why_etcd_has_ended(tmp_path: Path, why: str) -> None:
 def test_a_log_that_is_not_there_yet(tmp_path: Path) -> None:
     """etcd has hardly begun: nothing is said of that, or it would stand before what went wrong."""
     done = subprocess.run(
-        sh(scripts.load("lib/fell") + "turned_away"), cwd=tmp_path, capture_output=True, check=False
+        sh(scripts.load("lib/etcd_log") + "rejection"), cwd=tmp_path, capture_output=True, check=False
     )
     assert (done.returncode > 0, done.stderr) == (True, b"")
 

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 
 from etcdctl_remote.console import plans
 from etcdctl_remote.console.style import Paint, ansi, plain
-from etcdctl_remote.plan.may import Act, Intent, Risk
 from etcdctl_remote.plan.permit import Permit
+from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Plan, Progress, Stage
 from etcdctl_remote.remote.host import Host
 

@@ -7,7 +7,7 @@ import pytest
 from etcdctl_remote.errors import TimedOut
 from etcdctl_remote.observed import links
 from etcdctl_remote.observed.links import AGAIN, MOST, LinkProbe, questionable
-from etcdctl_remote.plan.may import Act, Intent, may
+from etcdctl_remote.plan.quorum_gate import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.plan.clusters import Voter
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.host.identity import Marker
+from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PathsSpec, Version
 from etcdctl_remote.observed import wal
 from etcdctl_remote.observed.host_answer import parse
@@ -49,7 +49,7 @@ def look(
     stub.chmod(0o755)
     config = tmp_path / "config"
     config.mkdir()
-    (config / "identity").write_bytes(Marker("demo", f"{MINE[0]:x}", f"{MINE[1]:x}", "n1").encode())
+    (config / "identity").write_bytes(Identity("demo", f"{MINE[0]:x}", f"{MINE[1]:x}", "n1").encode())
     (config / "member").symlink_to("identity")
     lines = [
         f"AssertPathIsSymbolicLink=|!{config}/member",
@@ -90,14 +90,14 @@ def test_a_unit_that_names_another_directory(tmp_path: Path, there: str) -> None
         (tmp_path / "wrong").mkdir()
     log = f"{tmp_path}/log" if there == "a log of its own" else ""
     seen = look(tmp_path, f"{tmp_path}/{'data' if log else 'wrong'}", log)
-    assert seen.told is not None
-    assert (seen.told.data, seen.told.wal, seen.data, seen.former) == (
+    assert seen.installed is not None
+    assert (seen.installed.data, seen.installed.wal, seen.data, seen.former) == (
         f"{tmp_path}/data",
         "",
         Data.MEMBER,
         (),
     )
-    assert seen.astray == WrongDataDir(f"{tmp_path}/data and {log}" if log else f"{tmp_path}/wrong")
+    assert seen.wrong_dir == WrongDataDir(f"{tmp_path}/data and {log}" if log else f"{tmp_path}/wrong")
     assert seen.missing[-1] == "the right --data-dir or --wal-dir in etcd.service"
     assert str(lacking(seen)).endswith(f"but its data is in {tmp_path}/data; run `deploy` to fix the unit")
 
@@ -106,9 +106,9 @@ def test_a_drop_in_that_names_another_directory(tmp_path: Path) -> None:
     """It is not ours to change: the command that takes it away is named."""
     member(tmp_path / "data", MINE)
     seen = look(tmp_path, f"{tmp_path}/data", dropin=f"--name=n1 --data-dir={tmp_path}/wrong")
-    assert seen.told is not None
-    assert (seen.told.data, seen.data) == (f"{tmp_path}/data", Data.MEMBER)
-    assert seen.astray == WrongDataDir(f"{tmp_path}/wrong", f"{tmp_path}/mine.conf")
+    assert seen.installed is not None
+    assert (seen.installed.data, seen.data) == (f"{tmp_path}/data", Data.MEMBER)
+    assert seen.wrong_dir == WrongDataDir(f"{tmp_path}/wrong", f"{tmp_path}/mine.conf")
     assert (
         f"`sudo mv {tmp_path}/mine.conf {tmp_path}/mine.conf.off` on n1, then run `deploy`"
         in lacking(seen).fix
@@ -119,8 +119,8 @@ def test_where_the_inventory_was_changed_as_well(tmp_path: Path) -> None:
     """The unit's own guard still names the place."""
     member(tmp_path / "data", MINE)
     seen = look(tmp_path, f"{tmp_path}/new", inventory=f"{tmp_path}/new")
-    assert seen.told is not None
-    assert (seen.told.data, seen.data) == (f"{tmp_path}/data", Data.MEMBER)
+    assert seen.installed is not None
+    assert (seen.installed.data, seen.data) == (f"{tmp_path}/data", Data.MEMBER)
 
 
 def test_a_member_that_has_gone_on_elsewhere(tmp_path: Path) -> None:
@@ -128,8 +128,8 @@ def test_a_member_that_has_gone_on_elsewhere(tmp_path: Path) -> None:
     member(tmp_path / "data", MINE)
     member(tmp_path / "wrong", MINE)
     seen = look(tmp_path, f"{tmp_path}/wrong")
-    assert seen.told is not None
-    assert (seen.told.data, seen.data, seen.astray) == (f"{tmp_path}/wrong", Data.MEMBER, None)
+    assert seen.installed is not None
+    assert (seen.installed.data, seen.data, seen.wrong_dir) == (f"{tmp_path}/wrong", Data.MEMBER, None)
     assert seen.former == (f"{tmp_path}/data",)
 
 
@@ -137,16 +137,16 @@ def test_a_unit_that_names_other_certificates(tmp_path: Path) -> None:
     """Whose the host is stands where its guard says, and the unit is put right."""
     member(tmp_path / "data", MINE)
     seen = look(tmp_path, f"{tmp_path}/data", certificates="/wrong")
-    assert seen.told is not None
-    assert (seen.told.config, seen.marker is not None) == (f"{tmp_path}/config", True)
+    assert seen.installed is not None
+    assert (seen.installed.config, seen.marker is not None) == (f"{tmp_path}/config", True)
 
 
 def test_data_that_is_gone_is_gone(tmp_path: Path) -> None:
     """Nowhere a member of this host's: nothing is made up."""
     member(tmp_path / "data", OTHERS)
     seen = look(tmp_path, f"{tmp_path}/wrong")
-    assert seen.told is not None
-    assert (seen.told.data, seen.data, seen.astray, seen.former) == (
+    assert seen.installed is not None
+    assert (seen.installed.data, seen.data, seen.wrong_dir, seen.former) == (
         f"{tmp_path}/wrong",
         Data.ABSENT,
         None,

@@ -47,6 +47,6 @@ def test_a_member_that_still_starts_is_not_begun_anew() -> None:
 
 def test_a_member_that_falls_as_it_starts_is_not_said_to_load() -> None:
     """systemd counts how often it had to start it again."""
-    falls = replace(HANGS, unit=UnitState("activating", "start", pid=7, fell=9), endpoint_error="")
+    falls = replace(HANGS, unit=UnitState("activating", "start", pid=7, crashes=9), endpoint_error="")
     told = silence(cluster(), ClusterState({**healthy(), "n3": falls}), "n3")
     assert told == "keeps exiting and restarting (9 times so far): `logs --node n3` shows why"

@@ -27,7 +27,7 @@ def test_the_fuller_disk_counts() -> None:
 
 def test_a_member_on_a_full_disk() -> None:
     """Its data is not damaged, and nobody is told to replace it."""
-    falls = replace(HANGS, unit=UnitState("activating", "auto-restart", pid=7, fell=9), disk=disk(DF))
+    falls = replace(HANGS, unit=UnitState("activating", "auto-restart", pid=7, crashes=9), disk=disk(DF))
     now = ClusterState({**healthy(), "n3": falls})
     said = status(cluster(), now, {}).advice
     assert len(said) == 1, said
@@ -45,10 +45,10 @@ def test_a_member_on_a_full_disk() -> None:
 
 def test_a_member_that_comes_and_goes_on_a_full_disk() -> None:
     """Seen while it serves it is not well either: nobody is told that there is nothing to do."""
-    host = replace(healthy()["n3"], told=HANGS.told)
-    fell = replace(host, unit=replace(host.unit, fell=3), disk=disk(DF))
-    assert set(unsteady(cluster(), ClusterState({**healthy(), "n3": fell}))) == {"n3"}
-    assert unsteady(cluster(), ClusterState({**healthy(), "n3": replace(fell, disk=None)})) == {}
+    host = replace(healthy()["n3"], installed=HANGS.installed)
+    crashed = replace(host, unit=replace(host.unit, crashes=3), disk=disk(DF))
+    assert set(unsteady(cluster(), ClusterState({**healthy(), "n3": crashed}))) == {"n3"}
+    assert unsteady(cluster(), ClusterState({**healthy(), "n3": replace(crashed, disk=None)})) == {}
 
 
 def test_a_disk_that_is_not_mounted() -> None:

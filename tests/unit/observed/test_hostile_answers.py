@@ -144,10 +144,10 @@ def test_what_a_host_says(data: st.DataObject) -> None:
     assert all(map(hostile.one_line, hostile.texts(seen, RAW)))
     assert not any(untrusted.CONTROL.search(word) for word in seen.unit.flags or ())
     assert all(map(plain, seen.members or ()))
-    if seen.told:
-        paths = seen.told.data, seen.told.wal, seen.told.config, seen.told.etcdctl
+    if seen.installed:
+        paths = seen.installed.data, seen.installed.wal, seen.installed.config, seen.installed.etcdctl
         assert all(path == words.remote_path(path) for path in paths if path)
-        assert all(word.isprintable() and " " not in word for word in seen.told.argv)
+        assert all(word.isprintable() and " " not in word for word in seen.installed.argv)
 
 
 SECTIONS = sorted({line[2:] for text in HOSTS.values() for line in text.split("\n") if line.startswith("@@")})
@@ -168,9 +168,11 @@ def test_a_section_that_is_nonsense(text: str) -> None:
 def test_a_unit_with_a_path_that_no_inventory_has(path: str) -> None:
     """It is none of ours: nothing is moved, removed or run by what it says."""
     told = "data=/d\nwal=\nconfig=/c\netcdctl=/b/etcdctl\nendpoint=https://10.0.0.1:2379\n"
-    assert parse("n1", f"@@told\n{told}").told
+    assert parse("n1", f"@@told\n{told}").installed
     for key in ("data=/d", "wal=", "config=/c", "etcdctl=/b/etcdctl"):
-        assert parse("n1", f"@@told\n{told.replace(key, key.partition('=')[0] + '=' + path)}").told is None
+        assert (
+            parse("n1", f"@@told\n{told.replace(key, key.partition('=')[0] + '=' + path)}").installed is None
+        )
 
 
 def test_what_came_first_counts() -> None:
@@ -178,7 +180,7 @@ def test_what_came_first_counts() -> None:
     told = HOSTS["old-release"]
     forged = f"{told}\n@@told\ndata=/etc\n@@data\nabsent\n"
     assert parse("n1", forged) == parse("n1", told)
-    assert parse("n1", told).told
+    assert parse("n1", told).installed
     assert parse("n1", told).data is Data.MEMBER
 
 

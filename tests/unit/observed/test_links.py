@@ -7,7 +7,7 @@ import pytest
 from etcdctl_remote.observed.certificates.tls import contexts
 from etcdctl_remote.observed.links import AGAIN, CONNECTED, LinkProbe, questionable
 from etcdctl_remote.observed.state import Served, Wire
-from etcdctl_remote.plan.may import Act, Intent, may
+from etcdctl_remote.plan.quorum_gate import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.plan.clusters import Voter, observed
 

@@ -139,7 +139,7 @@ def test_what_the_installed_unit_says() -> None:
         "token=ab",
         "members=n1=https://[::1]:2380,n2=https://10.0.0.2:2380",
     )
-    told = parse("n1", "\n@@told\n" + "\n".join(lines)).told
+    told = parse("n1", "\n@@told\n" + "\n".join(lines)).installed
     assert told == UnitConfig(
         "/d",
         "",
@@ -149,7 +149,7 @@ def test_what_the_installed_unit_says() -> None:
         "ab",
         ("n1=https://[::1]:2380", "n2=https://10.0.0.2:2380"),
     )
-    assert parse("n1", "\n@@unit\n").told is None
+    assert parse("n1", "\n@@unit\n").installed is None
 
 
 def test_a_member_without_a_quorum() -> None:

@@ -235,7 +235,7 @@ def test_a_process_cannot_say_what_only_the_unit_says(tmp_path: Path) -> None:
         None,
         None,
     )
-    assert (seen.told, seen.marker, seen.data) == (None, None, Data.ABSENT)
+    assert (seen.installed, seen.marker, seen.data) == (None, None, Data.ABSENT)
     assert (seen.endpoint, seen.members) == (None, None)
     assert seen.paths[str(link)].target is None
 

@@ -47,7 +47,7 @@ def member(number, *facts, **changes):
     host = HostState(
         f"n{number}",
         unit=UnitState("active", "running", "enabled", pid=7, flags=("--name=x",)),
-        told=UnitConfig("/var/lib/etcd", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://x:2379"),
+        installed=UnitConfig("/var/lib/etcd", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://x:2379"),
         data=Data.MEMBER,
         marker=Marker("demo", 9, number, f"n{number}"),
         endpoint=Endpoint(9, number, "3.6.14", 1, 2, 5, 5, 100, 100, False, 3),

@@ -117,7 +117,7 @@ def test_a_stopped_member_is_down() -> None:
 def installed(name: str, **changes: object) -> HostState:
     """Return a stopped member of ours with its data; `changes` go to the host."""
     marker = Marker("demo", 0xC1, IDS[name], name)
-    stopped = HostState(name, told=TOLD, marker=marker, data=Data.MEMBER)
+    stopped = HostState(name, installed=TOLD, marker=marker, data=Data.MEMBER)
     return replace(stopped, **changes)  # type: ignore[arg-type]
 
 
@@ -208,8 +208,8 @@ def test_without_a_quorum_start_is_the_way() -> None:
     [
         ({"data": Data.ABSENT}, "/data does not exist"),
         ({"data": Data.OTHER}, "/data holds files but no etcd write-ahead log"),
-        ({"told": replace(TOLD, wal="/wal"), "wal": Data.EMPTY}, "/wal is empty"),
-        ({"told": None, "marker": None, "data": Data.EMPTY}, "/var/lib/etcd is empty"),
+        ({"installed": replace(TOLD, wal="/wal"), "wal": Data.EMPTY}, "/wal is empty"),
+        ({"installed": None, "marker": None, "data": Data.EMPTY}, "/var/lib/etcd is empty"),
     ],
 )
 def test_a_member_without_its_data_is_replaced(changes: dict[str, object], what: str) -> None:
@@ -251,7 +251,11 @@ def test_a_majority_that_may_never_come_back() -> None:
 @pytest.mark.parametrize("data", [Data.ABSENT, Data.EMPTY, Data.OTHER])
 def test_a_running_member_whose_data_was_removed(data: Data) -> None:
     """It serves from what it holds open, until it restarts: the gravest line, before all others."""
-    hosts = {**healthy(), "n1": replace(host("n1"), told=TOLD, data=data), "n2": installed("n2", data=data)}
+    hosts = {
+        **healthy(),
+        "n1": replace(host("n1"), installed=TOLD, data=data),
+        "n2": installed("n2", data=data),
+    }
     report = seen(hosts)
     assert report.advice[0].startswith("n1 is running, but /data ")
     assert "Do not restart it: it will not come back" in report.advice[0]
@@ -261,7 +265,7 @@ def test_a_running_member_whose_data_was_removed(data: Data) -> None:
 
 def test_a_host_that_does_not_tell_has_not_lost_its_data() -> None:
     """Unknown is no proof, running or not."""
-    hosts = {**healthy(), "n1": replace(host("n1"), told=TOLD, data=Data.UNKNOWN)}
+    hosts = {**healthy(), "n1": replace(host("n1"), installed=TOLD, data=Data.UNKNOWN)}
     assert seen(hosts).advice == ()
     hosts["n2"] = installed("n2", data=Data.UNKNOWN)
     assert seen(hosts).advice[0].startswith("n2 is down")
@@ -288,10 +292,10 @@ def test_a_listed_member_that_never_started() -> None:
         ),
     ):
         found = (*LIST[:2], Member(id, "", (url,), ()))
-        hosts = {name: replace(host(name, found), told=told) for name in ("n1", "n2")}
+        hosts = {name: replace(host(name, found), installed=told) for name in ("n1", "n2")}
         (line,) = seen({**hosts, "n3": HostState("n3")}).advice
         assert line.startswith(f"n3 is in the member list but never started: {way}")
-        begun = seen({**hosts, "n3": HostState("n3", told=told, data=Data.MEMBER)}).advice
+        begun = seen({**hosts, "n3": HostState("n3", installed=told, data=Data.MEMBER)}).advice
         assert begun == ("n3 is in the member list but never started: run `deploy`",)
 
 

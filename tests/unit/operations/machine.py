@@ -11,7 +11,7 @@ from functools import cache
 from cryptography import x509
 
 from etcdctl_remote.desired.host.hostspec import UNIT_PATH
-from etcdctl_remote.desired.host.identity import Marker as MarkerFile
+from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.render import FOUNDING
 from etcdctl_remote.observed.state import Data, Marker, PathState, UnitConfig, UnitState
 from etcdctl_remote.pki import chain
@@ -73,7 +73,7 @@ class Machine:
         identity = self.paths.get(IDENTITY)
         if MARKER not in self.paths or identity is None or not identity.text:
             return None
-        found = MarkerFile.decode(identity.text.encode())
+        found = Identity.decode(identity.text.encode())
         return Marker(found.cluster, int(found.cluster_id, 16), int(found.member_id, 16), found.name)
 
     def data(self) -> Data:
@@ -104,7 +104,7 @@ class Machine:
             return "active" if self.ready or self.loading else "activating"
         return "activating" if self.looping else "failed" if self.failed else "inactive"
 
-    def told(self) -> UnitConfig:
+    def installed(self) -> UnitConfig:
         """As the unit's command line tells it."""
         return UnitConfig(
             self.flag("data-dir"),

@@ -11,7 +11,7 @@ import itertools
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
-from etcdctl_remote.desired.host.identity import Marker, cluster_id, member_id
+from etcdctl_remote.desired.host.identity import Identity, cluster_id, member_id
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.observed.state import HostState, Member, quorum
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
@@ -145,7 +145,7 @@ class Peopled(World):
         mine = next(e for e in self.roster.values() if e.peer == machine.flag("initial-advertise-peer-urls"))
         assert mine.id not in self.lived, f"{machine.name}: a member begins a second time"
         identity = machine.paths["/etc/etcd/identity"].text or ""
-        assert Marker.decode(identity.encode()).member_id == f"{mine.id:x}"
+        assert Identity.decode(identity.encode()).member_id == f"{mine.id:x}"
         self.lived.add(mine.id)
         self.who[machine.name], machine.log = mine.id, []
 
@@ -176,7 +176,7 @@ class Peopled(World):
         mine = next((entry for entry in self.roster.values() if entry.peer == step.peer_url), None)
         mine = mine or self.enlist(step.peer_url, learner=True)
         self.most_learners = max(self.most_learners, sum(e.learner for e in self.roster.values()))
-        marker = Marker(step.cluster, f"{self.cluster:x}", f"{mine.id:x}", step.host)
+        marker = Identity(step.cluster, f"{self.cluster:x}", f"{mine.id:x}", step.host)
         self._write(machine, (FileSpec(step.identity, marker.encode()),))
 
     def enlist(self, url: str, *, learner: bool) -> Entry:

@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.acquire import Archive as Release
 from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.observed.wal import State, Tail
-from etcdctl_remote.operations.members import readdress_all, relocate
+from etcdctl_remote.operations.members import readdress_rebuild, readdress_rolling
 from etcdctl_remote.operations.recovery import other_members, recover, resume
 from etcdctl_remote.operations.recovery.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.rollout import apply
@@ -44,8 +44,8 @@ class Scattered(Archive):
         """Read where logs end, and whose they are."""
         found = {}
         for name, host in now.hosts.items():
-            if host.data is Data.MEMBER and host.told:
-                token, log = self.lying(name, host.told.data)
+            if host.data is Data.MEMBER and host.installed:
+                token, log = self.lying(name, host.installed.data)
                 term = self.terms.get(token, RESTORED) if token else 2
                 tail = Tail(
                     term, 8 + len(log or ()), State(term, 0, 1), 100, 0, 7, cluster=hash(token) & 0xFFFF
@@ -64,7 +64,7 @@ def scattered(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> T
     monkeypatch.setattr(recover, "refuse_full", lambda *given: None)
     given = {"amd64": Release(Path("etcd.tar.gz"), "0" * 64, 1)}
     monkeypatch.setattr(apply, "archives", lambda *asked: given)
-    for module in (recover, readdress_all, resume):
+    for module in (recover, readdress_rebuild, resume):
         monkeypatch.setattr(module, "read_logs", lambda session, now: world.logs(now))
     monkeypatch.setattr(other_members, "refuse_running", lambda *given: None)
     go(found)
@@ -87,7 +87,7 @@ def go(found: Town) -> None:
 def readdress(found: Town, folder: Path, *, dry_run: bool = False) -> Plan:
     """What the advice says: `readdress --confirm demo`."""
     agreed = consent(found.shown, dry_run=dry_run, confirm="demo")
-    return relocate.relocate(opened(found), agreed, folder, "")
+    return readdress_rolling.readdress_rolling(opened(found), agreed, folder, "")
 
 
 def opened(found: Town) -> Session:

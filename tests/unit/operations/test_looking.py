@@ -36,21 +36,25 @@ class Looked:
         want = wish(folder)
         self.whole = replace(deployed(want).observe().hosts["n1"], listed_by=(1, 2))
         endpoint = url(want.cluster.node("n1").bind, want.cluster.ports.client)
-        self.told = UnitConfig("", "", "", "", endpoint, "", ("n1=",) * 3)
-        self.seen = replace(self.whole, told=self.told, endpoint=None, members=None, listed_by=None)
+        self.installed = UnitConfig("", "", "", "", endpoint, "", ("n1=",) * 3)
+        self.seen = replace(self.whole, installed=self.installed, endpoint=None, members=None, listed_by=None)
         assert self.whole.endpoint
         assert self.whole.members
         answers = Answers(self.whole.endpoint, self.whole.members, (1, 2))
         host = type("Named", (), {"name": "n1"})()
         self.session = Session(
-            want.cluster, Fleet({"n1": host}), None, UserInterface(), lines=Said(answers if says else None)
+            want.cluster,
+            Fleet({"n1": host}),
+            None,
+            UserInterface(),
+            connections=Said(answers if says else None),
         )
         self.ui: list[bool] = []
         patch.setattr(sessions, "observe", self.observe)
 
     def observe(self, cluster: ClusterSpec, question: Question, host: Host) -> HostState:
         self.ui.append(question.etcdctl)
-        return replace(self.whole, told=self.told) if question.etcdctl else self.seen
+        return replace(self.whole, installed=self.installed) if question.etcdctl else self.seen
 
     def look(self) -> HostState:
         return self.session.observe().hosts["n1"]
@@ -59,7 +63,7 @@ class Looked:
 def test_a_member_that_answers(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """All is known as if `etcdctl` had been asked, and it was not."""
     looked = Looked(tmp_path, monkeypatch)
-    assert looked.look() == replace(looked.whole, told=looked.told)
+    assert looked.look() == replace(looked.whole, installed=looked.installed)
     assert looked.look().serving
     assert looked.ui == [False, False]
 
@@ -75,7 +79,7 @@ def test_a_member_that_says_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 def test_an_answer_from_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A member that listens elsewhere has not been asked: whoever answered is somebody else."""
     looked = Looked(tmp_path, monkeypatch)
-    looked.seen = replace(looked.seen, told=replace(looked.told, endpoint="https://10.9.9.9:2379"))
+    looked.seen = replace(looked.seen, installed=replace(looked.installed, endpoint="https://10.9.9.9:2379"))
     looked.look()
     assert looked.ui == [False, True]
 

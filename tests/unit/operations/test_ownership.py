@@ -18,7 +18,7 @@ def anew(host: HostState, written_by: tuple[int, int]) -> HostState:
     """The host with a new system, and a disk with somebody's data."""
     return replace(
         host,
-        told=None,
+        installed=None,
         marker=None,
         unit=UnitState(),
         endpoint=None,

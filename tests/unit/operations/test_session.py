@@ -78,7 +78,7 @@ def test_why_a_start_failed_is_read_from_the_journal_only() -> None:
     host = Canned("n1", {"read the journal": said(entry("Starting etcd...", systemd=True))})
     (node,) = cluster(1).nodes
     spec = replace(cluster(1), nodes=(replace(node, settings={"log-outputs": "/var/log/etcd/etcd.log"}),))
-    failed = HostState("n1", unit=UnitState("failed"), told=UnitConfig("/d", "", "/c", "/etcdctl", ""))
+    failed = HostState("n1", unit=UnitState("failed"), installed=UnitConfig("/d", "", "/c", "/etcdctl", ""))
     problem = session(host, spec=spec).explain(ClusterState({"n1": failed}), "n1 is down")
     assert problem.hosts["n1"].startswith("etcd is failed")
     assert "`logs`" in problem.hint

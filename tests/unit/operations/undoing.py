@@ -44,9 +44,9 @@ def reach(world: Archive, name: str, place: str) -> tuple[int, int]:
 def logs(world: Archive, now: ClusterState) -> dict[str, Survivor]:
     """Read where the logs end that these members have."""
     return {
-        name: left(name, *reach(world, name, host.told.data))
+        name: left(name, *reach(world, name, host.installed.data))
         for name, host in now.hosts.items()
-        if host.data is Data.MEMBER and host.told
+        if host.data is Data.MEMBER and host.installed
     }
 
 

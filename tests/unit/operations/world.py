@@ -310,7 +310,7 @@ class World:
         led = self.leader is not None and machine in self._met(self.leader)
         return HostState(
             node=machine.name,
-            told=machine.told() if machine.unit else None,
+            installed=machine.installed() if machine.unit else None,
             arch="amd64",
             user_exists=machine.user,
             releases=frozenset(machine.releases),

@@ -12,7 +12,7 @@ from functools import lru_cache
 from typing import Any
 
 Gate = Any
-"""`etcdctl_remote.plan.may` and `.quorum_view`, or a mutant of them."""
+"""`etcdctl_remote.plan.quorum_gate` and `.quorum_view`, or a mutant of them."""
 
 BEHIND = 5001
 KINDS: dict[str, dict[str, Any]] = {

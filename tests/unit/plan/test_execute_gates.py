@@ -17,8 +17,8 @@ from etcdctl_remote.plan.events import (
     Waiting,
 )
 from etcdctl_remote.plan.execute import ATTEMPTS, FRESH, LONGEST_PAUSE, PASSING, PATIENCE, Executor
-from etcdctl_remote.plan.may import Act, Intent
 from etcdctl_remote.plan.permit import Permit
+from etcdctl_remote.plan.quorum_gate import Act, Intent
 from etcdctl_remote.plan.step import Gate, Plan, Progress, Stage, Transient
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.remote.fleet import Fleet
@@ -353,7 +353,7 @@ def test_nor_is_one_that_keeps_crashing_between_the_looks() -> None:
     now = down()
 
     def state(number: int):
-        unit = UnitState("activating", "start", pid=100 + number, fell=40 + number // 10)
+        unit = UnitState("activating", "start", pid=100 + number, crashes=40 + number // 10)
         return replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], unit=unit)})
 
     scene = Scene(state=state)

@@ -8,8 +8,8 @@ import pytest
 
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.plan.events import StepStarted
-from etcdctl_remote.plan.may import Act, Intent, Risk
 from etcdctl_remote.plan.permit import planned
+from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Progress, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.remote.host import Host

@@ -248,5 +248,5 @@ def test_any_mixture_is_mended_in_one_go(changes: dict[str, dict[str, object] | 
             touched.add(step.unit.path)
     assert touched <= set(changes)
     right = as_it_should_be().paths
-    mended = {**paths, **{path: right[path] for path in touched}}
-    assert files(WANT, replace(now, paths=mended)) == []
+    repaired = {**paths, **{path: right[path] for path in touched}}
+    assert files(WANT, replace(now, paths=repaired)) == []

@@ -181,7 +181,7 @@ def test_logs_tell_of_nodes_that_are_out_of_reach(
 ) -> None:
     """A silent node must not look quiet: it is named, and the exit code says it too."""
     opened = session(Canned("n1"), unreachable={"n2": Unreachable("n2: no route to host")})
-    monkeypatch.setattr("etcdctl_remote.session.session", opening(opened, []))
+    monkeypatch.setattr("etcdctl_remote.open_session.session", opening(opened, []))
     (tmp_path / "i.yaml").touch()
     with pytest.raises(Exit) as caught:
         TASKS["logs"](Context(), inventory=str(tmp_path / "i.yaml"))
@@ -203,7 +203,7 @@ def test_what_goes_past_the_gate_is_refused_before_anybody_is_reached(
 ) -> None:
     """Wrong usage: no connection is made for it."""
     seen: list[object] = []
-    monkeypatch.setattr("etcdctl_remote.session.session", opening(session(unreachable={}), seen))
+    monkeypatch.setattr("etcdctl_remote.open_session.session", opening(session(unreachable={}), seen))
     with pytest.raises(Exit) as caught:
         TASKS["etcdctl"](Context(), command="-w json member remove 1")
     assert (caught.value.code, seen) == (2, [])
@@ -213,7 +213,7 @@ def test_what_goes_past_the_gate_is_refused_before_anybody_is_reached(
 def test_the_journal_gets_the_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """What can cost data above all; of etcdctl's words only the first."""
     seen: list[object] = []
-    monkeypatch.setattr("etcdctl_remote.session.session", opening(session(unreachable={}), seen))
+    monkeypatch.setattr("etcdctl_remote.open_session.session", opening(session(unreachable={}), seen))
     path = tmp_path / "i.yaml"
     path.touch()
     with suppress(Exit):

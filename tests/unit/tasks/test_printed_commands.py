@@ -13,7 +13,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 from invoke.parser import Parser
 
-from etcdctl_remote import session
+from etcdctl_remote import open_session
 from etcdctl_remote.console.commands import Commands
 from etcdctl_remote.errors import Unreachable
 from etcdctl_remote.operations.backups import fetch
@@ -108,7 +108,12 @@ def offline(tmp_path, monkeypatch):
 
     monkeypatch.chdir(tmp_path)
     Path("inventory.yaml").write_text(f"{INVENTORY}backup: {{encrypt: [{RECIPIENT}]}}\n")
-    for module, name in ((session, "_connected"), (session, "_run"), (fetch, "located"), (lab, "_lab_nodes")):
+    for module, name in (
+        (open_session, "_connected"),
+        (open_session, "_run"),
+        (fetch, "located"),
+        (lab, "_lab_nodes"),
+    ):
         monkeypatch.setattr(module, name, end)
 
 

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from etcdctl_remote.desired.etcd import settings
 from etcdctl_remote.desired.host import render, schedule, service
 from etcdctl_remote.desired.host.hostspec import UNIT_PATH, Membership, host_spec
-from etcdctl_remote.desired.host.identity import Marker
+from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.spec import Platform
 from etcdctl_remote.desired.inventory import words
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
@@ -137,14 +137,14 @@ def test_shells_read_the_scripts() -> None:
 
 
 @hostile.few
-@given(hostile.damaged(Marker("demo", "ab12", "cd34", "n1").encode().decode()) | hostile.TEXT)
+@given(hostile.damaged(Identity("demo", "ab12", "cd34", "n1").encode().decode()) | hostile.TEXT)
 def test_a_marker_is_one_or_none(text: str) -> None:
     """What it names may be shown, and compared; whatever else lies there is no marker."""
-    found = hostile.read(Marker.decode, text.encode("utf-8", "replace"))  # type: ignore[arg-type]
+    found = hostile.read(Identity.decode, text.encode("utf-8", "replace"))  # type: ignore[arg-type]
     if found:
         assert all(shlex.quote(word) == word for word in hostile.texts(found))
         assert int(found.cluster_id, 16) < 1 << 64
-        assert Marker.decode(found.encode()) == found
+        assert Identity.decode(found.encode()) == found
         assert json.loads(found.encode())["name"] == found.name
 
 
@@ -152,7 +152,7 @@ def test_a_marker_is_one_or_none(text: str) -> None:
 def test_a_marker_beyond_what_python_reads(text: str) -> None:
     """That is none, and no crash."""
     with pytest.raises(ValueError, match="not a member marker"):
-        Marker.decode(f'{{"cluster": {text}'.encode())
+        Identity.decode(f'{{"cluster": {text}'.encode())
 
 
 def test_versions_are_numbers() -> None:

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdctl_remote.desired.host.identity import Marker, cluster_id, member_id
+from etcdctl_remote.desired.host.identity import Identity, cluster_id, member_id
 
 PEERS = ("http://127.0.0.1:12380", "http://127.0.0.1:22380", "http://127.0.0.1:32380")
 
@@ -36,8 +36,8 @@ def test_the_token_makes_another_cluster() -> None:
 
 def test_a_marker_comes_back() -> None:
     """What is written on a host is read again."""
-    marker = Marker("demo", "c8cabb6acea026b6", "adf4b328fabeeffb", "n1")
-    assert Marker.decode(marker.encode()) == marker
+    marker = Identity("demo", "c8cabb6acea026b6", "adf4b328fabeeffb", "n1")
+    assert Identity.decode(marker.encode()) == marker
     assert marker.encode().startswith(b'{"cluster": "demo", "cluster_id": "c8cabb6acea026b6"')
 
 
@@ -45,4 +45,4 @@ def test_a_marker_comes_back() -> None:
 def test_what_is_no_marker_is_said(content: bytes) -> None:
     """A damaged marker is never taken for an absent one."""
     with pytest.raises(ValueError, match="not a member marker"):
-        Marker.decode(content)
+        Identity.decode(content)

@@ -19,7 +19,7 @@ from etcdctl_remote.remote.host import Command, Result
 from tests.unit.operations.here import said, session
 
 MINE = Content(revision=100, compacted=10, keys=5, hash=7)
-SOURCE = HostState("n1", told=UnitConfig("", "", "", "etcdctl", ""))
+SOURCE = HostState("n1", installed=UnitConfig("", "", "", "etcdctl", ""))
 
 
 @dataclass

@@ -16,7 +16,7 @@ from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.manifest import pki_of
 from etcdctl_remote.backups.provenance import signed
 from etcdctl_remote.backups.store import Store
-from etcdctl_remote.console.backups import BackupsView, document
+from etcdctl_remote.console.backup_list import BackupsView, document
 from etcdctl_remote.console.style import plain
 from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec, KeepSpec, Version
 from etcdctl_remote.errors import Refused

@@ -20,7 +20,7 @@ from etcdctl_remote.backups.listing import look
 from etcdctl_remote.backups.manifest import Content, Drill
 from etcdctl_remote.backups.provenance import read_provenance
 from etcdctl_remote.backups.store import Store
-from etcdctl_remote.console.backup import saved, saved_document
+from etcdctl_remote.console.backup_results import saved, saved_document
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState

@@ -84,7 +84,7 @@ def test_hosts_that_carry_our_token_are_ours_wherever_they_are(spec: ClusterSpec
     told = UnitConfig("/var/lib/etcd", "", "/etc/etcd", "etcdctl", "https://10.0.0.1:2379", held(spec).token)
     with pytest.raises(Refused):
         refuse_other_store(other, held(spec), ClusterState({"n1": HostState("n1")}))
-    refuse_other_store(other, held(spec), ClusterState({"n1": HostState("n1", told=told)}))
+    refuse_other_store(other, held(spec), ClusterState({"n1": HostState("n1", installed=told)}))
     refuse_other_store(other, None, ClusterState({"n1": HostState("n1")}))
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.host.identity import Marker
+from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.errors import NotOurs, TimedOut
 from etcdctl_remote.operations.connect.ownership_checks import refuse_others
 from etcdctl_remote.pki.store import Store
@@ -22,7 +22,7 @@ BLANK = said("@@data\nempty\n\n@@end\n")
 
 def member(of: str) -> Answer:
     """Answer as a host that once was a member of a cluster."""
-    return said(f"@@marker\n{Marker(of, '1f', '2f', 'n1').encode().decode()}\n@@data\nmember\n\n@@end\n")
+    return said(f"@@marker\n{Identity(of, '1f', '2f', 'n1').encode().decode()}\n@@data\nmember\n\n@@end\n")
 
 
 FOREIGN = said(f"{INSTALLED}\n@@end\n")
@@ -86,7 +86,7 @@ def test_certificates_of_another_cluster_of_the_name(tmp_path: Path) -> None:
     """Where all hosts say the same it is the folder that is wrong, not they: a CA made anew, say."""
     unit = "@@told\ndata=/var/lib/etcd\nconfig=/etc/etcd\netcdctl=/usr/local/bin/etcdctl\ntoken=another\n"
     host = said(
-        f"@@marker\n{Marker('demo', '1f', '2f', 'n1').encode().decode()}\n{unit}@@data\nmember\n\n@@end\n"
+        f"@@marker\n{Identity('demo', '1f', '2f', 'n1').encode().decode()}\n{unit}@@data\nmember\n\n@@end\n"
     )
     spec = replace(cluster(), source=tmp_path / "inventory.yaml")
     store = Store.beside(spec)

@@ -5,13 +5,13 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from tests.unit.observed.test_replacement import BLANK, inventory, without
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import HostKeyRefused, Problem, Unreachable
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.connect import unreachable_hosts
 from etcdctl_remote.operations.rollout import lost_certificates
-from tests.unit.observed.test_replacement import BLANK, inventory, without
 from tests.unit.operations.here import Canned, session
 
 GONE = Unreachable("n3: no route to host", "see that the host is up")

@@ -240,7 +240,7 @@ def test_a_database_without_a_log_is_ours_only_under_our_unit(tmp_path: Path) ->
     todo = plan(want.cluster, now, AT, token=want.generation.token, delete_data=False)
     steps = [str(step) for stage in todo.stages for step in stage.steps if step.host == "n2"]
     assert any(step.startswith("move /var/lib/etcd aside") for step in steps)
-    now = replace(now, hosts={**now.hosts, "n2": replace(host, told=None)})
+    now = replace(now, hosts={**now.hosts, "n2": replace(host, installed=None)})
     with pytest.raises(Refused) as caught:
         plan(want.cluster, now, AT, token=want.generation.token, delete_data=True)
     assert set(caught.value.hosts) == {"n2"}
@@ -252,9 +252,9 @@ def test_a_wal_of_its_own_goes_with_the_data(tmp_path: Path) -> None:
     cluster = replace(want.cluster, paths=replace(want.cluster.paths, wal="/wal"))
     now = deployed(want).observe(installed(cluster))
     hosts = {
-        name: replace(host, wal=Data.MEMBER, told=replace(host.told, wal="/wal"))
+        name: replace(host, wal=Data.MEMBER, installed=replace(host.installed, wal="/wal"))
         for name, host in now.hosts.items()
-        if host.told
+        if host.installed
     }
     now = replace(now, hosts=hosts)
     moved = [

@@ -11,8 +11,8 @@ import pytest
 from etcdctl_remote.errors import CommandFailed, Refused
 from etcdctl_remote.observed.state import ClusterState, Data, quorum
 from etcdctl_remote.operations.deploy.restart import plan
-from etcdctl_remote.plan.may import Risk
 from etcdctl_remote.plan.permit import risks
+from etcdctl_remote.plan.quorum_gate import Risk
 from tests.unit.operations.rollout.test_planner import deployed, restarts, wish
 from tests.unit.operations.world import Crash, run
 

@@ -353,8 +353,8 @@ def test_a_member_without_its_log_is_not_started(tmp_path: Path, wal: Data) -> N
     world.stop_all()
     now = seen(want, world)
     host = now.hosts["n2"]
-    assert host.told
-    hollow = replace(host, told=replace(host.told, wal="/wal"), wal=wal)
+    assert host.installed
+    hollow = replace(host, installed=replace(host.installed, wal="/wal"), wal=wal)
     todo = plan_start(want.cluster, replace(now, hosts={**now.hosts, "n2": hollow}))
     assert (hosts(todo), todo.incomplete) == (["n1", "n3"], True)
     assert todo.notes[0].startswith("n2 is not started: /wal ")

@@ -14,7 +14,7 @@ from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.consent import Consent, Declined
 from etcdctl_remote.operations.members.leave import from_inventory
-from etcdctl_remote.operations.members.readdress import readdress
+from etcdctl_remote.operations.members.readdress_one import readdress_one
 from etcdctl_remote.operations.members.remove import remove_node
 from etcdctl_remote.operations.members.replace import replace_node
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
@@ -79,7 +79,7 @@ def opened(want: DesiredState, world: Peopled, *lost: str) -> Held:
 TASKS: list[tuple[str, Callable[..., Plan], tuple[str, ...]]] = [
     (SHARED, remove_node, ("n2",)),
     (SHARED, replace_node, ("n2", "n3")),
-    (FOLDED, readdress, ("n2", "10.0.0.9")),
+    (FOLDED, readdress_one, ("n2", "10.0.0.9")),
 ]
 
 

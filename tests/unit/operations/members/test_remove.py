@@ -21,8 +21,8 @@ from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.status.members import _rows
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.plan.may import Risk
 from etcdctl_remote.plan.permit import risks
+from etcdctl_remote.plan.quorum_gate import Risk
 from etcdctl_remote.plan.step import Fact, Plan, Transient
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from tests.unit.operations.rollout.test_planner import wish
@@ -92,7 +92,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, leader: st
 
 
 def test_who_is_dialled_by_another_name_now_goes_and_comes_back(tmp_path: Path) -> None:
-    """`advertise` was edited: it moves (`test_relocate`), or goes as any other."""
+    """`advertise` was edited: it moves (`test_readdress_rolling`), or goes as any other."""
     want = wish(tmp_path)
     world = founded(want)
     node = replace(want.cluster.node("n3"), advertise="n3.example.net")

@@ -14,7 +14,7 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.add import plan as growth
 from etcdctl_remote.operations.members.replace import plan, refuse
-from etcdctl_remote.operations.members.replacement import identify
+from etcdctl_remote.operations.members.replaced_member import identify
 from etcdctl_remote.operations.rollout import pending_change, planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.permit import risks

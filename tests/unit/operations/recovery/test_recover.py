@@ -395,11 +395,11 @@ def test_logs_are_read_where_they_are(tmp_path: Path, apart: bool) -> None:
     (place / "0.wal").write_bytes(before.file)
     (place / "1.wal").write_bytes(Log(before.crc).state(2, 0, 1).file)
     told = UnitConfig(str(tmp_path / "data"), str(tmp_path / "log") if apart else "", "", "", "")
-    holding = HostState("n1", told=told, data=Data.MEMBER)
+    holding = HostState("n1", installed=told, data=Data.MEMBER)
     now = ClusterState(
         {
             "n1": holding,
-            "n2": replace(holding, node="n2", told=replace(told, data=f"{tmp_path}/none", wal="")),
+            "n2": replace(holding, node="n2", installed=replace(told, data=f"{tmp_path}/none", wal="")),
             "n3": HostState("n3"),
         }
     )
@@ -426,7 +426,7 @@ def test_a_host_whose_log_has_no_end(tmp_path: Path, answers: str) -> None:
     said: list[str] = []
     opened = replace(session(Endless("n1")), ui=UserInterface(tell=said.append))
     tracemalloc.start()
-    assert not read_logs(opened, ClusterState({"n1": HostState("n1", told=told, data=Data.MEMBER)}))
+    assert not read_logs(opened, ClusterState({"n1": HostState("n1", installed=told, data=Data.MEMBER)}))
     most = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
     assert len(said) == 1
@@ -454,7 +454,7 @@ def test_a_log_that_cannot_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPat
 def test_what_a_run_has_made_is_used_since(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It was cut off, and its members elected a leader all the same: by their log, which a snapshot begins at term 1."""
     told = UnitConfig(str(tmp_path), "", "", "", "")
-    now = ClusterState({"n1": HostState("n1", told=told, data=Data.MEMBER), "n2": HostState("n2")})
+    now = ClusterState({"n1": HostState("n1", installed=told, data=Data.MEMBER), "n2": HostState("n2")})
     note = RestoreNote("20261121T050000", ("n1", "n2"), done=False, task="recover")
     monkeypatch.setattr(resume, "interrupted_run", lambda *given: note)
     monkeypatch.setattr(resume, "moved_aside", lambda *given: {"n1": MovedAside(member=True, cluster_id=1)})
@@ -462,7 +462,7 @@ def test_what_a_run_has_made_is_used_since(tmp_path: Path, monkeypatch: pytest.M
     log.parent.mkdir(parents=True)
     log.write_bytes(Log().entry(1, 1).entry(1, 2).file)
     earlier, before = resume.data_to_recover(opened, now)
-    assert (earlier, before.hosts["n1"].told.data) == (note, f"{tmp_path}/moved-aside.{note.stamp}")
+    assert (earlier, before.hosts["n1"].installed.data) == (note, f"{tmp_path}/moved-aside.{note.stamp}")
     log.write_bytes(Log().entry(1, 1).entry(2, 2).file)
     assert resume.data_to_recover(opened, now) == (None, now)
 

@@ -314,8 +314,8 @@ def test_hosts_of_others_are_left_alone(tmp_path: Path) -> None:
     assert host.marker
     for strange, said in (
         (replace(host, marker=replace(host.marker, cluster="theirs")), "is a member of the cluster theirs"),
-        (replace(host, marker=None, told=None), "belongs to another or an older member. Move it aside"),
-        (replace(host, marker=None, told=None, data=Data.UNKNOWN), "did not report"),
+        (replace(host, marker=None, installed=None), "belongs to another or an older member. Move it aside"),
+        (replace(host, marker=None, installed=None, data=Data.UNKNOWN), "did not report"),
     ):
         with pytest.raises(Refused) as caught:
             refuse_unrestorable(want, replace(now, hosts={**now.hosts, "n2": strange}))

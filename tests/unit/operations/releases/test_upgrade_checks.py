@@ -148,7 +148,7 @@ def test_without_a_leader_in_sight_somebody_else_is_asked(at: Found) -> None:
     blind["n2"] = _seen(blind["n2"], raft_applied=999)
     assert replace(now, hosts=blind).leader is None
     assert snapshot(town.cluster, replace(now, hosts=blind), datetime.now(UTC)).host == "n2"
-    mute = {name: replace(host, told=None) for name, host in blind.items()}
+    mute = {name: replace(host, installed=None) for name, host in blind.items()}
     with pytest.raises(Refused, match="can provide a snapshot"):
         snapshot(town.cluster, replace(now, hosts=mute), datetime.now(UTC))
 

@@ -12,9 +12,9 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.rollout.planner import plan
-from etcdctl_remote.plan import gates
-from etcdctl_remote.plan.may import Act, Intent
+from etcdctl_remote.plan import conditions
 from etcdctl_remote.plan.permit import permit
+from etcdctl_remote.plan.quorum_gate import Act, Intent
 from tests.unit.operations.rollout.test_planner import deployed, wish
 
 ALL = ("n1", "n2", "n3")
@@ -75,7 +75,7 @@ def test_auth_that_comes_amid_a_deploy_closes_the_gates(tmp_path: Path) -> None:
     """Neither does the next member stop, nor has the last one caught up."""
     want = wish(tmp_path)
     now = denied(deployed(want).observe(), ["n3"])
-    for gate in (permit(Intent(Act.RESTART, "n1")), gates.caught_up(["n1"])):
+    for gate in (permit(Intent(Act.RESTART, "n1")), conditions.caught_up(["n1"])):
         assert gate(now) == f"n3: {DENIAL}n3 (user name not found)"
 
 

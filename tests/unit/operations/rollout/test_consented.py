@@ -13,8 +13,8 @@ from etcdctl_remote.operations.releases import put_back
 from etcdctl_remote.operations.releases.steps import ReleaseChange
 from etcdctl_remote.operations.rollout import stability, verify
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.plan.may import Act, Intent, Risk
 from etcdctl_remote.plan.permit import permit, risks, within
+from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from tests.unit.operations.lineage import founded

@@ -28,7 +28,7 @@ from etcdctl_remote.observed.state import (
     UnitState,
 )
 from etcdctl_remote.operations.connect.interface_addresses import candidates
-from etcdctl_remote.operations.members import initial_cluster, relocate
+from etcdctl_remote.operations.members import initial_cluster, readdress_rolling
 from etcdctl_remote.operations.members.target import find
 from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.rollout import data_checks, membership, restore_state
@@ -65,7 +65,7 @@ def state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterSt
     def host(name: str) -> HostState:
         endpoint = Endpoint(1, IDS[name], "3.6.14", IDS["n1"], 2, 9, 9, 1, 1, False, 5)
         return HostState(
-            name, unit=UnitState("active", "running", pid=1), told=TOLD, data=Data.MEMBER, endpoint=endpoint,
+            name, unit=UnitState("active", "running", pid=1), installed=TOLD, data=Data.MEMBER, endpoint=endpoint,
             members=members, marker=Marker(spec.name, 1, IDS[name], name),
             paths={UNIT_PATH: PathState("file", text=UNIT)},
         )  # fmt: skip
@@ -251,4 +251,4 @@ def test_whose_member_moves() -> None:
     assert endpoint
     forged = replace(now.hosts["n1"], endpoint=replace(endpoint, member_id=IDS["n2"]))
     with pytest.raises(Refused, match="not certain which member n1 is"):
-        relocate.refuse_taken(CLUSTER, replace(now, hosts={**now.hosts, "n1": forged}), ["n1"])
+        readdress_rolling.refuse_taken(CLUSTER, replace(now, hosts={**now.hosts, "n1": forged}), ["n1"])

@@ -37,8 +37,8 @@ from etcdctl_remote.operations.members import remove as remove_node
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan import execute
 from etcdctl_remote.plan import permit as permits
-from etcdctl_remote.plan.may import Act, Intent
 from etcdctl_remote.plan.permit import permit
+from etcdctl_remote.plan.quorum_gate import Act, Intent
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, RemoveMember
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd

@@ -506,7 +506,7 @@ def test_mends_a_bad_setting_that_cost_the_quorum(tmp_path: Path) -> None:
     assert not plan(want, world.observe())
 
 
-def retrying(want: DesiredState, astray: bool = False, **unit: object) -> ClusterState:
+def retrying(want: DesiredState, wrong_dir: bool = False, **unit: object) -> ClusterState:
     """No member runs, and systemd keeps starting n2."""
     world = deployed(want)
     world.stop_all()
@@ -514,7 +514,7 @@ def retrying(want: DesiredState, astray: bool = False, **unit: object) -> Cluste
     host = replace(
         now.hosts["n2"],
         unit=replace(now.hosts["n2"].unit, active="activating", **unit),
-        astray=WrongDataDir("/srv/etcd") if astray else None,
+        wrong_dir=WrongDataDir("/srv/etcd") if wrong_dir else None,
     )
     return replace(now, hosts={**now.hosts, "n2": host})
 
@@ -522,8 +522,8 @@ def retrying(want: DesiredState, astray: bool = False, **unit: object) -> Cluste
 @pytest.mark.parametrize(
     "seen",
     [
-        pytest.param({"astray": True}, id="between two tries"),
-        pytest.param({"astray": True, "pid": 77}, id="in a try"),
+        pytest.param({"wrong_dir": True}, id="between two tries"),
+        pytest.param({"wrong_dir": True, "pid": 77}, id="in a try"),
         pytest.param({"needs_reload": True}, id="its drop-in was moved away"),
         pytest.param({"pid": 77, "flags": ("--data-dir=/srv/etcd",)}, id="a try from before the reload"),
     ],

@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.model import Version
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import HostState, PathState
 from etcdctl_remote.operations.members.replace import refuse
-from etcdctl_remote.operations.members.replacement import identify
+from etcdctl_remote.operations.members.replaced_member import identify
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts, refuse_unsafe
 from tests.unit.operations.members.test_remove import leaver

@@ -140,7 +140,9 @@ def test_a_host_installed_anew_with_its_log_elsewhere(tmp_path: Path) -> None:
     want = wish(tmp_path)
     want = replace(want, cluster=replace(want.cluster, paths=PathsSpec(wal="/srv/wal")))
     now = deployed(want).observe()
-    new = replace(now.hosts["n2"], told=None, marker=None, unit=UnitState(), wal=Data.MEMBER, endpoint=None)
+    new = replace(
+        now.hosts["n2"], installed=None, marker=None, unit=UnitState(), wal=Data.MEMBER, endpoint=None
+    )
     hosts = {**now.hosts, "n2": new}
     with pytest.raises(Refused) as caught:
         refuse_unsafe(want, replace(now, hosts=hosts))

@@ -11,7 +11,7 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.verify import converge
-from etcdctl_remote.plan.may import Risk
+from etcdctl_remote.plan.quorum_gate import Risk
 from tests.unit.operations.rotating import Town, Worldly
 
 

@@ -54,7 +54,9 @@ def session(
             raise unreachable_hosts.problem(session)
         session = refuse_others(session, partial=partial, by_name=regaining)
         session = replace(
-            session, unedited=lambda: _refuse_edited(path, cluster), lines=MemberConnections(session.shown)
+            session,
+            unedited=lambda: _refuse_edited(path, cluster),
+            connections=MemberConnections(session.tls_context),
         )
         if mode == "change":
             session = stack.enter_context(_locked(session, task, partial=partial))

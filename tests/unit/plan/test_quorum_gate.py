@@ -7,12 +7,14 @@ from pathlib import Path
 
 import pytest
 
-import etcdctl_remote.plan.may  # what it imports is then loaded once, not for each mutant
+import etcdctl_remote.plan.quorum_gate  # what it imports is then loaded once, not for each mutant
 from tests.unit.plan import gate, gate_told
 from tests.unit.plan.mutants import module
 
 PACKAGE = etcdctl_remote.plan.__name__
-SOURCES = {name: Path(etcdctl_remote.plan.__path__[0], f"{name}.py") for name in ("quorum_view", "may")}
+SOURCES = {
+    name: Path(etcdctl_remote.plan.__path__[0], f"{name}.py") for name in ("quorum_view", "quorum_gate")
+}
 CODES = {name: compile(source.read_text("utf-8"), f"<{name}>", "exec") for name, source in SOURCES.items()}
 WHOLE = module(CODES, PACKAGE)
 

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec
-from etcdctl_remote.observed.replacement import vacancies
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
+from etcdctl_remote.observed.vacancies import vacancies
 from tests.unit.observed.test_report import cluster, healthy, seen
 
 WAY = "`replace-node --name n3 --with n4`"

@@ -27,8 +27,8 @@ from ...observed.ports import as_running, rebinding
 from ...observed.state import ClusterState, Data
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, node_profiles
-from ...plan.may import Risk
 from ...plan.permit import UNNAMED, risks, within
+from ...plan.quorum_gate import Risk
 from ...plan.step import Fact, Plan
 from ...preflight.packages import with_package_warnings
 from ...remote.host import Command, Host
@@ -41,11 +41,11 @@ from ..rollout.plan_notes import with_unsigned
 from ..rollout.restore_state import unfinished
 from ..rollout.safety_checks import refuse_unreachable, refuse_wiped
 from ..session import Session, resolved
-from .readdress_all import MOVE, readdress_all
+from .readdress_rebuild import MOVE, readdress_rebuild
 from .target import refuse_ambiguous
 
 
-def relocate(session: Session, consent: Consent, folder: Path, name: str) -> Plan:
+def readdress_rolling(session: Session, consent: Consent, folder: Path, name: str) -> Plan:
     """Move the named member, or all members, to their addresses in the inventory."""
     cluster = resolved(session.cluster)
     want = DesiredState(cluster, session.prepare())
@@ -54,7 +54,7 @@ def relocate(session: Session, consent: Consent, folder: Path, name: str) -> Pla
     cut_off = begun is not None and begun.task == MOVE
     session = _among(session, _members(cluster, now))
     if cut_off or (majority_readdressed(cluster, now) and not name):
-        return readdress_all(session, consent, folder)
+        return readdress_rebuild(session, consent, folder)
     if not now.has_quorum and rebinding(cluster, now) and not (name or moved(cluster, now)):
         return deploy(session, consent)  # the member list has names, and stays as it is
     membership.refuse_no_quorum(cluster, now)
@@ -99,7 +99,12 @@ def _members(cluster: ClusterSpec, now: ClusterState) -> tuple[NodeSpec, ...]:
     """Choose the nodes that are members. Other nodes can join afterwards."""
     if now.has_quorum:
         return tuple(node for node in cluster.nodes if member_of(cluster, now, node))
-    listed = {pair.partition("=")[0] for host in now.hosts.values() if host.told for pair in host.told.listed}
+    listed = {
+        pair.partition("=")[0]
+        for host in now.hosts.values()
+        if host.installed
+        for pair in host.installed.listed
+    }
     data = {name for name, host in now.hosts.items() if host.data is Data.MEMBER}
     return tuple(node for node in cluster.nodes if node.name in listed | data)
 

@@ -1,6 +1,6 @@
 """Conditions that must hold before or after a stage. Pure functions of one observation.
 
-Whether a member may be disturbed is decided in `may`.
+Whether a member may be disturbed is decided in `quorum_gate`.
 """
 
 from __future__ import annotations

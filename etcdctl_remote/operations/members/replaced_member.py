@@ -145,7 +145,7 @@ def once_cleared(change: Replacement, now: ClusterState) -> ClusterState:
     blank = replace(
         host,
         unit=UnitState(),
-        told=None,
+        installed=None,
         paths={path: state for path, state in host.paths.items() if path not in gone},
         data=Data.ABSENT if host.data in OURS else host.data,
         wal=Data.ABSENT if host.wal in OURS else host.wal,

@@ -5,7 +5,7 @@ Dangers, and what is done about them:
 - SSH may use that address after the move, and fail or reach another machine. It is tried first.
 - etcd cannot listen on an address that its host lacks. The host is asked for it.
 
-The move itself, and its dangers, are those of `relocate`.
+The move itself, and its dangers, are those of `readdress_rolling`.
 """
 
 from __future__ import annotations
@@ -23,10 +23,10 @@ from ..rollout import apply, membership
 from ..rollout.desired_state import DesiredState
 from ..rollout.safety_checks import refuse_unreachable
 from ..session import Session, resolved
-from . import relocate, ssh_address
+from . import readdress_rolling, ssh_address
 
 
-def readdress(session: Session, consent: Consent, name: str, address: str) -> Plan:
+def readdress_one(session: Session, consent: Consent, name: str, address: str) -> Plan:
     """Move a member to an address that the inventory does not have yet."""
     cluster = resolved(session.cluster)
     editing.refuse_uneditable(editing.set_address, cluster.source, name, address)
@@ -39,13 +39,15 @@ def readdress(session: Session, consent: Consent, name: str, address: str) -> Pl
     _refuse_absent(session, name, address, node.bind)
     ssh_address.refuse_out_of_reach(session, node, node.bind, address)
 
-    move = relocate.survey(replace(session, cluster=there), now, frozenset({name}))
+    move = readdress_rolling.survey(replace(session, cluster=there), now, frozenset({name}))
     notes = (
         f"the new address is written to {cluster.source.name} first; the host needs both addresses until the move is done",
         *move.notes,
         *ssh_address.notes(cluster, node, node.bind, address),
     )
-    return relocate.one_by_one(session, consent, replace(move, edited=move.edited | {name}, notes=notes))
+    return readdress_rolling.one_by_one(
+        session, consent, replace(move, edited=move.edited | {name}, notes=notes)
+    )
 
 
 def moved(cluster: ClusterSpec, name: str, address: str) -> ClusterSpec:
@@ -70,7 +72,7 @@ def refuse_non_voter(cluster: ClusterSpec, now: ClusterState, name: str) -> None
 
 def _refuse_absent(session: Session, name: str, address: str, old: str) -> None:
     """Refuse an address that the host does not have."""
-    if relocate.lacks_address(session, name, address):
+    if readdress_rolling.lacks_address(session, name, address):
         raise Refused(
             f"{name} does not have the address {address}; nothing was changed",
             f"add it on that host with `sudo ip addr add {address}/PREFIX dev INTERFACE` and in its network configuration; "

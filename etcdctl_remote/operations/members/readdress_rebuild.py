@@ -33,7 +33,7 @@ NOTHING_LOST = (
 )
 
 
-def readdress_all(session: Session, consent: Consent, folder: Path) -> Plan:
+def readdress_rebuild(session: Session, consent: Consent, folder: Path) -> Plan:
     """Rebuild the cluster at the inventory's addresses."""
     cluster = resolved(session.cluster)
     want = DesiredState(cluster, session.prepare())
@@ -69,7 +69,9 @@ def _refuse_minority(cluster: ClusterSpec, now: ClusterState, best: Survivor) ->
     The unit of a host that was unreachable while members joined lists too few, so the longest list counts.
     """
     having = [host for host in now.hosts.values() if host.data is Data.MEMBER]
-    size = max((len(host.told.listed) for host in having if host.told), default=0) or len(cluster.nodes)
+    size = max((len(host.installed.listed) for host in having if host.installed), default=0) or len(
+        cluster.nodes
+    )
     if len(having) < quorum(size):
         raise Refused(
             f"only {len(having)} of {size} members of {cluster.name} have their data; nothing was changed",

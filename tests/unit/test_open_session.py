@@ -16,13 +16,13 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Failed, LoginFailed, Problem, Refused, Unreachable, UsageError
+from etcdctl_remote.open_session import Mode, recorded, session
 from etcdctl_remote.operations.connect import interface_addresses
 from etcdctl_remote.operations.connect.interface_addresses import candidates
 from etcdctl_remote.operations.session import UserInterface
 from etcdctl_remote.plan.journal import beside, read
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
-from etcdctl_remote.session import Mode, recorded, session
 from tests.shells import runs, sh
 from tests.unit.operations.here import Canned, cluster, said
 

@@ -1,4 +1,4 @@
-"""What readdress refuses to begin with; the way itself is in `test_relocate`."""
+"""What readdress refuses to begin with; the way itself is in `test_readdress_rolling`."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.members import arguments
-from etcdctl_remote.operations.members.readdress import moved, refuse_non_voter
-from etcdctl_remote.operations.members.relocate import refuse_taken
+from etcdctl_remote.operations.members.readdress_one import moved, refuse_non_voter
+from etcdctl_remote.operations.members.readdress_rolling import refuse_taken
 from tests.unit.operations.rollout.test_planner import wish
 from tests.unit.operations.roster import Entry, founded
 

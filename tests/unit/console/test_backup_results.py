@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.console.backup import saved
+from etcdctl_remote.console.backup_results import saved
 from etcdctl_remote.operations.backups.save import Saved
 from tests.unit.backups.stored import manifest
 

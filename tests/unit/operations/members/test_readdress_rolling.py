@@ -12,8 +12,8 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.deploy.start_stop import plan_start
-from etcdctl_remote.operations.members import readdress, relocate, ssh_address
-from etcdctl_remote.operations.members.relocate import staying
+from etcdctl_remote.operations.members import readdress_one, readdress_rolling, ssh_address
+from etcdctl_remote.operations.members.readdress_rolling import staying
 from etcdctl_remote.operations.recovery.recover import refuse_startable
 from etcdctl_remote.operations.rollout import apply, stability
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
@@ -188,7 +188,7 @@ def test_a_move_names_who_has_to_be_replaced(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     """Before anything else is said of a blank machine, whoever was to move."""
-    monkeypatch.setattr(relocate, "source_addresses", lambda *given: {})
+    monkeypatch.setattr(readdress_rolling, "source_addresses", lambda *given: {})
     want, world = begun(tmp_path, **ALL)
     shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
     shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
@@ -196,7 +196,7 @@ def test_a_move_names_who_has_to_be_replaced(
     fleet = Fleet({name: Name(name) for name in world.machines})  # type: ignore[misc]
     session = Worldly(want.cluster, fleet, None, UserInterface(), proven=True, world=world)
     with pytest.raises(Refused) as caught:
-        relocate.relocate(session, consent([]), tmp_path, name)
+        readdress_rolling.readdress_rolling(session, consent([]), tmp_path, name)
     assert "`replace-node --name n3`" in str(caught.value), str(caught.value)
 
 
@@ -207,17 +207,17 @@ def test_certificates_name_the_old_address_until_all_is_done(
     for place, name in (
         (apply, "_refuse_unready"),
         (apply, "refuse_rejected_leaves"),
-        (relocate, "source_addresses"),
+        (readdress_rolling, "source_addresses"),
     ):
         monkeypatch.setattr(place, name, lambda *given, **more: {})
-    monkeypatch.setattr(relocate, "with_package_warnings", lambda todo, *given: todo)
+    monkeypatch.setattr(readdress_rolling, "with_package_warnings", lambda todo, *given: todo)
     want, world = begun(tmp_path, n2="10.1.0.2")
     shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
     shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
     shown: list[Plan] = []
     fleet = Fleet({name: Name(name) for name in world.machines})  # type: ignore[misc]
     session = Worldly(want.cluster, fleet, None, UserInterface(), proven=True, world=world)
-    todo = relocate.relocate(session, consent(shown), tmp_path, "")
+    todo = readdress_rolling.readdress_rolling(session, consent(shown), tmp_path, "")
     assert [todo.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
     assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
     held = session.held()
@@ -226,7 +226,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
     assert "10.1.0.2" in names
     assert "10.0.0.2" not in names
     assert world.strangers == []
-    again = relocate.relocate(session, consent(shown), tmp_path, "")
+    again = readdress_rolling.readdress_rolling(session, consent(shown), tmp_path, "")
     assert not again
     assert "every member already has the address given in inventory.yaml" in again.notes
 
@@ -238,28 +238,28 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
     for place, name in (
         (apply, "_refuse_unready"),
         (apply, "refuse_rejected_leaves"),
-        (relocate, "source_addresses"),
-        (readdress, "_refuse_absent"),
+        (readdress_rolling, "source_addresses"),
+        (readdress_one, "_refuse_absent"),
         (ssh_address, "refuse_out_of_reach"),
     ):
         monkeypatch.setattr(place, name, lambda *given, **more: {})
-    monkeypatch.setattr(relocate, "with_package_warnings", lambda todo, *given: todo)
+    monkeypatch.setattr(readdress_rolling, "with_package_warnings", lambda todo, *given: todo)
     monkeypatch.setattr(stability, "SETTLE", 0.0)
     for cut in itertools.count():
         (tmp_path / str(cut)).mkdir()
         session, world = deployed_on_disk(tmp_path / str(cut))
         source = session.cluster.source
-        todo = readdress.readdress(session, consent([], dry_run=True), "n2", "10.1.0.2")
+        todo = readdress_one.readdress_one(session, consent([], dry_run=True), "n2", "10.1.0.2")
         assert source.read_text() == PLAIN
         if cut == todo.changes:
             break
         world.budget = cut
         with pytest.raises(Crash):
-            readdress.readdress(session, consent([]), "n2", "10.1.0.2")
+            readdress_one.readdress_one(session, consent([]), "n2", "10.1.0.2")
         assert source.read_text() == PLAIN.replace("10.0.0.2", "10.1.0.2")
         world.budget = None
         again = replace(session, cluster=reader.load(source))
-        relocate.relocate(again, consent([]), tmp_path, "")
+        readdress_rolling.readdress_rolling(again, consent([]), tmp_path, "")
         assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
         assert not plan(DesiredState(again.cluster, again.prepare(), {}), world.observe()), cut
 
@@ -270,12 +270,12 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
     """An outside CA may take days; with the new address in the inventory `deploy` and `upgrade` would refuse meanwhile."""
     for place, name in (
         (apply, "_refuse_unready"),
-        (relocate, "source_addresses"),
-        (readdress, "_refuse_absent"),
+        (readdress_rolling, "source_addresses"),
+        (readdress_one, "_refuse_absent"),
         (ssh_address, "refuse_out_of_reach"),
     ):
         monkeypatch.setattr(place, name, lambda *given, **more: {})
-    monkeypatch.setattr(relocate, "with_package_warnings", lambda todo, *given: todo)
+    monkeypatch.setattr(readdress_rolling, "with_package_warnings", lambda todo, *given: todo)
 
     def refuse(*given: object) -> None:
         raise Refused("no certificates; nothing was changed")
@@ -284,7 +284,7 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
     monkeypatch.setattr(apply, "signed", refuse)
     session, _ = deployed_on_disk(tmp_path)
     with pytest.raises(Refused, match="no certificates"):
-        readdress.readdress(session, consent([]), "n2", "10.1.0.2")
+        readdress_one.readdress_one(session, consent([]), "n2", "10.1.0.2")
     assert session.cluster.source.read_text() == PLAIN
 
 

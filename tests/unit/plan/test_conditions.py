@@ -11,7 +11,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.observed.state import ClusterState, HostState, Served, UnitState, Wire
-from etcdctl_remote.plan import gates
+from etcdctl_remote.plan import conditions
 from etcdctl_remote.plan.step import Gate, Transient
 from tests.unit.plan.clusters import Voter, lost, observed
 
@@ -33,8 +33,8 @@ def states(voters: int) -> Iterator[tuple[Voter, ...]]:
 def test_restarting_all_at_once_needs_every_answer() -> None:
     """Whoever was not seen may be the quorum."""
     now = observed([Voter(alive=False)] * 3)
-    assert gates.no_quorum(now) is None
-    assert gates.no_quorum(lost(now, "n2")) == "n2: timed out"
+    assert conditions.no_quorum(now) is None
+    assert conditions.no_quorum(lost(now, "n2")) == "n2: timed out"
 
 
 def test_a_learner_serves_as_it_can() -> None:
@@ -49,7 +49,7 @@ def test_a_learner_serves_as_it_can() -> None:
             members=None,
             members_error="etcdserver: rpc not supported for learner",
         )
-        assert gates.all_serve(["n1", "n3"])(replace(now, hosts={**now.hosts, "n3": learner})) == why
+        assert conditions.all_serve(["n1", "n3"])(replace(now, hosts={**now.hosts, "n3": learner})) == why
 
 
 def test_a_removal_waits_for_links_to_count() -> None:
@@ -60,12 +60,12 @@ def test_a_removal_waits_for_links_to_count() -> None:
         units = {name: replace(host.unit, age=ages.get(name)) for name, host in now.hosts.items()}
         return replace(now, hosts={name: replace(now.hosts[name], unit=unit) for name, unit in units.items()})
 
-    assert gates.up_long_enough(aged(n1=60.0, n2=gates.SEASONED, n3=1.0)) is None
-    assert gates.up_long_enough(aged(n1=60.0)) is None
-    reason = gates.up_long_enough(aged(n1=2.0, n2=4.5, n3=1.0))
+    assert conditions.up_long_enough(aged(n1=60.0, n2=conditions.SEASONED, n3=1.0)) is None
+    assert conditions.up_long_enough(aged(n1=60.0)) is None
+    reason = conditions.up_long_enough(aged(n1=2.0, n2=4.5, n3=1.0))
     assert isinstance(reason, Transient)
     assert reason.startswith("n1 started 2 s ago, n2 started 4 s ago: ")
-    assert reason.seconds == gates.SEASONED - 2
+    assert reason.seconds == conditions.SEASONED - 2
 
 
 # -- all_serve -------------------------------------------------------------------------------
@@ -77,7 +77,7 @@ def test_all_serve_is_all(size: int) -> None:
     for members in states(size):
         now = observed(members)
         names = [f"n{number}" for number in range(1, size + 1)]
-        reason = gates.all_serve(names)(now)
+        reason = conditions.all_serve(names)(now)
         silent = [name for name in names if name not in now.hosts or not now.hosts[name].serving]
         assert (reason is None) == (not silent)
         assert all(f"{name}: " in (reason or "") for name in silent)
@@ -86,7 +86,10 @@ def test_all_serve_is_all(size: int) -> None:
 def test_all_serve_in_one_cluster() -> None:
     """Everybody serves, but not the same."""
     now = observed([Voter(), Voter(), Voter(cluster=0xC2)])
-    assert gates.all_serve(["n1", "n2", "n3"])(now) == "more than one cluster responds: c1 on n1 n2, c2 on n3"
+    assert (
+        conditions.all_serve(["n1", "n2", "n3"])(now)
+        == "more than one cluster responds: c1 on n1 n2, c2 on n3"
+    )
 
 
 @pytest.mark.parametrize(
@@ -107,14 +110,14 @@ def test_all_serve_in_one_cluster() -> None:
 )
 def test_why_silent(host: HostState, why: str) -> None:
     """What systemd says of a process that is not there; what etcdctl says of one that is."""
-    assert gates.why_silent(ClusterState({"n1": host}), "n1") == why
+    assert conditions.why_silent(ClusterState({"n1": host}), "n1") == why
 
 
 def test_why_silent_of_the_unseen() -> None:
     """The reason of the connection."""
-    assert gates.why_silent(ClusterState({}, {"n1": "no route"}), "n1") == "n1: no route"
-    assert gates.why_silent(ClusterState({}), "n1") == "n1: not observed"
-    assert gates.why_silent(observed([Voter()]), "n1") is None
+    assert conditions.why_silent(ClusterState({}, {"n1": "no route"}), "n1") == "n1: no route"
+    assert conditions.why_silent(ClusterState({}), "n1") == "n1: not observed"
+    assert conditions.why_silent(observed([Voter()]), "n1") is None
 
 
 # -- caught_up and restarted -----------------------------------------------------------------
@@ -137,18 +140,18 @@ def outdated(unit: UnitState) -> bool:
 def test_caught_up(applied: tuple[int, ...], late: str | None) -> None:
     """Measured against what is committed, not against the named ones; nor against the claim of one alone."""
     now = observed([Voter(applied=index) for index in applied])
-    assert gates.caught_up(["n2", "n3"])(now) == late
+    assert conditions.caught_up(["n2", "n3"])(now) == late
     end = now.hosts["n1"].endpoint
     assert end
     odd = replace(now.hosts["n1"], endpoint=replace(end, raft_applied=1 << 62, raft_index=1 << 62))
-    assert gates.caught_up(["n2", "n3"])(replace(now, hosts={**now.hosts, "n1": odd})) == late
+    assert conditions.caught_up(["n2", "n3"])(replace(now, hosts={**now.hosts, "n1": odd})) == late
 
 
 def test_caught_up_needs_service() -> None:
     """A member that does not serve has no lag to speak of."""
     now = observed([Voter(), Voter(), Voter(alive=False)])
-    assert gates.caught_up(["n3"])(now) == "n3: etcd is failed (failed, exit-code)"
-    assert gates.caught_up(["n1"])(lost(now, "n1")) == "n1: timed out"
+    assert conditions.caught_up(["n3"])(now) == "n3: etcd is failed (failed, exit-code)"
+    assert conditions.caught_up(["n1"])(lost(now, "n1")) == "n1: timed out"
 
 
 def test_caught_up_enumerated() -> None:
@@ -157,7 +160,7 @@ def test_caught_up_enumerated() -> None:
         now = observed([Voter(applied=index) for index in applied])
         for number, index in enumerate(applied, 1):
             behind = max(applied) - index
-            assert (gates.caught_up([f"n{number}"], lag=10)(now) is None) == (behind <= 10)
+            assert (conditions.caught_up([f"n{number}"], lag=10)(now) is None) == (behind <= 10)
 
 
 @pytest.mark.parametrize("alive", [True, False])
@@ -167,14 +170,14 @@ def test_restarted_is_new_serving_and_caught_up(alive: bool, digest: str, applie
     """All three, in every combination."""
     others = Voter(applied=applied)
     now = observed([Voter(alive=alive, digest=digest), others, others])
-    holds = gates.restarted("n1", outdated)(now) is None
+    holds = conditions.restarted("n1", outdated)(now) is None
     assert holds == (alive and digest == "new" and applied == 100)
 
 
 def test_restarted_says_what_is_missing() -> None:
     """The old process, that there is none, the silence, or the host; nothing of it is a fault yet."""
     old = observed([Voter(digest="old"), Voter(), Voter()])
-    gate = gates.restarted("n1", outdated)
+    gate = conditions.restarted("n1", outdated)
     assert gate(old) == "n1: the old process has not exited yet"
     between = replace(old.hosts["n1"], unit=UnitState("inactive", "dead", result="success"), endpoint=None)
     said = "n1: the old process has exited, and the new one has not started yet (etcd is inactive)"
@@ -204,7 +207,7 @@ def dialled(wire: Wire | None, *voters: Voter) -> ClusterState:
 
 
 def shown(wire: Wire | None) -> str | None:
-    return gates.shows("n1", SERVER[1], PEER[1])(dialled(wire))
+    return conditions.shows("n1", SERVER[1], PEER[1])(dialled(wire))
 
 
 def test_a_member_shows_what_it_was_given() -> None:
@@ -215,7 +218,7 @@ def test_a_member_shows_what_it_was_given() -> None:
 def test_what_nobody_has_dialled_is_not_shown() -> None:
     """A stage that forgot to dial, or a host that was lost: never taken for shown."""
     assert shown(None) == "n1: its ports were not checked"
-    gate = gates.shows("n1", SERVER[1], PEER[1])
+    gate = conditions.shows("n1", SERVER[1], PEER[1])
     assert gate(lost(dialled(GOOD), "n1")) == "n1: timed out"
 
 
@@ -256,22 +259,24 @@ def test_a_member_that_shows_all_and_lost_a_link_is_not_done() -> None:
     """It stays healthy while it has one link of two."""
     cut = replace(GOOD, links=frozenset((3,)))
     assert shown(cut) == "n1: it has no link to n2 (etcd_network_active_peers)"
-    assert gates.linked("n1")(dialled(cut)) == shown(cut)
+    assert conditions.linked("n1")(dialled(cut)) == shown(cut)
     alone = replace(GOOD, links=frozenset())
-    assert gates.linked("n1")(dialled(alone)) == "n1: it has no link to n2, n3 (etcd_network_active_peers)"
+    assert (
+        conditions.linked("n1")(dialled(alone)) == "n1: it has no link to n2, n3 (etcd_network_active_peers)"
+    )
 
 
 def test_links_to_members_that_do_not_serve_are_not_missed() -> None:
     """n3 is down: nobody has a link to it."""
     cut = replace(GOOD, links=frozenset((2,)))
-    assert gates.linked("n1")(dialled(cut, Voter(), Voter(), Voter(alive=False))) is None
+    assert conditions.linked("n1")(dialled(cut, Voter(), Voter(), Voter(alive=False))) is None
 
 
 @pytest.mark.parametrize("wire", [None, replace(GOOD, links=None)])
 def test_links_of_which_nothing_is_known_pass(wire: Wire | None) -> None:
     """Metrics may be switched off, or on another port: a gate cannot wait for what never comes."""
-    assert gates.linked("n1")(dialled(wire)) is None
-    assert gates.linked("n9")(dialled(wire)) is None
+    assert conditions.linked("n1")(dialled(wire)) is None
+    assert conditions.linked("n9")(dialled(wire)) is None
 
 
 def test_every_gate_has_to_hold() -> None:
@@ -285,7 +290,7 @@ def test_every_gate_has_to_hold() -> None:
 
         return ask
 
-    assert gates.every()(now) is None
-    assert gates.every(gate(None), gate(None))(now) is None
-    assert gates.every(gate(None), gate("first"), gate("second"))(now) == "first"
+    assert conditions.every()(now) is None
+    assert conditions.every(gate(None), gate(None))(now) is None
+    assert conditions.every(gate(None), gate("first"), gate("second"))(now) == "first"
     assert asked == [None, None, None, "first"]
