@@ -22,7 +22,7 @@ from hypothesis import HealthCheck, settings
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab import access, releases
 from etcdctl_remote.lab import nodes as labs
-from tests import shells
+from tests import released, shells
 from tests.cluster import matrix, secrets, stock
 from tests.cluster.pairs import PAIRS
 from tests.lab import faults, owners
@@ -128,6 +128,12 @@ def programs(tmp_path_factory: pytest.TempPathFactory) -> Release:
         return next(place.glob("etcd-v*"))
 
     return unpacked
+
+
+@pytest.fixture
+def former(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> released.Installed:
+    """Give the released version that the test's parameter names, installed once a run."""
+    return released.install(request.param, tmp_path_factory.getbasetemp() / "released")
 
 
 @pytest.fixture(scope="session")

@@ -1,33 +1,57 @@
-"""The released commit, installed in an environment of its own with the dependencies that it locked."""
+"""The released commits, each installed in an environment of its own with the dependencies that it locked."""
 
 from __future__ import annotations
 
+import hashlib
 import subprocess
 import sys
+import sysconfig
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 
-COMMIT = "09ad2a7"
+COMMITS = {"0.1.0": "09ad2a7", "0.2.0": "e6c6d6b"}
+"""By version, the oldest first."""
 ROOT = Path(__file__).parents[1]
 
 
-def sources(folder: Path) -> Path:
-    """Unpack the released commit into a folder."""
-    archive = subprocess.run(["git", "-C", ROOT, "archive", COMMIT], capture_output=True)
+@dataclass(frozen=True)
+class Installed:
+    """A released version on this machine."""
+
+    version: str
+    source: Path
+    python: tuple[str, ...]
+    """It sees nothing of this checkout."""
+
+
+def sources(version: str, folder: Path) -> Path:
+    """Unpack a released version into a folder."""
+    archive = subprocess.run(["git", "-C", ROOT, "archive", COMMITS[version]], capture_output=True)
     if archive.returncode:
-        pytest.skip(f"commit {COMMIT} is not here: this is no clone with all of its history")
-    folder.mkdir(exist_ok=True)
+        pytest.skip(f"commit {COMMITS[version]} is not here: this is no clone with all of its history")
+    folder.mkdir(parents=True, exist_ok=True)
     subprocess.run(["tar", "-C", folder, "-x"], input=archive.stdout, check=True)
     return folder
 
 
-def install(folder: Path) -> tuple[str, ...]:
-    """Install the released commit below a folder, and return its Python; that sees nothing of this checkout."""
-    source, environment = sources(folder / "source"), folder / "environment"
-    subprocess.run([sys.executable, "-m", "venv", "--without-pip", environment], check=True)
+def install(version: str, folder: Path) -> Installed:
+    """Install a released version below a folder, unless it is there. Versions with one lock share the dependencies."""
+    source, environment = folder / version / "source", folder / version / "environment"
     python = str(environment / "bin/python")
-    pip = [sys.executable, "-m", "pip", "--python", python, "install", "--quiet", "--no-compile"]
-    subprocess.run([*pip, "--require-hashes", "-r", source / "requirements.lock"], check=True)
-    subprocess.run([*pip, "--no-deps", "--no-build-isolation", source], check=True)
-    return python, "-I"
+    if not environment.exists():
+        lock = sources(version, source) / "requirements.lock"
+        dependencies = folder / hashlib.sha256(lock.read_bytes()).hexdigest()
+        if not dependencies.exists():
+            _pip(sys.executable, "--target", dependencies, "--require-hashes", "-r", lock)
+        subprocess.run([sys.executable, "-m", "venv", "--without-pip", environment], check=True)
+        packages = sysconfig.get_path("purelib", "venv", {"base": str(environment)})
+        Path(packages, "dependencies.pth").write_text(f"{dependencies}\n", encoding="utf-8")
+        _pip(python, "--no-deps", "--no-build-isolation", source)
+    return Installed(version, source, (python, "-I"))
+
+
+def _pip(python: str, *words: str | Path) -> None:
+    install = [sys.executable, "-m", "pip", "--python", python, "install", "--quiet", "--no-compile"]
+    subprocess.run([*install, *words], check=True)

@@ -70,7 +70,7 @@ def test_they_are_taken_and_said_to_be_unproven(laptop: Path) -> None:
 @pytest.fixture(scope="module")
 def former(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The sources of the last release whose backups are not signed."""
-    return released.sources(tmp_path_factory.mktemp("former"))
+    return released.sources("0.1.0", tmp_path_factory.mktemp("former"))
 
 
 def test_a_colleague_with_the_former_release(laptop: Path, former: Path) -> None:

@@ -1,0 +1,78 @@
+"""An operator deployed with a released version, and goes on with this one: the steps that tests share."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from etcdctl_remote.lab.model import Lab
+from tests.released import Installed
+
+from . import drive
+
+MAIN = drive.PROGRAM[1:]
+ETCD = "3.5.16"
+"""An etcd that every released version knows, and that Debian has: it need not be built."""
+READING = ("plan", "status", "health", "members", "versions", "alarms", "certs", "backup.list", "audit")
+SLOWER = {"settings": "{heartbeat-interval: 200, election-timeout: 2000}"}
+ENDS = (
+    (5, SLOWER, ("plan",)),
+    (0, SLOWER, ("deploy", "--dry-run")),
+    (4, {"paths": "{data: /srv/etcd}"}, ("deploy", "-y")),
+    (2, {}, ("destroy", "--confirm", "another")),
+)
+"""The exit code, after what change to the inventory, of which task."""
+
+
+def program(former: Installed) -> tuple[str, ...]:
+    """Return the command line of a released version."""
+    return *former.python, *MAIN
+
+
+def deploy_without_restart(lab: Lab, former: Installed, folder: Path) -> None:
+    """Deploy with this checkout, through a copy of the released `tasks.py`: only `etcdctl.sh` may change."""
+    shutil.copy(former.source / "tasks.py", folder)
+    with drive.untouched(lab, r"/var/lib/etcd|/usr/local/bin(/etcdctl\.sh)?$"):
+        drive.must(lab, "deploy", "-y", program=(*drive.INVOKE, "--search-root", str(folder)))
+        drive.settle_nothing(lab)
+
+
+def documents(lab: Lab, former: Installed) -> dict[str, Any]:
+    """Return the JSON that a released version prints, by task."""
+    return {task: drive.must(lab, task, "-o", "json", program=program(former)).json() for task in READING}
+
+
+def assert_fields_remain(lab: Lab, before: dict[str, Any]) -> None:
+    """Each task still prints every field of its former document, with a value of the same type."""
+    for task, document in before.items():
+        assert set(_fields(document)) - set(_fields(drive.document(lab, task))) == set(), task
+
+
+def assert_same_ends(lab: Lab, former: Installed) -> None:
+    """A pending change, a dry run, a refusal and a mistake have the same exit code and keep their fields."""
+    inventory = lab.inventory.read_bytes()
+    for code, change, words in ENDS:
+        drive.edit(lab, **change)
+        before, now = (
+            drive.run(lab, *words, "-o", "json", program=each) for each in (program(former), drive.PROGRAM)
+        )
+        assert (before.code, now.code) == (code, code), (before, now)
+        assert set(_fields(before.json())) - set(_fields(now.json())) == set(), words
+        if former.version != "0.1.0":  # 0.2.0 reworded them
+            assert now.json().get("risks") == before.json().get("risks"), words
+        lab.inventory.write_bytes(inventory)
+
+
+def _fields(document: Any, above: str = "") -> Iterator[str]:
+    """Yield the path of every field of a JSON document, and that path with the type of its value."""
+    if isinstance(document, dict):
+        for name, value in document.items():
+            yield f"{above}.{name}"
+            if value is not None:
+                yield f"{above}.{name}: {'number' if type(value) in (int, float) else type(value).__name__}"
+            yield from _fields(value, f"{above}.{name}")
+    elif isinstance(document, list):
+        for value in document:
+            yield from _fields(value, f"{above}[]")
