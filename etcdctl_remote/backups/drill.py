@@ -19,7 +19,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from .. import scripts, untrusted
-from ..desired.host.hostspec import OWN
+from ..desired.layout import Layout
 from ..errors import CommandFailed, Failed
 from ..observed import etcdctl
 from ..plan.steps.restore import MARGIN, restore_timeout
@@ -33,8 +33,6 @@ ROOM = 160 << 20
 """Bytes that a member needs besides its database: two log segments, and its own writes."""
 PATIENCE = 3600.0
 """Seconds for a member to say what it holds."""
-FORMER = "/var/tmp/etcdctl-remote"  # noqa: S108 (nothing is put there)
-"""Where the first release ran drills on nodes. Any user can create this path, so only root's files are cleaned up."""
 BAD, NO_ROOM = 65, 28
 """Exit codes of the script: the snapshot cannot be restored; there is not enough free space."""
 
@@ -103,7 +101,7 @@ def drill_on_node(
 ) -> Restored:
     """Restore on a node at low priority, and only if that leaves free space for the node's own member."""
     need = _need(snapshot) + snapshot.stat().st_size + MARGIN
-    values = (programs, pki, "-", str(need), OWN, str(compact), FORMER)
+    values = (programs, pki, "-", str(need), Layout.OWN, str(compact), Layout.FORMER_DRILLS)
     began = time.monotonic()
     with snapshot.open("rb") as file:
         command = Command(

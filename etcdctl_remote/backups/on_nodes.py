@@ -60,7 +60,7 @@ class OnNode:
 
 def look(cluster: ClusterSpec, host: Host) -> OnNode:
     """Ask one node; Failed if its answer is incomplete."""
-    values = (TIMER, SERVICE, schedule.script(cluster), schedule.folder(cluster))
+    values = (TIMER, SERVICE, cluster.paths.backup_script, schedule.folder(cluster))
     text = host.run(
         Command(scripts.load("backups/list"), values, about="list its backups", writes=False)
     ).text

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from ..desired.host.hostspec import UNIT_PATH
+from ..desired.layout import Layout
 from .state import ClusterState, Data, HostState, quorum
 
 
@@ -71,7 +71,7 @@ def copied(now: ClusterState, name: str) -> str:
     told = host.installed
     places = {told.data: "member"} | ({told.wal: "wal"} if told.wal else {})
     aside = [f"mv -T {path}/{what} {path}/moved-aside.copy" for path, what in places.items()]
-    marks = f"{UNIT_PATH} {told.config}/pki {told.config}/identity {told.config}/member"
+    marks = f"{Layout.UNIT} {told.paths.pki} {told.paths.identity} {told.paths.marker}"
     blank = " && ".join(("systemctl disable --now etcd", *aside, f"rm -r {marks}", "systemctl daemon-reload"))
     task = "replace-node" if any(member.name == name for member in now.members) else "add-node"
     return (

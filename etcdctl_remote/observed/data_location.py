@@ -11,7 +11,6 @@ from dataclasses import dataclass
 
 from .. import untrusted
 from ..desired.inventory import words
-from ..desired.inventory.model import ClusterSpec
 from .data_directory import log_ids, read_contents
 from .state import Data, HostState, PathState, WrongDataDir
 
@@ -72,11 +71,6 @@ def former(seen: Sequence[DataLocation], marked: tuple[int, int] | None) -> tupl
             if path and path not in first
         )
     )
-
-
-def directories(cluster: ClusterSpec) -> tuple[str, ...]:
-    """Return the inventory's data directory, and its log directory if it has one."""
-    return tuple(filter(None, (cluster.paths.data, cluster.paths.wal)))
 
 
 def directory(host: HostState, path: str) -> PathState | None:

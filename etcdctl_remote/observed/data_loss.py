@@ -5,6 +5,7 @@ from __future__ import annotations
 from urllib.parse import urlsplit
 
 from ..desired.inventory.model import ClusterSpec
+from ..desired.layout import Layout
 from ..installed import page
 from .causes import Kind
 from .disk import unmounted
@@ -241,7 +242,7 @@ def _put_back(cluster: ClusterSpec, now: ClusterState, lacking: list[str]) -> st
         return "run `deploy`"
     if not quorum_has_data(cluster, now):
         return ""
-    if all("/pki/" in path for path in lacking):
+    if all(Layout.CURRENT in path for path in lacking):
         return "run `rotate-certs`, which writes the missing certificates"
     return f"take {lost} out of the inventory for one `deploy`, which repairs and starts the other members"
 

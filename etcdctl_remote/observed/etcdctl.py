@@ -215,11 +215,4 @@ def _unwrapped(cause: str) -> str:
 
 def argv(cluster: ClusterSpec, node: NodeSpec) -> tuple[str, ...]:
     """Return etcdctl on its node: own endpoint and certificates, up to the sub-command."""
-    pki = f"{cluster.paths.config}/pki/current"
-    return (
-        f"{cluster.paths.bin}/etcdctl",
-        f"--endpoints={url(node.bind, cluster.ports.client)}",
-        f"--cacert={pki}/ca.crt",
-        f"--cert={pki}/etcdctl.crt",
-        f"--key={pki}/etcdctl.key",
-    )
+    return cluster.paths.argv(url(node.bind, cluster.ports.client))

@@ -60,8 +60,7 @@ class Foreign:
     def in_the_way(self, cluster: ClusterSpec) -> bool:
         """Whether our etcd would need its unit, its data directory or one of its ports."""
         mine = {cluster.ports.client, cluster.ports.peer}
-        places = {path for path in (cluster.paths.data, cluster.paths.wal) if path}
-        within = any(f"{self.data}/".startswith(f"{path}/") for path in places)
+        within = any(f"{self.data}/".startswith(f"{path}/") for path in cluster.paths.directories)
         return self.unit == UNIT or (within and not self.elsewhere) or not mine.isdisjoint(self.ports)
 
 

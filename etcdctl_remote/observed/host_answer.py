@@ -16,6 +16,7 @@ from typing import TypeVar
 from .. import untrusted
 from ..desired.host import identity
 from ..desired.inventory import words
+from ..desired.layout import Layout
 from . import etcdctl
 from .data_directory import log_ids, read_contents
 from .data_location import DataLocation, former, found, places
@@ -103,10 +104,10 @@ def _size(text: str) -> int:
 
 def _releases(lines: Iterable[str]) -> frozenset[str]:
     """Name the installed versions. An incomplete directory has another name."""
-    found = (re.fullmatch(r"/opt/etcd/v([0-9]{1,4}(?:\.[0-9]{1,4}){2})/\.complete", line) for line in lines)
-    return frozenset(match[1] for match in found if match)
+    return frozenset(filter(_VERSION.fullmatch, map(Layout.release_of, lines)))
 
 
+_VERSION = re.compile(r"[0-9]{1,4}(\.[0-9]{1,4}){2}")
 _MACHINE = re.compile(r"[a-z0-9_]{1,32}")
 """What `uname -m` says."""
 
@@ -275,8 +276,7 @@ def _answers(state: HostState, said: Mapping[str, list[str]]) -> HostState:
 
 def _lists_from_memory(state: HostState) -> bool:
     """Whether the member list proves no quorum: 3.4 returns it without one. An unknown version counts as 3.4."""
-    program = re.match(r"/opt/etcd/v([^/]+)/", state.unit.program or "")
-    version = state.endpoint.version if state.endpoint else program[1] if program else ""
+    version = state.endpoint.version if state.endpoint else Layout.release_of(state.unit.program or "")
     return version.startswith("3.4.") or not version
 
 

@@ -45,7 +45,7 @@ def command(cluster: ClusterSpec, question: Question, *, packed: bool = False) -
         cluster.paths.data,
         cluster.paths.wal or "",
         cluster.user,
-        f"{cluster.paths.bin}/etcdctl",
+        cluster.paths.etcdctl,
         endpoint,
         f"{ETCDCTL_TIMEOUT:g}s",
     )

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from ..desired.etcd import settings
-from ..desired.host.hostspec import INSTALL_ROOT, UNIT_PATH
+from ..desired.layout import Layout
 from ..quantities import size
 from .causes import Kind
 from .disk import FEWEST_INODES, SEGMENT, full
@@ -89,7 +89,7 @@ def _unit(host: HostState) -> Iterator[Obstacle]:
         yield Obstacle("etcd.service is masked", UNMASK)
     elif host.installed is None and host.marker and host.unit.digest:
         yield Obstacle(
-            f"{UNIT_PATH} is missing or was replaced", "run `deploy` to put it back", by_deploy=True
+            f"{Layout.UNIT} is missing or was replaced", "run `deploy` to put it back", by_deploy=True
         )
     elif host.installed and host.unit.load in ("bad-setting", "error"):
         fix = f"`systemctl status etcd` on {host.node} names the line. Correct it if it is in a drop-in, and run `deploy`"
@@ -110,7 +110,7 @@ def _flags(host: HostState) -> Iterator[Obstacle]:
         return
     known = {flag.partition("=")[0].lstrip("-") for flag in host.unit.flags} | settings.flags().keys()
     if unknown := [f"--{name}" for name in host.next_start.flags if name not in known]:
-        seen = f"{UNIT_PATH} has {', '.join(unknown)}, which etcd does not know"
+        seen = f"{Layout.UNIT} has {', '.join(unknown)}, which etcd does not know"
         yield Obstacle(seen, "run `deploy` to fix the unit", by_deploy=True)
 
 
@@ -165,10 +165,10 @@ def _permissions(host: HostState) -> Iterator[Obstacle]:
     if not (path and told) or host.next_start.read_only:
         return
     seen = f"the user {user} has no access to {path}"
-    if _below(path, told.config) or path == INSTALL_ROOT:
+    if _below(path, told.config) or path == Layout.RELEASES:
         yield Obstacle(seen, "run `deploy` to correct its owner and mode", by_deploy=True)
-    elif _below(path, INSTALL_ROOT):
-        yield Obstacle(seen, f"run `sudo chmod -R a+rX {INSTALL_ROOT}` on {host.node}")
+    elif _below(path, Layout.RELEASES):
+        yield Obstacle(seen, f"run `sudo chmod -R a+rX {Layout.RELEASES}` on {host.node}")
     elif host.next_start.in_data:
         places = " ".join(f"{place}/" for place in (told.data, told.wal) if place)
         fix = (
@@ -187,12 +187,12 @@ def _limits(host: HostState) -> Iterator[Obstacle]:
     for name, (least, what) in LEAST.items():
         if (limit := host.next_start.limits.get(name)) and limit.size < least:
             seen = f"{limit.file} sets {limit.setting}, and etcd needs more {what}"
-            yield Obstacle(seen, _raise_limit(host, limit), by_deploy=limit.file == UNIT_PATH)
+            yield Obstacle(seen, _raise_limit(host, limit), by_deploy=limit.file == Layout.UNIT)
 
 
 def _raise_limit(host: HostState, limit: Limit) -> str:
     """Advise how to lift a limit."""
-    if limit.file == UNIT_PATH:
+    if limit.file == Layout.UNIT:
         return "raise or remove that limit under `service` in the inventory, then run `deploy`"
     return f"raise the limit in that file, or {_disable(host, limit.file)}"
 

@@ -14,6 +14,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from ..desired.layout import Layout
 from .failure import Failure
 from .foreign import Foreign
 from .next_start import NextStart
@@ -122,11 +123,14 @@ class UnitConfig:
     """`--initial-cluster` as `NAME=URL` entries; empty if unknown. Tasks keep it equal to the member list."""
 
     @property
+    def paths(self) -> Layout:
+        """Where things lie for this member. The inventory may say otherwise by now."""
+        return Layout(self.etcdctl.removesuffix("/etcdctl"), self.config, self.data, self.wal or None)
+
+    @property
     def argv(self) -> tuple[str, ...]:
         """etcdctl against this member as it runs now, up to the sub-command."""
-        pki = f"{self.config}/pki/current"
-        certificates = (f"--cacert={pki}/ca.crt", f"--cert={pki}/etcdctl.crt", f"--key={pki}/etcdctl.key")
-        return (self.etcdctl, f"--endpoints={self.endpoint}", *certificates)
+        return self.paths.argv(self.endpoint, self.etcdctl)
 
 
 @dataclass(frozen=True)
@@ -323,7 +327,7 @@ class HostState:
     """Unix time on the laptop, half-way through the round trip."""
     user_exists: bool = False
     releases: frozenset[str] = frozenset()
-    """Versions whose directory under /opt/etcd is complete."""
+    """Versions whose directory is complete."""
     paths: Mapping[str, PathState] = field(default_factory=dict)
     unit: UnitState = UnitState()
     installed: UnitConfig | None = None

@@ -17,16 +17,6 @@ from ..observed.state import ClusterState, Data, HostState
 from ..pki.generation import Generation, refuse_other_nodes
 
 
-def identity_path(cluster: ClusterSpec) -> str:
-    """Return the path of the file that says which member a host is. It exists before the first start."""
-    return f"{cluster.paths.config}/identity"
-
-
-def restore_note_path(cluster: ClusterSpec) -> str:
-    """Return the path of the file that says where the data from before a restore is kept."""
-    return f"{cluster.paths.config}/before-restore"
-
-
 def token_of(host: HostState) -> str | None:
     """Read the cluster token from the installed unit; two clusters of one name differ in it."""
     return (host.installed.token or None) if host.installed else None
@@ -100,7 +90,7 @@ def _name(cluster: ClusterSpec, host: HostState) -> str:
     """Return the cluster name that a host reports; "" if it has none that can be read."""
     if host.marker:
         return host.marker.cluster
-    identity = host.paths.get(identity_path(cluster))
+    identity = host.paths.get(cluster.paths.identity)
     try:
         return Identity.decode((identity.text or "").encode()).cluster if identity else ""
     except ValueError:

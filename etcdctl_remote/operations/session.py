@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ..desired.inventory.model import ClusterSpec, url
+from ..desired.layout import Layout
 from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, UsageError, answered, bare
 from ..observed.clusters import inventory_cluster_id
 from ..observed.matching import respelled
@@ -238,7 +239,7 @@ class Session:
         if seen.unit.active != "active":
             return seen
         ours = seen.installed is not None and seen.installed.endpoint == url(address, port)
-        if ours and not any("/pki/" in path for path in seen.missing) and (found := answers()):
+        if ours and not any(Layout.CURRENT in path for path in seen.missing) and (found := answers()):
             return found.of(seen)
         if as_running(self.cluster, seen).node(host.name).bind == address:  # else it has just moved
             self.connections.given_up.add(host.name)

@@ -12,6 +12,7 @@ from datetime import datetime
 from cryptography import x509
 
 from ..desired.inventory.model import ClusterSpec
+from ..desired.layout import Layout
 from ..errors import Failed
 from ..secret import Secret
 from . import chain, crl, external_roots
@@ -23,7 +24,7 @@ from .profiles import Kind
 from .store import Store
 
 Files = Mapping[str, bytes]
-"""The content of a node's `pki/current`, by file name."""
+"""The content of a node's `Layout.certificates`, by file name."""
 BUNDLES = ("ca.crt", "peer-ca.crt")
 """The CAs that a node trusts for clients and for peers."""
 NAMES = (
@@ -41,7 +42,7 @@ def save(store: Store, cluster: ClusterSpec, token: str, nodes: Mapping[str, Fil
     except (ValueError, LookupError) as error:
         raise Failed(
             f"the certificates on {', '.join(nodes)} cannot be read: {error}; nothing was changed",
-            "check `pki/current` under `paths.config` on each host",
+            f"check `{Layout.CURRENT}` under `paths.config` on each host",
         ) from error
     store.save(generation)
     return generation
@@ -55,9 +56,9 @@ def refuse_unreadable(node: str, files: Files) -> None:
         for each in _credentials(files).values():
             read_leaf(each.certificate_pem, each.key_pem)
     except KeyError as error:
-        raise Failed(f"{node}: `pki/current` has no {error.args[0]}") from error
+        raise Failed(f"{node}: `{Layout.CURRENT}` has no {error.args[0]}") from error
     except ValueError as error:
-        raise Failed(f"{node}: the certificates in `pki/current` cannot be read: {error}") from error
+        raise Failed(f"{node}: the certificates in `{Layout.CURRENT}` cannot be read: {error}") from error
 
 
 def minority_cas(nodes: Mapping[str, Files]) -> Mapping[str, tuple[str, ...]]:

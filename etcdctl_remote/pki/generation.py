@@ -164,7 +164,7 @@ class Generation:
         return self.credential(node, Kind.CLIENT)
 
     def node_files(self, node: str) -> dict[str, bytes | Secret]:
-        """The content of the node's `pki/current/`, by file name. No CA key is among them."""
+        """The content of the node's `Layout.certificates`, by file name. No CA key is among them."""
         files: dict[str, bytes | Secret] = {
             "ca.crt": self.ca_bundle,
             "peer-ca.crt": self.peer_ca_bundle,

@@ -5,8 +5,8 @@ from __future__ import annotations
 import difflib
 from collections.abc import Iterable, Iterator, Sequence
 
-from ..desired.host.hostspec import UNIT_PATH
 from ..desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
+from ..desired.layout import Layout
 from ..observed.data_location import directory
 from ..observed.state import HostState, PathState
 from .step import Step
@@ -19,8 +19,8 @@ def files(want: HostSpec, now: HostState) -> list[Step]:
 
     The unit goes last: it must never name a file that is not there yet.
     """
-    unit = differing([spec for spec in want.files if spec.path == UNIT_PATH], now)
-    plain = [spec for spec in want.files if spec.path != UNIT_PATH]
+    unit = differing([spec for spec in want.files if spec.path == Layout.UNIT], now)
+    plain = [spec for spec in want.files if spec.path != Layout.UNIT]
     steps: list[Step] = [*writing(want.node, now, plain, want.dirs, want.links)]
     if unit:
         diff = _diffs(unit, (), (), now)

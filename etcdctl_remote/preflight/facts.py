@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 from .. import untrusted
-from ..desired.host.hostspec import INSTALL_ROOT
 from ..desired.inventory.model import ClusterSpec, NodeSpec
+from ..desired.layout import Layout
 from ..observed.data_directory import log_ids, read_contents
 from ..observed.host_answer import sections
 from ..observed.state import Data, PathState
@@ -313,14 +313,7 @@ def _occupied(line: str) -> Occupied:
 
 def _places(cluster: ClusterSpec, said: Mapping[str, list[str]]) -> dict[str, FileSystem]:
     paths = cluster.paths
-    wanted = (
-        paths.data,
-        paths.wal or paths.data,
-        paths.config,
-        paths.bin,
-        INSTALL_ROOT,
-        "/etc/systemd/system",
-    )
+    wanted = (paths.data, paths.wal or paths.data, paths.config, paths.bin, Layout.RELEASES, Layout.UNITS)
     mounts = {line.split(" ", 2)[0]: line.split(" ", 2) for line in said.get("mounts", [])}
     rows = zip(*(said.get(name, []) for name in ("places", "inodes", "types")), strict=False)
     found: dict[str, FileSystem] = {}

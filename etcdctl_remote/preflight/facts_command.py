@@ -9,8 +9,8 @@ from __future__ import annotations
 from .. import scripts
 from ..desired.etcd import logs
 from ..desired.host import sandbox
-from ..desired.host.hostspec import INSTALL_ROOT, UNIT_PATH, release_dir
 from ..desired.inventory.model import ClusterSpec
+from ..desired.layout import Layout
 from ..remote.host import Command
 from .sockets import LISTEN, as_address, grep
 
@@ -37,13 +37,13 @@ def ports(cluster: ClusterSpec) -> dict[str, int]:
 
 def sandbox_paths(cluster: ClusterSpec) -> tuple[str, ...]:
     """List the paths that the unit has to let etcd use."""
-    return tuple(dict.fromkeys([*written(cluster), cluster.paths.config, cluster.paths.bin, INSTALL_ROOT]))
+    return tuple(dict.fromkeys([*written(cluster), cluster.paths.config, cluster.paths.bin, Layout.RELEASES]))
 
 
 def written(cluster: ClusterSpec) -> tuple[str, ...]:
     """List those of them that etcd writes to."""
     logging = (path for node in cluster.nodes for path in logs.directories(node.settings))
-    return (cluster.paths.data, *filter(None, [cluster.paths.wal]), *logging)
+    return (*cluster.paths.directories, *logging)
 
 
 def command(cluster: ClusterSpec) -> Command:
@@ -59,9 +59,9 @@ def command(cluster: ClusterSpec) -> Command:
         " ".join(host_names(cluster)),
         f"{NEEDED} ip" if any(node.interface or node.dns_name for node in cluster.nodes) else NEEDED,
         OPTIONAL,
-        UNIT_PATH,
+        Layout.UNIT,
         " ".join(FIREWALLS),
-        release_dir(cluster.version),
+        Layout.release(cluster.version),
         " ".join(sandbox_paths(cluster)),
         "|".join(sandbox.OPTIONS),
     )

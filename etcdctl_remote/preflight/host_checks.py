@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 from statistics import median
 
 from ..desired.etcd.release import ARCHES
-from ..desired.host.hostspec import UNIT_PATH
 from ..desired.inventory.model import ClusterSpec
+from ..desired.layout import Layout
 from ..observed.findings import Finding, Result
 from ..observed.foreign import STAYS
 from ..pki.generation import Generation
@@ -207,17 +207,17 @@ def service(host: CheckedHost) -> Iterator[Finding]:
     if host.facts.pid and not host.facts.ours and not host.deployed:
         text = f"an etcd that etcdctl-remote did not install runs from {fragment}: {STAYS}"
         yield host.says("service", Result.FAIL, text)
-    elif UNIT_PATH in host.facts.foreign and not host.deployed:
+    elif Layout.UNIT in host.facts.foreign and not host.deployed:
         text = (
-            f"etcdctl-remote did not install {UNIT_PATH} and would overwrite it: if it is not needed, run "
+            f"etcdctl-remote did not install {Layout.UNIT} and would overwrite it: if it is not needed, run "
             "`systemctl disable etcd` (`systemctl unmask etcd` if it is masked), then move the file aside"
         )
         yield host.says("service", Result.FAIL, text)
-    elif fragment and fragment != UNIT_PATH:
+    elif fragment and fragment != Layout.UNIT:
         yield host.says(
             "service",
             Result.WARN,
-            f"{fragment} already exists; this cluster's unit at {UNIT_PATH} overrides it",
+            f"{fragment} already exists; this cluster's unit at {Layout.UNIT} overrides it",
         )
     elif host.deployed and not host.facts.pid:
         yield host.says(
@@ -236,7 +236,7 @@ def packages(host: CheckedHost) -> Iterator[Finding]:
 
 def programs(host: CheckedHost) -> Iterator[Finding]:
     """Find other binaries where our links go. On a host that we deployed, this is only a warning."""
-    theirs = [path for path in host.facts.foreign if path != UNIT_PATH]
+    theirs = [path for path in host.facts.foreign if path != Layout.UNIT]
     if theirs and not host.deployed:
         text = (
             f"deploy would replace {', '.join(theirs)} with its own links: move each file aside, "

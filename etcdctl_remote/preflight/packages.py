@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 
 from .. import scripts
-from ..desired.inventory.model import ClusterSpec, PathsSpec
+from ..desired.inventory.model import ClusterSpec
 from ..plan.step import Plan
 from ..remote.fleet import Fleet
 from ..remote.host import Command
@@ -77,15 +77,11 @@ def _deleted(cluster: ClusterSpec, does: Iterable[str]) -> Iterator[str]:
             gone = [path.rstrip("/*") for path in re.findall(r"(?<![\w.])/[^\s;'\"|&)]+", line)]
             yield from (
                 path
-                for path in _places(cluster.paths)
+                for path in (*cluster.paths.directories, cluster.paths.config)
                 if any(f"{path}/".startswith(f"{g}/") for g in gone if g)
             )
         if _DELETES.search(line) and re.search(rf"\s{re.escape(cluster.user)}(\s|;|$)", line):
             yield f"the user {cluster.user}"
-
-
-def _places(paths: PathsSpec) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(path for path in (paths.data, paths.wal, paths.config) if path))
 
 
 def with_package_warnings(

@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Iterator
 
 from ..desired.host import sandbox
-from ..desired.host.hostspec import INSTALL_ROOT
+from ..desired.layout import Layout
 from ..observed.data_loss import HOLDS, NOT_OURS
 from ..observed.findings import Finding, Result
 from ..observed.foreign import STAYS
@@ -127,7 +127,7 @@ def disk(host: CheckedHost) -> Iterator[Finding]:
         ),
     ]
     if not host.facts.installed:
-        wanted.insert(0, (INSTALL_ROOT, INSTALL_SPACE, INSTALL_SPACE, "to install etcd"))
+        wanted.insert(0, (Layout.RELEASES, INSTALL_SPACE, INSTALL_SPACE, "to install etcd"))
     if paths.wal:
         wanted.append((paths.wal, DATA_SPACE, GIB // 2, "for the write-ahead log"))
     bad = [finding for wish in wanted for finding in _room(host, *wish)]
@@ -143,7 +143,7 @@ def _room(host: CheckedHost, path: str, least: int, enough: int, purpose: str) -
     place = host.facts.places.get(path)
     if place is None:
         yield host.says("disk", Result.WARN, f"the free space at {path} cannot be determined")
-    elif place.free < least and path != INSTALL_ROOT and host.lives:
+    elif place.free < least and path != Layout.RELEASES and host.lives:
         # Only a warning: the member already has its log, and a deploy may free the space or start it, as `start` would.
         text = f"only {size(place.free)} free on {place.mount} for {path}: free up space {purpose}"
         yield host.says("disk", Result.WARN, text)
@@ -151,7 +151,7 @@ def _room(host: CheckedHost, path: str, least: int, enough: int, purpose: str) -
         text = f"only {size(place.free)} free on {place.mount} for {path}: {size(least)} are needed {purpose}"
         yield host.says("disk", Result.FAIL, text)
     elif place.inodes is not None and place.inodes < 100:
-        result = Result.WARN if path != INSTALL_ROOT and host.lives else Result.FAIL
+        result = Result.WARN if path != Layout.RELEASES and host.lives else Result.FAIL
         yield host.says("disk", result, f"only {place.inodes} inodes free on {place.mount} for {path}")
     elif place.free < enough:
         text = (
@@ -198,8 +198,8 @@ def _mount(host: CheckedHost, place: FileSystem) -> Iterator[Finding]:
         other = "" if host.deployed else ", or choose another directory under `paths`"
         text = f"{place.mount} is mounted read-only, so {place.path} is not writable: repair and remount it{other}"
         yield host.says("mounts", Result.FAIL, text)
-    if "noexec" in place.options and place.path == INSTALL_ROOT:
-        text = f"{place.mount} is mounted noexec, so etcd in {INSTALL_ROOT} cannot run: mount it with exec"
+    if "noexec" in place.options and place.path == Layout.RELEASES:
+        text = f"{place.mount} is mounted noexec, so etcd in {Layout.RELEASES} cannot run: mount it with exec"
         yield host.says("mounts", Result.FAIL, text)
     if "noexec" in place.options and place.path == paths.bin:
         text = f"{place.mount} is mounted noexec, so etcdctl.sh in {paths.bin} cannot run: choose another `paths.bin`"

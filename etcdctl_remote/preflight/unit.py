@@ -7,9 +7,10 @@ from collections.abc import Callable, Collection, Mapping
 from .. import untrusted
 from ..desired.etcd.release import arch_of
 from ..desired.host import hostspec, service
-from ..desired.host.hostspec import UNIT_PATH, Membership, host_spec
+from ..desired.host.hostspec import Membership, host_spec
 from ..desired.host.spec import Platform
 from ..desired.inventory.model import ClusterSpec
+from ..desired.layout import Layout
 from ..errors import CommandFailed, Problem, TimedOut
 from ..observed.findings import Finding, Result
 from ..pki.generation import Generation
@@ -41,7 +42,7 @@ def lint(
     def one(host: Host) -> Finding:
         try:
             text = _unit(cluster, generation, facts[host.name])
-            said = host.run(units.lint(f"{cluster.paths.bin}/etcd", service.LINES), text).text
+            said = host.run(units.lint(cluster.paths.etcd, service.LINES), text).text
         except (CommandFailed, TimedOut) as problem:
             return _judged(host.name, problem)
         finally:
@@ -89,4 +90,4 @@ def _unit(cluster: ClusterSpec, generation: Generation, seen: Facts) -> bytes:
     node = cluster.node(seen.node)
     membership = Membership(generation.token, "new", generation.node_files(node.name))
     spec = host_spec(cluster, node, membership, Platform(arch_of(seen.machine) or "amd64"))
-    return next(file.data for file in spec.files if file.path == UNIT_PATH)
+    return next(file.data for file in spec.files if file.path == Layout.UNIT)

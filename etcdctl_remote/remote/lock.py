@@ -27,12 +27,12 @@ from datetime import UTC, datetime
 from functools import partial
 
 from .. import scripts
+from ..desired.layout import Layout
 from ..errors import CommandFailed, ConnectionLost, Locked, Problem, Unreachable, UsageError, gather
 from .fence import BUSY, TAKEN, Beside, Fence, Fenced, Terms, listed, still_busy, taken
 from .fleet import Fleet
 from .host import Command, Held, Host
 
-PATH = "/run/etcdctl-remote.lock"
 PATIENCE = 30.0
 """Seconds to wait for another run's command. An unpack takes a few; only a failing disk takes longer."""
 RETURN = 2.0
@@ -82,7 +82,7 @@ def hold(
     who: str,
     task: str,
     now: datetime | None = None,
-    path: str = PATH,
+    path: str = Layout.LOCK,
     tell: Callable[[str], None] = lambda line: None,
 ) -> Iterator[Lock]:
     """Take the lock on every host. Refused names the holder, its task, and when it started.
@@ -104,7 +104,7 @@ def hold_most(
     unreachable: Mapping[str, Problem],
     who: str,
     task: str,
-    path: str = PATH,
+    path: str = Layout.LOCK,
     tell: Callable[[str], None] = lambda line: None,
 ) -> Iterator[Lock]:
     """Take the lock on as many hosts as possible, and at least on a majority of all nodes. The others are left out.
@@ -143,7 +143,7 @@ def _lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str) ->
         fleet.spread(lock.held, lambda held: held.close(max(0.0, end - time.monotonic())))
 
 
-def beside(fleet: Fleet, whose: str, path: str = PATH) -> Fleet:
+def beside(fleet: Fleet, whose: str, path: str = Layout.LOCK) -> Fleet:
     """Return the same hosts without a lock. A command can stay open there only while no other run is active."""
     return _on(fleet, Beside(path, _busy(path), whose))
 

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.inventory.model import PathsSpec, PortsSpec
+from etcdctl_remote.desired.inventory.model import PortsSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.foreign import Foreign
 from etcdctl_remote.observed.host_answer import parse
@@ -22,7 +23,7 @@ pytestmark = pytest.mark.contract
 
 def found(data: Path, wanted: Path) -> Foreign | None:
     """Look as a task does that would have its data in `wanted`."""
-    wish = replace(cluster(), paths=PathsSpec(data=str(wanted)))
+    wish = replace(cluster(), paths=Layout(data=str(wanted)))
     said = Local("n1").run(command(wish, Question(wish.nodes[0], (), etcdctl=False))).text
     return next((each for each in parse("n1", said).foreign if each.data == str(data)), None)
 
@@ -43,5 +44,5 @@ def test_who_runs_is_known_by_the_database_it_has_open(programs: Release, tmp_pa
     stopped = found(data, wanted)
     assert stopped
     assert "is stopped here" in str(stopped)
-    assert stopped.in_the_way(replace(beside, paths=PathsSpec(data=str(wanted))))
+    assert stopped.in_the_way(replace(beside, paths=Layout(data=str(wanted))))
     assert not stopped.in_the_way(cluster())

@@ -16,7 +16,8 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.etcd import settings
-from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.rollout.check_settings import trial_starts
@@ -43,7 +44,7 @@ def trial(
     """Try settings with certificates of ours, which lie in the folder; the code, and what was said."""
     release = Version.parse(version)
     node = replace(NODE, settings=settings.resolve(release, wanted))
-    paths = PathsSpec(config=str(folder), data=str(folder / "data"))
+    paths = Layout(config=str(folder), data=str(folder / "data"))
     cluster = ClusterSpec("demo", release, (node,), folder / "inventory.yaml", paths=paths)
     now = datetime.now(UTC)
     generation = renewed(begin(cluster, now), cluster, now)

@@ -10,24 +10,21 @@ from typing import Literal
 
 from ...secret import Secret
 from ..etcd import logs, settings
-from ..inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version, url
+from ..inventory.model import ClusterSpec, NodeSpec, Version, url
 from ..inventory.words import is_loopback
+from ..layout import Layout
 from . import render, service
 from .spec import DirSpec, FileSpec, HostSpec, LinkSpec, Platform
 
-INSTALL_ROOT = "/opt/etcd"
-OWN = "/var/lib/etcdctl-remote"
-"""Root's directory (0700) for a task's temporary files on a node. Not `/var/tmp`: every user can write there."""
-UNIT_PATH = "/etc/systemd/system/etcd.service"
 CONFIG_MODE = 0o750
 """Of `paths.config` and all directories in it: keys are read by etcd's group only."""
 BOOTSTRAP_ONLY = frozenset({"initial-cluster", "initial-cluster-state", "initial-cluster-token"})
 """Flags that etcd reads only when it has no data. If they were in the digest, adding a node would restart all members."""
 LISTS = {"client-crl-file": "ca.crl", "peer-crl-file": "peer-ca.crl"}
-"""etcd's flag for a list of revoked certificates, and the file below `pki/current`."""
+"""etcd's flag for a list of revoked certificates, and the file among the certificates."""
 
 Pki = Mapping[str, bytes | Secret]
-"""File name below `pki/current` → content: ca.crt, server.crt, server.key, peer-ca.crt, …"""
+"""File name in `Layout.certificates` → content: ca.crt, server.crt, server.key, peer-ca.crt, …"""
 
 
 @dataclass(frozen=True)
@@ -50,18 +47,18 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
     everything, pki = flags(cluster, node, membership), membership.pki
     stamp = digest(cluster, everything, pki, platform.dropins)
     text = render.unit(cluster, everything, stamp, platform)
-    config, group, current = cluster.paths.config, cluster.user, generation(pki)
+    paths, group, current = cluster.paths, cluster.user, generation(pki)
     files = [
-        FileSpec(UNIT_PATH, text.encode()),
-        FileSpec(f"{config}/etcdctl.env", render.etcdctl_env(cluster, node).encode(), 0o640, group=group),
-        FileSpec(f"{cluster.paths.bin}/etcdctl.sh", render.etcdctl_sh(cluster).encode(), 0o755),
-        *_certificates(f"{config}/pki/{current}", group, pki),
+        FileSpec(Layout.UNIT, text.encode()),
+        FileSpec(paths.etcdctl_env, render.etcdctl_env(cluster, node).encode(), 0o640, group=group),
+        FileSpec(f"{paths.etcdctl}.sh", render.etcdctl_sh(cluster).encode(), 0o755),
+        *_certificates(f"{paths.pki}/{current}", group, pki),
     ]
     links = _links(cluster, current)
     if membership.identity is not None:
-        files.append(FileSpec(f"{config}/identity", membership.identity))
+        files.append(FileSpec(paths.identity, membership.identity))
         if membership.state == "existing":
-            links = (*links, LinkSpec(f"{config}/member", "identity"))
+            links = (*links, LinkSpec(paths.marker, "identity"))
     lasting = frozenset(
         f"--{name}={value}" for name, value in everything.items() if name not in BOOTSTRAP_ONLY
     )
@@ -72,13 +69,13 @@ def host_spec(cluster: ClusterSpec, node: NodeSpec, membership: Membership, plat
 
 def customised(cluster: ClusterSpec, node: NodeSpec) -> bool:
     """Whether the inventory changes the default unit through `service`, `paths`, `user` or `settings`."""
-    ours = (service.resolve({}), PathsSpec(), "etcd", settings.resolve(cluster.version))
+    ours = (service.resolve({}), Layout(), "etcd", settings.resolve(cluster.version))
     return ours != (dict(cluster.service), cluster.paths, cluster.user, dict(node.settings))
 
 
 def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership) -> dict[str, str]:
     """Return every flag of etcd's command line: the node's settings and the ones we own."""
-    pki, ports = f"{cluster.paths.config}/pki/current", cluster.ports
+    pki, ports = cluster.paths.certificates, cluster.ports
     owned = {
         "name": node.name,
         "data-dir": cluster.paths.data,
@@ -99,9 +96,7 @@ def flags(cluster: ClusterSpec, node: NodeSpec, membership: Membership) -> dict[
         "peer-client-cert-auth": "true",
     }
     if cluster.paths.wal:
-        # A subdirectory: etcd creates the log as `wal.tmp` next to the WAL directory, removes that directory
-        # and renames. So the WAL directory cannot be a mount point (server/storage/wal/wal.go, `Create`).
-        owned["wal-dir"] = f"{cluster.paths.wal}/wal"
+        owned["wal-dir"] = cluster.paths.log
     if ports.metrics:
         # https with the server's certificate: http would be open to everyone who can reach it.
         # etcd checks here that a client's address is among its certificate's, if it names any.
@@ -148,11 +143,6 @@ def generation(pki: Pki) -> str:
     return total.hexdigest()[:16]
 
 
-def release_dir(version: Version) -> str:
-    """Return the directory of one version's binaries."""
-    return f"{INSTALL_ROOT}/v{version}"
-
-
 def programs(version: Version) -> tuple[str, ...]:
     """List the binaries of a version; etcdutl was added in 3.5."""
     return ("etcd", "etcdctl") if version.line == "3.4" else ("etcd", "etcdctl", "etcdutl")
@@ -171,10 +161,10 @@ def _dirs(cluster: ClusterSpec, current: str) -> tuple[DirSpec, ...]:
     """List the directories that we manage; some may be shared. `paths.bin` is only created if it is missing."""
     paths, user = cluster.paths, cluster.user
     found = [
-        DirSpec(INSTALL_ROOT, 0o755, shared=True),
+        DirSpec(Layout.RELEASES, 0o755, shared=True),
         DirSpec(paths.config, CONFIG_MODE, group=user, shared=True),
-        DirSpec(f"{paths.config}/pki", CONFIG_MODE, group=user, shared=True),
-        DirSpec(f"{paths.config}/pki/{current}", CONFIG_MODE, group=user),
+        DirSpec(paths.pki, CONFIG_MODE, group=user, shared=True),
+        DirSpec(f"{paths.pki}/{current}", CONFIG_MODE, group=user),
         DirSpec(paths.data, 0o700, user, user),
     ]
     if paths.wal:
@@ -189,11 +179,11 @@ def log_dirs(cluster: ClusterSpec, flags: Mapping[str, str]) -> tuple[DirSpec, .
 
 
 def _links(cluster: ClusterSpec, current: str) -> tuple[LinkSpec, ...]:
-    place = release_dir(cluster.version)
+    place = Layout.release(cluster.version)
     binaries = [
         LinkSpec(f"{cluster.paths.bin}/{name}", f"{place}/{name}") for name in programs(cluster.version)
     ]
-    return (LinkSpec(f"{cluster.paths.config}/pki/current", current), *binaries)
+    return (LinkSpec(cluster.paths.certificates, current), *binaries)
 
 
 def _bytes(content: bytes | Secret) -> bytes:

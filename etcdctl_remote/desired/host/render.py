@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from ...untrusted import CONTROL
 from ..etcd import logs
 from ..inventory.model import ClusterSpec, NodeSpec, Version, url
+from ..layout import Layout
 from . import service
 from .spec import Platform
 
@@ -27,8 +28,6 @@ FOUNDING = "--initial-cluster-state=existing $ETCDCTL_REMOTE_FIRST_START"
 
 An empty or unset variable adds no argument, so the member also starts if a drop-in clears its environment.
 """
-FIRST_START = "/run/etcdctl-remote.first-start"
-"""The environment file through which such a unit sets that variable."""
 
 
 def templates() -> Path:
@@ -54,8 +53,8 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
         name=flags["name"],
         cluster=cluster.name,
         mounts=_distinct(paths.data, paths.wal, *logs.directories(flags), *extra.get("ReadWritePaths", ())),
-        marker=f"{paths.config}/member",
-        log=flags.get("wal-dir", f"{paths.data}/member/wal"),
+        marker=paths.marker,
+        log=paths.log,
         user=cluster.user,
         digest=digest,
         environment=(*environment(cluster.version, platform.arch), *extra.get("Environment", ())),
@@ -63,7 +62,7 @@ def unit(cluster: ClusterSpec, flags: Mapping[str, str], digest: str, platform: 
         bin=paths.bin,
         arguments=tuple(words.values()),
         founding=founding,
-        first_start=FIRST_START,
+        first_start=Layout.FIRST_START,
         forgets=forgets,
         service=tuple(sorted((key, lines) for key, lines in options.items() if key not in own)),
     )
@@ -89,16 +88,15 @@ def etcdctl_env(cluster: ClusterSpec, node: NodeSpec) -> str:
     `snapshot save` refuses more than one endpoint, and a list of all members would change
     with every scale-out; `--cluster` asks all of them.
     """
-    endpoint = url(node.bind, cluster.ports.client)
-    pki = f"{cluster.paths.config}/pki/current"
-    return _render("etcdctl.env.j2", bin=cluster.paths.bin, pki=pki, endpoint=endpoint)
+    paths, endpoint = cluster.paths, url(node.bind, cluster.ports.client)
+    return _render("etcdctl.env.j2", bin=paths.bin, pki=paths.certificates, endpoint=endpoint)
 
 
 def etcdctl_sh(cluster: ClusterSpec) -> str:
     """Render the wrapper that a person on the node types."""
     paths = cluster.paths
     return _render(
-        "etcdctl.sh.j2", config=paths.config, bin=paths.bin, user=cluster.user, unset=service.UNSET
+        "etcdctl.sh.j2", env=paths.etcdctl_env, bin=paths.bin, user=cluster.user, unset=service.UNSET
     )
 
 

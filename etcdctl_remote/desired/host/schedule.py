@@ -10,12 +10,13 @@ from ...errors import UsageError
 from ...quantities import read_size
 from ...untrusted import MEMBER, matching
 from ..inventory.model import ClusterSpec
+from ..layout import Layout
 from . import render, service
 from .spec import DirSpec, FileSpec
 
 SERVICE = "etcd-backup.service"
 TIMER = "etcd-backup.timer"
-UNITS = tuple(f"/etc/systemd/system/{name}" for name in (SERVICE, TIMER))
+UNITS = tuple(f"{Layout.UNITS}/{name}" for name in (SERVICE, TIMER))
 
 DAY, HOUR = timedelta(days=1), timedelta(hours=1)
 SHORTEST = timedelta(minutes=5)
@@ -47,17 +48,12 @@ class Schedule:
 
 def folder(cluster: ClusterSpec) -> str:
     """Name the directory of backups on a node."""
-    return f"/var/backups/etcd-{cluster.name}"
-
-
-def script(cluster: ClusterSpec) -> str:
-    """Name the script that the service runs."""
-    return f"{cluster.paths.config}/backup.sh"
+    return f"{Layout.BACKUPS}/etcd-{cluster.name}"
 
 
 def installed(cluster: ClusterSpec) -> tuple[str, ...]:
     """Name the files of a schedule, without the backups."""
-    return (script(cluster), *UNITS)
+    return (cluster.paths.backup_script, *UNITS)
 
 
 def directory(cluster: ClusterSpec) -> DirSpec:
@@ -85,9 +81,9 @@ def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec
         cluster=cluster.name,
         folder=folder(cluster),
         user=cluster.user,
-        script=script(cluster),
+        script=cluster.paths.backup_script,
         unset=service.UNSET,
-        data=tuple(filter(None, (paths.data, paths.wal))),
+        data=paths.directories,
         walls=_walls(cluster),
     )
     timer = render.backup("timer", cluster=cluster.name, calendar=calendar(schedule.every))

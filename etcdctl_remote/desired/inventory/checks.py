@@ -12,6 +12,7 @@ from ...secret import redacted, split_login
 from ..etcd import logs, versions
 from ..etcd.settings import Complaint, check, resolve
 from ..host import service
+from ..layout import Layout
 from . import places, signers, words
 from .model import Version
 from .relations import relations
@@ -127,7 +128,7 @@ def _paths(data: object) -> Iterator[Finding]:
 def _places(data: object) -> dict[str, str]:
     """Return the directories under `paths`, with the defaults for those not given."""
     named = {key: path.rstrip("/") for key, path in _map(data, "paths").items() if isinstance(path, str)}
-    return {"config": "/etc/etcd", "data": "/var/lib/etcd"} | named
+    return {"config": Layout().config, "data": Layout().data} | named
 
 
 def _release(data: object) -> Iterator[Finding]:

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Literal
 
 from ...secret import Login, split_login
+from ..layout import Layout
 
 
 @dataclass(frozen=True, order=True)
@@ -116,21 +117,6 @@ class ReleaseSpec:
 
 
 @dataclass(frozen=True)
-class PathsSpec:
-    """Where things live on a node."""
-
-    bin: str = "/usr/local/bin"
-    config: str = "/etc/etcd"
-    data: str = "/var/lib/etcd"
-    wal: str | None = None
-
-    @property
-    def etcdctl(self) -> str:
-        """The binary's full path, because sudo may not search there. Our wrapper has the same path plus `.sh`."""
-        return f"{self.bin}/etcdctl"
-
-
-@dataclass(frozen=True)
 class PortsSpec:
     """TCP ports; `metrics` None means no extra listener."""
 
@@ -216,7 +202,7 @@ class ClusterSpec:
     release: ReleaseSpec = ReleaseSpec()
     service: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """Options of the unit's [Service] section: defaults with the operator's merged over them."""
-    paths: PathsSpec = PathsSpec()
+    paths: Layout = field(default_factory=Layout)
     ports: PortsSpec = PortsSpec()
     user: str = "etcd"
     pki: PkiSpec = PkiSpec()

@@ -19,6 +19,7 @@ from ...secret import redacted_quotes
 from ..etcd import settings, versions
 from ..etcd.owned import OWNED
 from ..host import service
+from ..layout import Layout
 from . import ansible, checks, node_forms, paste_errors, places, words, yamltree
 from .durations import parse_duration
 from .encoding import decoded, whole
@@ -29,7 +30,6 @@ from .model import (
     ExternalSpec,
     KeepSpec,
     NodeSpec,
-    PathsSpec,
     PkiSpec,
     PortsSpec,
     ReleaseSpec,
@@ -262,7 +262,7 @@ def _cluster(model: schema.Inventory, path: Path, warnings: tuple[str, ...]) -> 
         source=path,
         release=ReleaseSpec(model.release.url, str(archive) if archive else None, model.release.sha256),
         service=service.resolve(model.service),
-        paths=PathsSpec(**model.paths.model_dump()),
+        paths=Layout(**model.paths.model_dump()),
         ports=PortsSpec(**model.ports.model_dump()),
         user=model.user,
         pki=_pki(model.pki, model.cluster, home),

@@ -14,9 +14,10 @@ from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Fie
 
 from ...errors import UsageError
 from ..etcd import versions
+from ..layout import Layout
 from . import places, words
 from .durations import FORMS, parse_duration
-from .model import CaKeySpec, KeepSpec, PathsSpec, PkiSpec, PortsSpec, ReleaseSpec, SshSpec
+from .model import CaKeySpec, KeepSpec, PkiSpec, PortsSpec, ReleaseSpec, SshSpec
 
 
 def _listed(value: object) -> object:
@@ -190,11 +191,9 @@ Member = Annotated[Node, BeforeValidator(_mapped, json_schema_input_type=Adverti
 class Paths(Section):
     """Directories on the hosts."""
 
-    bin: RemotePath = Field(
-        PathsSpec().bin, description="directory for the symbolic links to etcd's binaries"
-    )
-    config: OwnPath = Field(PathsSpec().config, description="directory for certificates and etcdctl.env")
-    data: OwnPath = Field(PathsSpec().data, description="etcd's data directory")
+    bin: RemotePath = Field(Layout().bin, description="directory for the symbolic links to etcd's binaries")
+    config: OwnPath = Field(Layout().config, description="directory for certificates and etcdctl.env")
+    data: OwnPath = Field(Layout().data, description="etcd's data directory")
     wal: OwnPath | None = Field(
         None, description="directory for the write-ahead log, to put it on a separate disk"
     )

@@ -11,6 +11,7 @@ import posixpath
 import re
 
 from ...quantities import read_duration
+from ..layout import Layout
 
 NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
 LABEL = r"[A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?"
@@ -28,7 +29,7 @@ SHA256 = re.compile(r"[0-9A-Fa-f]{64}")
 SOURCE = re.compile(r"ask|env:[A-Za-z_][A-Za-z0-9_]*|fd:[0-9]{1,4}")
 RECIPIENT = re.compile(r"age1[a-z0-9]{20,}|ssh-(ed25519|rsa) [A-Za-z0-9+/]+={0,2}( [^\n]*)?")
 _SYSTEM = (
-    "/bin /boot /etc /home /lib /lib32 /lib64 /libx32 /lost+found /media /mnt /opt /opt/etcd /root /sbin /srv /tmp "
+    "/bin /boot /etc /home /lib /lib32 /lib64 /libx32 /lost+found /media /mnt /opt /root /sbin /srv /tmp "
     "/usr /var "
     "/etc/apt /etc/cron.d /etc/default /etc/init.d /etc/netplan /etc/network /etc/NetworkManager /etc/opt /etc/pam.d "
     "/etc/pki /etc/pki/tls /etc/profile.d /etc/security /etc/selinux /etc/skel /etc/ssh /etc/ssl /etc/ssl/certs "
@@ -40,7 +41,7 @@ _SYSTEM = (
     "/var/backups /var/cache /var/crash /var/lib /var/local /var/log /var/mail /var/opt /var/spool /var/spool/cron "
     "/var/tmp"
 )
-SYSTEM = frozenset(_SYSTEM.split())
+SYSTEM = frozenset((*_SYSTEM.split(), Layout.RELEASES))
 """Directories whose owner and mode must not change: the system's, and the one with our binaries."""
 VOLATILE = re.compile(r"/(dev|proc|run|sys|var/lock|var/run)(/|$)")
 """Directories that the kernel provides or that a reboot empties."""

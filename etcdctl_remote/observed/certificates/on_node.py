@@ -14,6 +14,7 @@ from datetime import timedelta
 
 from ... import scripts, untrusted
 from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
 from ...errors import Failed
 from ...pki.generation import Generation
 from ...pki.profiles import Kind
@@ -96,7 +97,7 @@ def parse(node: str, output: str, asked_at: float) -> NodeCertificates:
     wanted = facts.get("wanted", "")
     return NodeCertificates(
         node=node,
-        place=f"{facts.get('config', '')}/pki/current",
+        place=Layout(config=facts.get("config", "")).certificates,
         files=dict(_files(said)),
         ahead=None if clock is None else timedelta(seconds=clock - asked_at),
         running=facts.get("MainPID", "0") not in ("", "0"),

@@ -12,8 +12,8 @@ from ...backups.drill import NoRoom, Restored
 from ...backups.manifest import Content, Drill
 from ...backups.programs import local
 from ...backups.store import Sent
-from ...desired.host.hostspec import release_dir
 from ...desired.inventory.model import Version
+from ...desired.layout import Layout
 from ...errors import Failed, Refused, Unreachable
 from ...observed.state import ClusterState, HostState
 from ...pki.generation import Generation
@@ -61,8 +61,8 @@ class DrillSite:
         for name in self._nodes():
             told, host = self.now.hosts[name].installed, self.session.fleet.hosts[name]
             if told:
-                pki = f"{told.config}/pki/current"
-                there = release_dir(self.version)
+                pki = told.paths.certificates
+                there = Layout.release(self.version)
                 yield lambda compact: drill.drill_on_node(host, there, pki, snapshot, compact, sent)  # noqa: B023 (called at once)
 
     def _nodes(self) -> list[str]:

@@ -26,7 +26,8 @@ from ...backups.manifest import APART, SUFFIX, Drill, Manifest, name_of, pki_of
 from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import seal
 from ...backups.spool import refuse_full, write
-from ...desired.inventory.model import ClusterSpec, PathsSpec, Version
+from ...desired.inventory.model import ClusterSpec, Version
+from ...desired.layout import Layout
 from ...errors import Failed, Problem, Refused, UsageError
 from ...observed import auth
 from ...observed.state import DENIAL, ClusterState, HostState
@@ -190,7 +191,7 @@ def choose_member(now: ClusterState, node: str = "") -> str:
     denied = [name for name in now.denied if node in ("", name)]
     if denied and (node or not able):
         told = now.hosts[denied[0]].installed
-        etcdctl = told.etcdctl if told else PathsSpec().etcdctl
+        etcdctl = told.etcdctl if told else Layout().etcdctl
         raise _denied(denied, {name: auth.denial(name, now.hosts[name]) for name in denied}, etcdctl)
     if node or not able:
         raise Refused(

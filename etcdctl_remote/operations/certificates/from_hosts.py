@@ -19,6 +19,7 @@ from datetime import datetime
 
 from ... import scripts
 from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
 from ...errors import Failed, Problem, Refused, UsageError, bare, gather, none_reached
 from ...observed.state import HostState
 from ...pki import from_nodes
@@ -27,7 +28,7 @@ from ...pki.from_nodes import NAMES, Files
 from ...pki.generation import Generation
 from ...remote.host import Command, Host
 from ...remote.sudo_log import LOOK, recording
-from ..ownership import identity_path, named, token_of
+from ..ownership import named, token_of
 from ..rollout import lost_certificates
 from ..session import Session
 from .backup import signing_key_file, staged, swap_in
@@ -47,7 +48,7 @@ def restore_from_hosts(session: Session, now: datetime) -> Result:
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
     cluster, store = session.cluster, session.store()
-    seen = session.observe({node.name: (identity_path(cluster),) for node in cluster.nodes})
+    seen = session.observe({node.name: (cluster.paths.identity,) for node in cluster.nodes})
     hosts = {name: host for name, host in seen.hosts.items() if named(cluster, host) and host.installed}
     token = _token(session, hosts)
     if _store_is_complete(session, token):
@@ -103,7 +104,7 @@ def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str
                 kept.way_out,
             )
         told = hosts[host.name].installed
-        place = f"{told.config if told else ''}/pki/current"
+        place = (told.paths if told else Layout(config="")).certificates
         about = f"read the certificates in {place}"
         files = _parsed(
             host.name,

@@ -24,7 +24,7 @@ from ...pki.profiles import Profile, node_profiles
 from ...pki.reading import seen
 from ...pki.resealing import PROTECTION, reseal, wrongly_protected
 from ...pki.store import Store
-from ..ownership import identity_path, named
+from ..ownership import named
 from ..rollout import lost_certificates
 from ..session import Session
 
@@ -59,7 +59,7 @@ class Result:
 def refuse_second(session: Session) -> None:
     """Refuse to create a CA for a cluster that has members; warn about unreachable hosts."""
     cluster = session.cluster
-    now = session.observe({node.name: (identity_path(cluster),) for node in cluster.nodes})
+    now = session.observe({node.name: (cluster.paths.identity,) for node in cluster.nodes})
     if members := [name for name, host in now.hosts.items() if named(cluster, host) and host.marker]:
         raise Refused(
             f"{', '.join(members)} {'is a member' if len(members) == 1 else 'are members'} of {cluster.name} "

@@ -18,7 +18,6 @@ from ...observed.state import HostState
 from ...remote.host import Host
 from ..ownership import (
     foreign,
-    identity_path,
     installed_by_others,
     named,
     other_cluster_reason,
@@ -91,7 +90,7 @@ def _looked(session: Session) -> Mapping[str, HostState]:
 
     def look(host: Host) -> HostState:
         node = session.cluster.node(host.name)
-        question = Question(node, (identity_path(session.cluster),), etcdctl=False)
+        question = Question(node, (session.cluster.paths.identity,), etcdctl=False)
         return parse(host.name, host.run(replace(command(session.cluster, question), timeout=SECONDS)).text)
 
     return answered(session.fleet.spread(session.fleet.hosts, look), "observe")[0]

@@ -28,7 +28,7 @@ from ...pki.generation import Generation
 from ...plan import conditions
 from ...plan.step import Plan, Stage
 from ..consent import Consent
-from ..ownership import identity_path, ours, refuse_other_store, restore_note_path
+from ..ownership import ours, refuse_other_store
 from ..rollout.restart_member import refuse_obstacles, start_steps, stop_all_stages
 from ..rollout.restore_state import ended_by, refuse_half_swapped
 from ..rollout.safety_checks import refuse_unreachable
@@ -68,7 +68,7 @@ def _seen(session: Session, *, settle: bool = False) -> tuple[ClusterState, Gene
     """Observe, and load the certificates (None if there are none). Their token identifies this cluster's hosts."""
     held, nodes = session.held(), session.cluster.nodes
     paths = {
-        node.name: (identity_path(session.cluster), restore_note_path(session.cluster)) for node in nodes
+        node.name: (session.cluster.paths.identity, session.cluster.paths.restore_note) for node in nodes
     }
     now = (
         session.examined(settled(lambda: session.observe(paths), len(nodes)))

@@ -6,10 +6,10 @@ import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from ...desired.host.hostspec import UNIT_PATH
 from ...desired.host.render import systemd
 from ...desired.host.spec import FileSpec
 from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
 from ...observed.matching import peer_url
 from ...observed.state import ClusterState, HostState, Member
 from ...plan.reconcile import unit_step
@@ -47,9 +47,9 @@ def updating(
     hosts = {name: host for name, host in now.hosts.items() if name in staying and host.installed}
     steps: list[Step] = []
     for name, host in sorted({**hosts, **joined}.items()):
-        unit = host.paths.get(UNIT_PATH)
+        unit = host.paths.get(Layout.UNIT)
         if unit and unit.text and (text := in_unit(unit.text, wanted)) != unit.text:
-            steps.append(unit_step(name, FileSpec(UNIT_PATH, text.encode()), host))
+            steps.append(unit_step(name, FileSpec(Layout.UNIT, text.encode()), host))
     return Stage("Write the new member list into all units; no restart", tuple(steps))
 
 

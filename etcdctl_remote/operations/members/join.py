@@ -19,7 +19,6 @@ from ...plan.step import Gate, Stage
 from ...plan.steps.membership import JoinAsLearner
 from ...plan.steps.node import StartEtcd
 from ...quantities import size
-from ..ownership import identity_path
 from ..rollout import membership
 from ..rollout.check_settings import installed
 from ..rollout.desired_state import DesiredState, as_paths
@@ -135,15 +134,8 @@ def _add(joiner: Joiner, now: ClusterState) -> JoinAsLearner:
         if (node := nodes.get(member.id)) and (host := now.hosts.get(node.name)) and host.serving
     ]
     endpoints = ",".join(url(node.advertised, cluster.ports.client) for node in serve)
-    pki = f"{cluster.paths.config}/pki/current"
-    etcdctl = (
-        f"{cluster.paths.bin}/etcdctl",
-        f"--endpoints={endpoints}",
-        f"--cacert={pki}/ca.crt",
-        f"--cert={pki}/etcdctl.crt",
-        f"--key={pki}/etcdctl.key",
-    )
-    return JoinAsLearner(joiner.node.name, joiner.url, cluster.name, identity_path(cluster), etcdctl)
+    etcdctl = cluster.paths.argv(endpoints)
+    return JoinAsLearner(joiner.node.name, joiner.url, cluster.name, cluster.paths.identity, etcdctl)
 
 
 def _without_log(name: str) -> Gate:

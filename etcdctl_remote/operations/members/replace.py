@@ -32,7 +32,6 @@ from ...plan.steps.node import ForgetUnit, MoveAside, Remove
 from ...preflight.packages import with_package_warnings
 from ..backups.schedule import unscheduled
 from ..consent import Consent
-from ..ownership import identity_path, restore_note_path
 from ..rollout import apply, membership, pending_change
 from ..rollout.desired_state import DesiredState
 from ..rollout.lost_certificates import require_certificates
@@ -182,11 +181,11 @@ def _clear_host(change: Replacement, now: ClusterState) -> Iterator[Stage]:
     if not has_remains(change, now):
         return
     host, cluster = now.hosts[change.new.name], change.old.cluster
-    marks = (*membership.marker_paths(cluster), restore_note_path(cluster))
+    marks = (cluster.paths.marker, cluster.paths.identity, cluster.paths.restore_note)
     # The marker goes last: after an interruption the next run must still know that the host is ours.
     steps: list[Step] = [
         *(
-            MoveAside(host.node, path, change.old.stamp, identity_path(cluster), is_link(host, path))
+            MoveAside(host.node, path, change.old.stamp, cluster.paths.identity, is_link(host, path))
             for path in data_to_move(cluster, host)
         ),
         ForgetUnit(host.node),

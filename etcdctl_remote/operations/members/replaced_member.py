@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from ...desired.host.hostspec import UNIT_PATH
 from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...desired.layout import Layout
 from ...errors import UsageError
 from ...observed.data_loss import data_paths
 from ...observed.matching import member_of
@@ -141,7 +141,7 @@ def once_cleared(change: Replacement, now: ClusterState) -> ClusterState:
     if not has_remains(change, now):
         return after
     host, cluster = now.hosts[change.new.name], change.old.cluster
-    gone = {UNIT_PATH, *membership.marker_paths(cluster), *data_to_move(cluster, host)}
+    gone = {Layout.UNIT, cluster.paths.marker, cluster.paths.identity, *data_to_move(cluster, host)}
     blank = replace(
         host,
         unit=UnitState(),

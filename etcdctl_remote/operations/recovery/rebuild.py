@@ -173,7 +173,7 @@ def cleanup_on_failure(session: Session) -> Iterator[None]:
     try:
         yield
     except Problem:
-        prepared = tuple(f"{place}/restored" for place in (cluster.paths.data, cluster.paths.wal) if place)
+        prepared = tuple(f"{place}/restored" for place in cluster.paths.directories)
         steps = tuple(Remove(node.name, "remove the prepared data", prepared) for node in cluster.nodes)
         with suppress(Problem):
             session.execute(Plan(f"restore {cluster.name}", (Stage("Clean up", steps),)))

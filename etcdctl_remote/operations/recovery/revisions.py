@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from datetime import datetime
 
-from ...desired.host.hostspec import release_dir
 from ...desired.inventory.model import ClusterSpec, Version
+from ...desired.layout import Layout
 from ...observed.state import ClusterState
 from ...plan.steps.restore import RAISE
 from ..session import Session
@@ -23,7 +23,7 @@ RESTART = "restart every client that watches keys (kube-apiservers, controllers)
 
 def restore_command(version: Version) -> tuple[str, ...]:
     """Return the restore command that keeps the revisions."""
-    tool = f"{release_dir(version)}/{'etcdctl' if version.line == '3.4' else 'etcdutl'}"
+    tool = f"{Layout.release(version)}/{'etcdctl' if version.line == '3.4' else 'etcdutl'}"
     return tool, "snapshot", "restore"
 
 

@@ -9,8 +9,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from ... import scripts
-from ...desired.host.hostspec import release_dir
 from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
 from ...errors import Failed, Problem, Refused
 from ...observed.state import ClusterState, Data, HostState
 from ...observed.wal import NAMED, Reading, Tail
@@ -96,11 +96,11 @@ def choose(cluster: ClusterSpec, now: ClusterState, logs: Mapping[str, Survivor]
 def snapshot_step(cluster: ClusterSpec, now: ClusterState, best: Survivor, into: Path) -> SnapshotFromData:
     """Return the step that copies all data of a member into a file on this computer."""
     host = now.hosts[best.node]
-    version = version_of(f"{cluster.paths.bin}/etcd", host) or cluster.version
+    version = version_of(cluster.paths.etcd, host) or cluster.version
     if host.installed is None:
         raise Refused(f"the etcd settings of {best.node} are unknown; nothing was changed", "see `status`")
-    places, pki = (host.installed.data, host.installed.wal), f"{host.installed.config}/pki/current"
-    return SnapshotFromData(best.node, *places, release_dir(version), pki, best.last, best.tail, into)
+    places, pki = (host.installed.data, host.installed.wal), host.installed.paths.certificates
+    return SnapshotFromData(best.node, *places, Layout.release(version), pki, best.last, best.tail, into)
 
 
 def refuse_unread(now: ClusterState, found: Mapping[str, Survivor]) -> None:

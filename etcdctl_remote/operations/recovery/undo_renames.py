@@ -15,7 +15,6 @@ from ...plan.steps.node import ASIDE
 from ...plan.steps.restore import Places, PutBack
 from ..consent import Consent
 from ..deploy.start_stop import plan_start
-from ..ownership import restore_note_path
 from ..rollout import apply
 from ..rollout.desired_state import DesiredState
 from ..rollout.restore_state import (
@@ -78,7 +77,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, observe: Observe, at: datetime
     if note is None:
         raise Refused(
             f"no host of {cluster.name} has a record of a restore to undo; nothing was changed",
-            f"the record would be in {restore_note_path(cluster)}. If you have just undone a restore, the previous data "
+            f"the record would be in {cluster.paths.restore_note}. If you have just undone a restore, the previous data "
             "is in use again: see `status`. If that undo was a mistake, run `restore --from FILE` with a copy of "
             f"`{cluster.paths.data}/{ASIDE}.*-undone/member/snap/db`",
         )

@@ -13,10 +13,10 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import NoReturn
 
-from ...desired.host.hostspec import UNIT_PATH, release_dir
 from ...desired.host.render import systemd
 from ...desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
 from ...desired.inventory.model import Version
+from ...desired.layout import Layout
 from ...errors import Failed, Interrupted, Problem
 from ...observed.state import ClusterState, HostState, UnitState
 from ...plan import conditions, version_conditions
@@ -220,9 +220,9 @@ def _files_in_use(spec: HostSpec, host: HostState, version: Version) -> HostSpec
         for each in spec.dirs
         if (was := seen.get(each.path)) and was.kind == "directory"
     ]
-    digest, unit = host.unit.digest, seen.get(UNIT_PATH)
+    digest, unit = host.unit.digest, seen.get(Layout.UNIT)
     started = digest and unit and digest in (unit.text or "") and _has_flags_of(unit.text or "", host.unit)
-    linked = f"{release_dir(version)}/etcd" in [link.target for link in links]
+    linked = f"{Layout.release(version)}/etcd" in [link.target for link in links]
     whole = all(file.sha256 == seen[file.path].sha256 for file in files)
     if not (digest and started and linked and whole):
         return None

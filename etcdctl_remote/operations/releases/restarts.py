@@ -93,7 +93,7 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
         raise
     except Problem as problem:
         try:
-            now = session.observe({node.name: (_link(cluster),) for node in cluster.nodes})
+            now = session.observe({node.name: (cluster.paths.etcd,) for node in cluster.nodes})
         except Problem:
             raise problem from None
         old, new = _releases(cluster, before), _releases(cluster, now)
@@ -114,14 +114,10 @@ def progress_reported(session: Session, cluster: ClusterSpec, before: ClusterSta
         ) from problem
 
 
-def _link(cluster: ClusterSpec) -> str:
-    return f"{cluster.paths.bin}/etcd"
-
-
 def _releases(cluster: ClusterSpec, now: ClusterState) -> dict[str, tuple[Version | None, str | None]]:
     """Return the version that each observed host runs, and the binary that it would start next."""
     runs = installed(cluster, now)
-    links = {name: host.paths.get(_link(cluster)) for name, host in now.hosts.items()}
+    links = {name: host.paths.get(cluster.paths.etcd) for name, host in now.hosts.items()}
     return {name: (runs.get(name), link.target if link else None) for name, link in links.items()}
 
 

@@ -9,9 +9,9 @@ from pathlib import Path
 
 from ...acquire import Archive
 from ...desired.etcd import settings
-from ...desired.host.hostspec import release_dir
 from ...desired.host.spec import HostSpec
 from ...desired.inventory.model import ClusterSpec, Version
+from ...desired.layout import Layout
 from ...errors import Failed, Refused, unchanged
 from ...observed import rows
 from ...observed.state import ClusterState
@@ -127,7 +127,7 @@ def replaceable(cluster: ClusterSpec, now: ClusterState) -> bool:
 
 def installed(cluster: ClusterSpec, now: ClusterState) -> dict[str, Version]:
     """Return the version that each member runs, or would start with if it is down. Unknown ones are left out."""
-    found = {name: version_of(f"{cluster.paths.bin}/etcd", host) for name, host in now.hosts.items()}
+    found = {name: version_of(cluster.paths.etcd, host) for name, host in now.hosts.items()}
     return {name: version for name, version in found.items() if version}
 
 
@@ -208,8 +208,8 @@ def _v2_checks(change: ReleaseChange, running: Mapping[str, Version]) -> Iterato
     tool = next((release for release in change.releases if release.line == "3.5"), None)
     for name, version in running.items():
         if version.line in ("3.4", "3.5"):
-            etcdutl = f"{release_dir(tool or version)}/etcdutl"
-            wal = f"{cluster.paths.wal}/wal" if cluster.paths.wal else ""
+            etcdutl = f"{Layout.release(tool or version)}/etcdutl"
+            wal = cluster.paths.log if cluster.paths.wal else ""
             yield CheckV2Store(name, cluster.user, etcdutl, cluster.paths.data, wal)
 
 
@@ -260,4 +260,4 @@ def newest_etcdctl(cluster: ClusterSpec, now: ClusterState) -> tuple[str, tuple[
     told = now.hosts[node].installed
     if told is None:
         raise Failed(f"{node}: this cluster's etcd is not installed there")
-    return node, (f"{release_dir(running[node])}/etcdctl", *told.argv[1:])
+    return node, told.paths.argv(told.endpoint, f"{Layout.release(running[node])}/etcdctl")

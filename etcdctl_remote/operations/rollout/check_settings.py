@@ -8,10 +8,10 @@ from dataclasses import dataclass
 
 from ...desired.etcd import logs, settings
 from ...desired.host import hostspec
-from ...desired.host.hostspec import UNIT_PATH
 from ...desired.host.spec import FileSpec, HostSpec
 from ...desired.inventory.model import NodeSpec, Version, url
-from ...observed.data_location import directories, directory
+from ...desired.layout import Layout
+from ...observed.data_location import directory
 from ...observed.ports import ports_of
 from ...observed.state import ClusterState, HostState
 from ...plan.steps.trial_start import PKI, TrialStart
@@ -87,12 +87,9 @@ def refuse_unstartable(
 def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHost) -> TrialStart:
     cluster, there = want.cluster, place.node
     node = cluster.node(spec.node)
-    flags, current = (
-        hostspec.flags(cluster, node, want.membership(node)),
-        f"{cluster.paths.config}/pki/current",
-    )
+    flags, current = hostspec.flags(cluster, node, want.membership(node)), cluster.paths.certificates
     pki, own = PKI if place.certificates else current, spec.node == there.name
-    dirs = directories(cluster)
+    dirs = cluster.paths.directories
     made = (cluster.paths.config, *dirs, *logs.directories(flags))
     given = given_first(spec, now.hosts[there.name])
     yet_to_come = () if place.first else made if own else None
@@ -101,7 +98,7 @@ def _start(want: DesiredState, now: ClusterState, spec: HostSpec, place: TrialHo
         str(cluster.version),
         cluster.user,
         unit=_unit(spec, yet_to_come),
-        release=hostspec.release_dir(cluster.version),
+        release=Layout.release(cluster.version),
         name=spec.node,
         address=f"[{there.bind}]" if ":" in there.bind else there.bind,
         words=tuple(word.replace(f"={current}/", f"={pki}/") for word in _apart(flags, there)),
@@ -130,7 +127,7 @@ def _unit(spec: HostSpec, missing: Collection[str] | None) -> str:
         )
         return f"{found[1]}={' '.join(paths)}"
 
-    text = next(file.data.decode() for file in spec.files if file.path == UNIT_PATH)
+    text = next(file.data.decode() for file in spec.files if file.path == Layout.UNIT)
     return re.sub(r"(?m)^(Read(?:Write|Only)Paths)=(.*)$", line, text)
 
 
@@ -162,7 +159,7 @@ def _alone(version: Version, flags: Mapping[str, str]) -> tuple[str, ...]:
 def _lacking(want: DesiredState, name: str, host: HostState) -> tuple[FileSpec, ...]:
     """Return the desired certificates that a host lacks. Unsigned stand-ins get a bundle that trusts them."""
     files = want.generation.node_files(name)
-    current = f"{want.cluster.paths.config}/pki/current"
+    current = want.cluster.paths.certificates
     link = host.paths.get(current)
     gone = any(path.startswith(f"{current}/") for path in host.missing)
     if link and link.target == hostspec.generation(files) and not gone:

@@ -7,11 +7,12 @@ from dataclasses import dataclass, field, replace
 from typing import Literal
 
 from ...acquire import Archive
-from ...desired.host.hostspec import BOOTSTRAP_ONLY, UNIT_PATH, Membership, host_spec
+from ...desired.host.hostspec import BOOTSTRAP_ONLY, Membership, host_spec
 from ...desired.host.identity import Identity, cluster_id, member_id
 from ...desired.host.render import FOUNDING
 from ...desired.host.spec import HostSpec, Platform
 from ...desired.inventory.model import ClusterSpec, NodeSpec
+from ...desired.layout import Layout
 from ...observed.state import HostState, PathState, UnitState
 from ...pki.generation import Generation
 
@@ -45,7 +46,7 @@ class DesiredState:
 
     def _founded(self, now: HostState) -> bool:
         """Whether the host keeps the unit of its first start. With the marker, that unit means `existing`."""
-        unit, marker = now.paths.get(UNIT_PATH), now.paths.get(f"{self.cluster.paths.config}/member")
+        unit, marker = now.paths.get(Layout.UNIT), now.paths.get(self.cluster.paths.marker)
         marked = marker is not None and marker.target == "identity"
         return marked and unit is not None and FOUNDING in (unit.text or "")
 

@@ -6,10 +6,10 @@ Each check returns a sentence for every host that fails it.
 from __future__ import annotations
 
 from ...desired.etcd import logs
-from ...desired.host.hostspec import INSTALL_ROOT
 from ...desired.host.render import ASSERTS
 from ...desired.inventory.words import SYSTEM
-from ...observed.data_location import directories, is_link
+from ...desired.layout import Layout
+from ...observed.data_location import is_link
 from ...observed.obstacles import MASKED, missing_account
 from ...observed.state import ClearedKey, ClusterState, Data, HostState
 from ..ownership import ours, token_of
@@ -23,7 +23,7 @@ def unfit_link(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A data directory may be a link. A missing target is never created: its disk may just not be mounted."""
     user, found = want.cluster.user, {}
     for name, host in now.hosts.items():
-        for path in (path for path in directories(want.cluster) if is_link(host, path)):
+        for path in (path for path in want.cluster.paths.directories if is_link(host, path)):
             link, there = (
                 f"{path} is a symbolic link to {host.paths[path].target}",
                 host.paths.get(f"{path}/."),
@@ -132,7 +132,7 @@ def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, s
         (name, path, seen)
         for name, host in now.hosts.items()
         if not ours(want.cluster, host, token)
-        for path in (INSTALL_ROOT, config, f"{config}/pki")
+        for path in (Layout.RELEASES, config, want.cluster.paths.pki)
         if (seen := host.paths.get(path)) and seen.others and not (seen.orphan or seen.holds_files_for(user))
     ]
     return {
@@ -141,7 +141,7 @@ def shared_directory_unfit(want: DesiredState, now: ClusterState) -> dict[str, s
         f"accessible to {user}: "
         + (
             f"run `sudo chown root: {path}` and `sudo chmod 755 {path}`"
-            if path == INSTALL_ROOT
+            if path == Layout.RELEASES
             else "choose another `paths.config`"
         )
         for name, path, seen in found

@@ -22,10 +22,8 @@ from ...observed.matching import advise_name, member_of
 from ...observed.state import ClusterState, Data
 from ..ownership import (
     foreign,
-    identity_path,
     installed_by_others,
     other_cluster_reason,
-    restore_note_path,
     token_of,
 )
 from .desired_state import DesiredState
@@ -72,7 +70,7 @@ def foreign_to_restore(want: DesiredState, now: ClusterState) -> dict[str, str]:
         name: _foreign(want, now, name)
         for name, host in now.hosts.items()
         if token_of(host) != token
-        and (restore_note_path(cluster) not in host.paths or Data.UNKNOWN in (host.data, host.wal))
+        and (cluster.paths.restore_note not in host.paths or Data.UNKNOWN in (host.data, host.wal))
     }
     others = {name: other_cluster_reason(cluster, host, token) for name, host in now.hosts.items()}
     return {name: what for name, what in (*strange.items(), *others.items()) if what}
@@ -102,7 +100,7 @@ def _reinstalled(want: DesiredState, now: ClusterState, name: str) -> str:
 
 
 def other_cluster(want: DesiredState, now: ClusterState) -> dict[str, str]:
-    identity, seen = identity_path(want.cluster), {}
+    identity, seen = want.cluster.paths.identity, {}
     fresh = want.generation.new_authorities
     for name, host in now.hosts.items():
         marker = host.marker

@@ -13,7 +13,6 @@ from ...observed.state import ClusterState, Data, HostState, Member, quorum
 from ...plan.permit import refuse_hopeless, risks
 from ...plan.quorum_view import quorum_view
 from ...plan.step import Gate, Plan
-from ..ownership import identity_path
 from ..session import Session
 from .canary import with_canary
 
@@ -30,11 +29,6 @@ def claimed_ids(host: HostState | None) -> set[int]:
 def lost_data(member: Member, host: HostState) -> bool:
     """Whether a member had data, and its host now has none. The leader still counts on the lost entries."""
     return host.data is not Data.MEMBER and (member.started or member.id in claimed_ids(host))
-
-
-def marker_paths(cluster: ClusterSpec) -> tuple[str, str]:
-    """Name the files that identify a host's member: the marker, and the file it points to."""
-    return f"{cluster.paths.config}/member", identity_path(cluster)
 
 
 def silent_voters(now: ClusterState) -> list[str]:

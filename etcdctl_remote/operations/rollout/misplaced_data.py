@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
-from ...desired.host.hostspec import UNIT_PATH
 from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
 from ...installed import page
 from ...observed.data_location import directory, other_data_dir
 from ...observed.obstacles import lacking
@@ -113,7 +113,7 @@ def moved(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str 
 def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Iterator[str]:
     if host.installed is None:
         return
-    paths, told, unit = cluster.paths, host.installed, host.paths.get(UNIT_PATH)
+    paths, told, unit = cluster.paths, host.installed, host.paths.get(Layout.UNIT)
     user = re.search(r"^User=(\S+)$", unit.text or "", re.M) if unit else None
     place = directory(host, told.data)
     if place and place.owner == cluster.user:
@@ -125,7 +125,7 @@ def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Itera
         ("user", user[1] if user else cluster.user, cluster.user),
     ]
     if links:
-        differences.append(("paths.bin", told.etcdctl.removesuffix("/etcdctl"), paths.bin))
+        differences.append(("paths.bin", told.paths.bin, paths.bin))
     yield from (
         f"{key} is {is_ or 'not set'} on the host" for key, is_, wanted in differences if is_ != wanted
     )

@@ -13,15 +13,13 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from ... import untrusted
-from ...desired.host.hostspec import OWN
 from ...desired.host.spec import DirSpec, FileSpec
 from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
 from ...observed.state import ClusterState
 from ...plan.step import Stage
 from ...plan.steps.node import Remove, WriteFiles
 from ..session import Session
-
-PATH = f"{OWN}/member-change"
 
 
 class Task(StrEnum):
@@ -63,15 +61,16 @@ def recording(change: PendingChange, now: ClusterState) -> Stage:
 
     The host that leaves may be broken, so its note is deleted only when that host is cleared.
     """
-    note = FileSpec(PATH, f"{change.task} {change.name} {change.member_id:x}\n".encode(), 0o600)
-    step = WriteFiles(change.host, f"write {PATH}, until the task is done", (note,), (DirSpec(OWN, 0o700),))
+    path, own = Layout.PENDING_CHANGE, DirSpec(Layout.OWN, 0o700)
+    note = FileSpec(path, f"{change.task} {change.name} {change.member_id:x}\n".encode(), 0o600)
+    step = WriteFiles(change.host, f"write {path}, until the task is done", (note,), (own,))
     older = (deleting(host) for host in _hosts(now, change.names) if host not in (change.host, change.name))
     return Stage(f"Record on {change.host} that {change.command} has started", (step, *older))
 
 
 def deleting(host: str) -> Remove:
     """Return the step that deletes a host's note."""
-    return Remove(host, f"remove {PATH}", (PATH,), parents=(OWN,))
+    return Remove(host, f"remove {Layout.PENDING_CHANGE}", (Layout.PENDING_CHANGE,), parents=(Layout.OWN,))
 
 
 def _hosts(now: ClusterState, names: Collection[str]) -> list[str]:
@@ -80,9 +79,9 @@ def _hosts(now: ClusterState, names: Collection[str]) -> list[str]:
 
 
 def read(now: ClusterState) -> Iterator[PendingChange]:
-    """Read the notes of all hosts, ignoring invalid files. `PATH` must have been observed."""
+    """Read the notes of all hosts, ignoring invalid files. Their path must have been observed."""
     for node, host in sorted(now.hosts.items()):
-        file = host.paths.get(PATH)
+        file = host.paths.get(Layout.PENDING_CHANGE)
         if note := _NOTE.fullmatch(file.text or "") if file else None:
             yield PendingChange(node, Task(note[1]), note[2], int(note[3], 16))
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection
 
 from ...desired.etcd import versions
 from ...desired.inventory.model import Version
+from ...desired.layout import Layout
 from ...observed.advice import together
 from ...observed.state import ClusterState, Data, HostState
 from ...plan import version_conditions
@@ -15,7 +15,7 @@ from .desired_state import DesiredState
 
 def other_release(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Find members with another version, even one installed by hand: an older etcd cannot read a newer one's data."""
-    link, wanted = f"{want.cluster.paths.bin}/etcd", str(want.cluster.version)
+    link, wanted = want.cluster.paths.etcd, str(want.cluster.version)
     odd = unreleased(want, now)
     members = {n: host for n, host in now.hosts.items() if host.data is Data.MEMBER and n not in odd}
     releases = {name: release_of(link, host) for name, host in members.items()}
@@ -41,7 +41,7 @@ def unlike_others(names: Collection[str], want: DesiredState, now: ClusterState)
 
     That is the cluster's version, and etcd rejects members below it.
     """
-    link = f"{want.cluster.paths.bin}/etcd"
+    link = want.cluster.paths.etcd
     others = [host for name, host in now.hosts.items() if name not in names and host.serving]
     known = sorted({version for host in others if (version := version_of(link, host))})
     fit = [version for version in known if version.line == known[0].line]
@@ -69,7 +69,7 @@ def amid_downgrade(names: Collection[str], want: DesiredState, now: ClusterState
 
 def unreleased(want: DesiredState, now: ClusterState) -> dict[str, str]:
     """Name members that run an unreleased version, such as a release candidate or a custom build."""
-    link = f"{want.cluster.paths.bin}/etcd"
+    link = want.cluster.paths.etcd
     runs = {name: release_of(link, host) for name, host in now.hosts.items()}
     return {
         name: unreleased_advice(link, release)
@@ -117,6 +117,6 @@ def release_of(link: str, host: HostState) -> str | None:
         return host.endpoint.version
     place = host.paths.get(link)
     for path in (host.unit.program, place and place.target):
-        if found := re.fullmatch(r"/opt/etcd/v([0-9.]+)/etcd.*", path or ""):
-            return found[1]
+        if found := Layout.release_of(path or ""):
+            return found
     return "" if place else None

@@ -22,7 +22,6 @@ from ...plan.step import Plan, Stage
 from ...plan.steps.node import ASIDE, Remove, WriteFiles
 from ...plan.steps.restore import IDENTITY
 from ...remote.host import Command
-from ..ownership import restore_note_path
 from ..session import Session
 
 TASKS = {"restore": "restore", "recover": "recovery", "readdress": "address change"}
@@ -80,13 +79,13 @@ def marked_back(note: RestoreNote, now: ClusterState) -> bool:
 
 
 def read_note(cluster: ClusterSpec, now: ClusterState) -> RestoreNote | None:
-    """Return the newest note; None if no host has one. Needs `restore_note_path` observed."""
-    files = {name: host.paths.get(restore_note_path(cluster)) for name, host in now.hosts.items()}
+    """Return the newest note; None if no host has one. Needs `Layout.restore_note` observed."""
+    files = {name: host.paths.get(cluster.paths.restore_note) for name, host in now.hosts.items()}
     return _newest({name: file.text or "" for name, file in files.items() if file})
 
 
 def unfinished(cluster: ClusterSpec, now: ClusterState) -> RestoreNote | None:
-    """Return the newest note unless it is done. Needs `restore_note_path` observed."""
+    """Return the newest note unless it is done. Needs `Layout.restore_note` observed."""
     note = read_note(cluster, now)
     return None if note is None or note.done else note
 
@@ -118,7 +117,7 @@ def _words(text: str) -> list[str]:
 
 def _write_note(cluster: ClusterSpec, node: str, note: RestoreNote) -> WriteFiles:
     """Record on a host where the old data is kept, and whether the run has succeeded."""
-    path = restore_note_path(cluster)
+    path = cluster.paths.restore_note
     title = f"record in {path} {'that the task has finished' if note.done else 'where the old data is kept'}"
     text = f"{note.stamp} {note.task}{' done' * note.done}{f' {_UNDONE}{note.undone:x}' if note.undone else ''}\n"
     return WriteFiles(node, title, (FileSpec(path, text.encode()),))
@@ -136,7 +135,7 @@ def mark_done(cluster: ClusterSpec, note: RestoreNote) -> Stage:
 
 def delete_notes(cluster: ClusterSpec, note: RestoreNote, title: str) -> Stage:
     """Remove the notes: there is nothing to go back to."""
-    path = restore_note_path(cluster)
+    path = cluster.paths.restore_note
     return Stage(title, tuple(Remove(name, f"remove {path}", (path,)) for name in note.hosts))
 
 
@@ -196,7 +195,7 @@ def refuse_task(session: Session, task: str) -> None:
         return
     read = Command(
         scripts.load("restore/read_note"),
-        (restore_note_path(session.cluster),),
+        (session.cluster.paths.restore_note,),
         about="check for an unfinished restore",
         writes=False,
     )
@@ -209,7 +208,7 @@ def refuse_task(session: Session, task: str) -> None:
 def refuse_unfinished(cluster: ClusterSpec, note: RestoreNote | None) -> None:
     """Refuse if there is a note and it is not done."""
     if note and not note.done:
-        path = restore_note_path(cluster)
+        path = cluster.paths.restore_note
         raise Refused(
             f"{note} has not finished; nothing was changed",
             f"{advice(cluster, note)}. If `start` refuses and asks for `deploy`, first run `sudo mv {path} {path}.aside` "

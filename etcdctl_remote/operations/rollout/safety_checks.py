@@ -121,9 +121,9 @@ def refuse_vanished(want: DesiredState, now: ClusterState) -> None:
     ran = want.generation.formed
     if ran is None or now.formed:
         return
-    config = want.cluster.paths.config
+    marker = want.cluster.paths.marker
     raise Refused(
-        f"no host shows that it was ever a member ({config}/member), but certs/{want.cluster.name} records "
+        f"no host shows that it was ever a member ({marker}), but certs/{want.cluster.name} records "
         f"{want.cluster.name} as {ran}. A deploy would start an empty cluster; nothing was changed",
         "if the disks are not mounted, mount them. If the data is lost, run `restore --from latest`. For a new, empty "
         f"cluster, first run `destroy --confirm {want.cluster.name}` or move certs/{want.cluster.name} aside",

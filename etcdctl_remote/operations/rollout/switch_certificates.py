@@ -30,7 +30,7 @@ BUNDLES = ("ca.crt", "peer-ca.crt")
 
 def split_off_pki(want: DesiredState, spec: HostSpec) -> tuple[HostSpec, HostSpec]:
     """Split a host's desired state into its certificates and the rest."""
-    root = f"{want.cluster.paths.config}/pki"
+    root = want.cluster.paths.pki
 
     def under(item: FileSpec | DirSpec | LinkSpec) -> bool:
         return item.path == root or item.path.startswith(f"{root}/")
@@ -116,7 +116,7 @@ def _fingerprints(want: DesiredState, node: str) -> tuple[str, str]:
 
 def linked_to(want: DesiredState, spec: HostSpec, host: HostState) -> bool:
     """Whether the host's link names the wanted certificates, whatever became of the files."""
-    current = f"{want.cluster.paths.config}/pki/current"
+    current = want.cluster.paths.certificates
     wanted = {link.path: link.target for link in spec.links}[current]
     return host.paths[current].target == wanted if current in host.paths else False
 
@@ -137,7 +137,7 @@ def damaged(want: DesiredState, spec: HostSpec, host: HostState) -> Iterator[str
 
 def other_bundle(want: DesiredState, node: str, host: HostState) -> bool:
     """Whether the CA bundles in use on a host are known and differ from the desired ones."""
-    current, wanted = f"{want.cluster.paths.config}/pki/current", want.generation.node_files(node)
+    current, wanted = want.cluster.paths.certificates, want.generation.node_files(node)
     found = {name: host.paths.get(f"{current}/{name}") for name in BUNDLES}
     return any(
         state is not None and state.sha256 is not None and state.sha256 != FileSpec("", wanted[name]).sha256
@@ -226,7 +226,7 @@ def _import_advice(want: DesiredState, now: ClusterState) -> str:
         return "create a new list by running `certs.revoke --serial SERIAL` for each serial that was revoked"
     files = [file for file, serials in there.items() if serials]
     return (
-        f"copy {' and '.join(files)} from a node ({want.cluster.paths.config}/pki/current), then run "
+        f"copy {' and '.join(files)} from a node ({want.cluster.paths.certificates}), then run "
         f"`certs.revoke --serial {min(lost)} --crl {','.join(files)}` to import all revocations"
     )
 
@@ -242,16 +242,16 @@ def refused(want: DesiredState, host: HostState, file: str) -> frozenset[str]:
 
 def list_path(want: DesiredState, file: str) -> str:
     """Name the path by which a member reads a list of revoked certificates."""
-    return f"{want.cluster.paths.config}/pki/current/{file}"
+    return f"{want.cluster.paths.certificates}/{file}"
 
 
 def bundle_paths(want: DesiredState) -> tuple[str, ...]:
     """Name the paths that `other_bundle` needs in an observation."""
-    return tuple(f"{want.cluster.paths.config}/pki/current/{name}" for name in BUNDLES)
+    return tuple(f"{want.cluster.paths.certificates}/{name}" for name in BUNDLES)
 
 
 def _title(want: DesiredState, spec: HostSpec, host: HostState) -> str:
-    current = f"{want.cluster.paths.config}/pki/current"
+    current = want.cluster.paths.certificates
     wanted = {link.path: link.target for link in spec.links}[current]
     bad = list(damaged(want, spec, host))
     if bad and not any(file.path in host.paths for file in split_off_pki(want, spec)[0].files):

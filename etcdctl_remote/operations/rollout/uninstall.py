@@ -6,16 +6,14 @@ from collections.abc import Collection, Iterator
 
 from ...desired.etcd import logs
 from ...desired.host import schedule
-from ...desired.host.hostspec import INSTALL_ROOT, OWN, UNIT_PATH
 from ...desired.inventory.model import ClusterSpec
-from ...observed.data_location import directories, is_link
+from ...desired.layout import Layout
+from ...observed.data_location import is_link
 from ...observed.data_loss import data_paths
 from ...observed.state import Data, HostState
 from ...plan.step import Step
 from ...plan.steps.node import ForgetUnit, MoveAside, Remove
 from ...plan.steps.timer import ForgetTimer
-from ..ownership import identity_path, restore_note_path
-from . import pending_change
 
 OURS = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)
 """What deploy and etcd put into a data directory; anything else stays where it is."""
@@ -23,21 +21,20 @@ OURS = (Data.MEMBER, Data.NO_LOG, Data.EMPTY)
 
 def installed(cluster: ClusterSpec) -> dict[str, tuple[str, ...]]:
     """Name what we put on a host, besides the release."""
-    bin, config = cluster.paths.bin, cluster.paths.config
-    names = ("etcd", "etcdctl", "etcdutl", "etcdctl.sh")
-    paths = (
-        *(f"{bin}/{name}" for name in names),
-        f"{config}/pki/current",
-        f"{config}/etcdctl.env",
-        restore_note_path(cluster),
-        pending_change.PATH,
-        UNIT_PATH,
-        f"{config}/member",
-        identity_path(cluster),
+    paths = cluster.paths
+    found = (
+        *(f"{paths.bin}/{name}" for name in ("etcd", "etcdctl", "etcdutl", "etcdctl.sh")),
+        paths.certificates,
+        paths.etcdctl_env,
+        paths.restore_note,
+        Layout.PENDING_CHANGE,
+        Layout.UNIT,
+        paths.marker,
+        paths.identity,
         *schedule.installed(cluster),
-        *directories(cluster),
+        *paths.directories,
     )
-    return {node.name: paths for node in cluster.nodes}
+    return {node.name: found for node in cluster.nodes}
 
 
 def uninstall_steps(cluster: ClusterSpec, host: HostState, stamp: str, delete_data: bool) -> list[Step]:
@@ -48,17 +45,17 @@ def uninstall_steps(cluster: ClusterSpec, host: HostState, stamp: str, delete_da
             link = is_link(host, path)
             what = f"the data in {host.paths[path].target}" if link else path
             delete = Remove(host.node, f"delete {what}", (path + "/" * link,))
-            aside = MoveAside(host.node, path, stamp, identity_path(cluster), link)
+            aside = MoveAside(host.node, path, stamp, cluster.paths.identity, link)
             steps.append(delete if delete_data else aside)
-    releases = tuple(f"/opt/etcd/v{version}" for version in sorted(host.releases))
-    others = (UNIT_PATH, *schedule.installed(cluster), *directories(cluster))
+    releases = tuple(map(Layout.release, sorted(host.releases)))
+    others = (Layout.UNIT, *schedule.installed(cluster), *cluster.paths.directories)
     files = tuple(path for path in installed(cluster)[host.node] if path in host.paths and path not in others)
     if files or releases:
-        taken, pki = (*releases, *files), f"{cluster.paths.config}/pki"
-        title = f"remove {', '.join(path.removesuffix('/current') for path in taken)}"
-        parents = (pki, cluster.paths.config, INSTALL_ROOT, OWN)
+        taken, pki = (*releases, *files), cluster.paths.pki
+        title = f"remove {', '.join(pki if path == cluster.paths.certificates else path for path in taken)}"
+        parents = (pki, cluster.paths.config, Layout.RELEASES, Layout.OWN)
         steps.append(Remove(host.node, title, taken, parents, certificates=pki))
-    if UNIT_PATH in host.paths:
+    if Layout.UNIT in host.paths:
         steps.append(ForgetUnit(host.node))
     return steps
 

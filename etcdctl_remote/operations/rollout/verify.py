@@ -7,17 +7,15 @@ from dataclasses import replace
 
 from ...desired.host import schedule
 from ...desired.host.hostspec import LISTS
+from ...desired.layout import Layout
 from ...errors import Failed, Refused
 from ...observed.ailments import silence
-from ...observed.data_location import directories
 from ...observed.data_loss import silent
 from ...observed.state import ClusterState, HostState
 from ...plan.permit import UNNAMED, within
 from ...plan.quorum_gate import Risk
 from ...plan.step import Plan
-from ..ownership import restore_note_path
 from ..session import Session
-from . import pending_change
 from .desired_state import DesiredState
 from .planner import plan
 from .stability import settled
@@ -33,12 +31,12 @@ def paths(want: DesiredState) -> dict[str, tuple[str, ...]]:
     return {
         spec.node: (
             *(item.path for group in (spec.dirs, spec.files, spec.links) for item in group),
-            *(f"{path}/." for path in directories(want.cluster)),
+            *(f"{path}/." for path in want.cluster.paths.directories),
             *(list_path(want, name) for name in LISTS.values()),
             *bundle_paths(want),
             *schedule.UNITS,
-            restore_note_path(want.cluster),
-            pending_change.PATH,
+            want.cluster.paths.restore_note,
+            Layout.PENDING_CHANGE,
         )
         for spec in specs
     }

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import BinaryIO
 
 from ... import scripts
-from ...desired.inventory.model import PathsSpec
+from ...desired.layout import Layout
 from ...errors import UsageError, none_reached, on
 from ...observed.etcdctl import argv
 from ...remote.host import Command
@@ -85,7 +85,7 @@ def split(arguments: str) -> tuple[str, ...]:
     if asked := _gated(words):
         raise UsageError(
             f"etcdctl's `{asked}` would bypass the safety check and the lock; nothing was sent",
-            f"use the task `{GATED[asked]}` instead. In an emergency, run `sudo {PathsSpec().bin}/etcdctl.sh {asked} …` "
+            f"use the task `{GATED[asked]}` instead. In an emergency, run `sudo {Layout().bin}/etcdctl.sh {asked} …` "
             "on a node; it has no safety check (the script is in `paths.bin`)",
         )
     return words

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from typing import Literal
 
 from ...desired.inventory.model import ClusterSpec
+from ...desired.layout import Layout
 from ...errors import none_reached
 from ...observed.diagnosis import diagnose, listed
 from ...observed.matching import peer_url
@@ -48,7 +49,7 @@ def members(session: Session) -> Members:
     """Ask all nodes, and compare."""
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
-    now = session.examined(session.observe(dict.fromkeys(session.fleet.hosts, (pending_change.PATH,))))
+    now = session.examined(session.observe(dict.fromkeys(session.fleet.hosts, (Layout.PENDING_CHANGE,))))
     found = tuple(_pending_first(session.cluster, now) if now.members else _unconfirmed(session.cluster, now))
     return Members(session.cluster.name, found, bool(now.members), tuple(sorted(now.unreachable)))
 

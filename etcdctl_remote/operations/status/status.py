@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from ...desired.layout import Layout
 from ...errors import NotOurs, none_reached
 from ...observed.ailments import cause
 from ...observed.certificates.fitness import bundle
@@ -22,7 +23,6 @@ from ...pki.rotation import title, waits
 from ...plan import fault_tolerance
 from ...preflight import checks
 from ..deploy.former_backups import backups_note
-from ..ownership import restore_note_path
 from ..rollout import lost_certificates, pending_change, restore_state
 from ..rollout.host_checks import unguarded
 from ..rollout.membership_checks import misnamed
@@ -37,7 +37,7 @@ def status(session: Session) -> Status:
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
     cluster = session.cluster
-    paths = {node.name: (restore_note_path(cluster), pending_change.PATH) for node in cluster.nodes}
+    paths = {node.name: (cluster.paths.restore_note, Layout.PENDING_CHANGE) for node in cluster.nodes}
     held = session.readable()
     dials = tuple(session.fleet.hosts) if held else ()
     now = session.examined(settled(lambda: session.observe(paths, dials), len(cluster.nodes), GLANCE))

@@ -55,7 +55,7 @@ def looked_up(session: Session) -> Versions:
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
     cluster = session.cluster
-    link = f"{cluster.paths.bin}/etcd"
+    link = cluster.paths.etcd
     now = session.observe({node.name: (link,) for node in cluster.nodes})
     if not now.hosts:
         refuse_unreachable(now)

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 from ... import scripts
 from ...desired.host import service
-from ...desired.host.hostspec import UNIT_PATH
 from ...desired.host.spec import DirSpec, FileSpec, LinkSpec
+from ...desired.layout import Layout
 from ...errors import CommandFailed, Refused
 from ...observed.data_directory import read_contents
 from ...observed.state import Data
@@ -56,7 +56,7 @@ class CreateUser:
 
 @dataclass(frozen=True)
 class InstallRelease:
-    """Send the release archive, verify it on the host, unpack it to /opt/etcd/vX.Y.Z."""
+    """Send the release archive, verify it on the host, unpack it into its version's directory."""
 
     host: str
     version: str
@@ -66,11 +66,10 @@ class InstallRelease:
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"install etcd {self.version} into /opt/etcd/v{self.version}"
+        return f"install etcd {self.version} into {Layout.release(self.version)}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        release = f"/opt/etcd/v{self.version}"
-        archive = f"/opt/etcd/{self.archive.name}"
+        release, archive = Layout.release(self.version), f"{Layout.RELEASES}/{self.archive.name}"
         done = 0
 
         def sent(size: int) -> None:
@@ -314,10 +313,10 @@ class ForgetUnit:
     diff: str = ""
 
     def __str__(self) -> str:
-        return f"disable and remove {UNIT_PATH}"
+        return f"disable and remove {Layout.UNIT}"
 
     def run(self, host: Host, progress: Progress) -> None:
-        host.run(units.forget_unit(UNIT_PATH))
+        host.run(units.forget_unit(Layout.UNIT))
 
 
 def titles(paths: Sequence[str]) -> str:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from ... import scripts
-from ...desired.host.hostspec import OWN
+from ...desired.layout import Layout
 from ...errors import CommandFailed, Failed, Refused
 from ...remote.host import Command, Host
 from ..step import Progress
@@ -79,7 +79,7 @@ class SaveSnapshot:
     def _command(self) -> Command:
         return Command(
             scripts.load("releases/save_checked"),
-            (OWN, str(self.size + self.size // ROOM), *self.etcdctl),
+            (Layout.OWN, str(self.size + self.size // ROOM), *self.etcdctl),
             about=str(self),
         )
 

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field, replace
 from ... import scripts
 from ...desired.host.render import systemd
 from ...desired.host.spec import DirSpec, FileSpec
+from ...desired.layout import Layout
 from ...errors import CommandFailed, Refused
 from ...observed.failure import failure
 from ...remote import files
@@ -21,9 +22,7 @@ from ...remote.host import Command, Host
 from ..step import Progress
 from .snapshot import said
 
-PLACE = "/run/etcdctl-remote.trial"
-"""In memory, and owned by root. We hold the lock, so there is only one trial at a time."""
-PKI = f"{PLACE}/pki"
+PKI = f"{Layout.TRIAL}/pki"
 """The directory for certificates that are not installed on the host yet."""
 UNIT = "etcdctl-remote-trial.service"
 
@@ -51,10 +50,10 @@ MemoryMax=infinity
 TasksMax=infinity
 LimitNPROC=infinity
 CPUQuota=
-ReadWritePaths={PLACE}/work
-WorkingDirectory={PLACE}/work
+ReadWritePaths={Layout.TRIAL}/work
+WorkingDirectory={Layout.TRIAL}/work
 StandardInput=null
-StandardOutput=file:{PLACE}/said
+StandardOutput=file:{Layout.TRIAL}/said
 StandardError=inherit
 Slice=system.slice
 ExecStartPost=
@@ -107,7 +106,7 @@ class TrialStart:
         return f"check that etcd {self.version} accepts its settings"
 
     def run(self, host: Host, progress: Progress) -> None:
-        trial = Command(scripts.load("install/rehearse"), (PLACE, UNIT), timeout=90.0)
+        trial = Command(scripts.load("install/rehearse"), (Layout.TRIAL, UNIT), timeout=90.0)
         command, payload = files.written(self._files(), self._dirs(), (), secrets.token_hex(6), trial)
         try:
             host.run(replace(command, about=str(self)), payload)
@@ -125,10 +124,10 @@ class TrialStart:
             "play": scripts.load("install/trial_etcd"),
             "unit": self.unit,
             "last": f"{_LAST}{'' if self.first else _AROUND}UnsetEnvironment={' '.join(self._unset())}\n"
-            f"ExecStart=/bin/sh {PLACE}/play {' '.join(map(systemd, self.arguments))}\n",
+            f"ExecStart=/bin/sh {Layout.TRIAL}/play {' '.join(map(systemd, self.arguments))}\n",
         }
         return (
-            *(FileSpec(f"{PLACE}/{name}", text.encode()) for name, text in texts.items()),
+            *(FileSpec(f"{Layout.TRIAL}/{name}", text.encode()) for name, text in texts.items()),
             *self.certificates,
         )
 
@@ -139,7 +138,7 @@ class TrialStart:
 
     def _dirs(self) -> tuple[DirSpec, ...]:
         own = (DirSpec(PKI, 0o750, group=self.user),) if self.certificates else ()
-        return (DirSpec(PLACE, 0o711), *own)
+        return (DirSpec(Layout.TRIAL, 0o711), *own)
 
     def _explained(self, error: CommandFailed) -> Refused:
         why = REASONS.get(error.exit_status, "would not start")

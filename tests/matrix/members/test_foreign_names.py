@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Node
 from tests.cluster import drive, proof
@@ -53,7 +53,7 @@ def joins(lab: Lab, node: Node) -> str:
 
 def lines(node: Node) -> list[str]:
     """Read a node's unit, without the list of members and whose release it runs."""
-    text = execute(node, 'cat "$1"', UNIT_PATH).splitlines()
+    text = execute(node, 'cat "$1"', Layout.UNIT).splitlines()
     return [line for line in text if "--initial-cluster=" not in line]
 
 
@@ -71,7 +71,7 @@ def test_a_strange_name_stays_where_it_is(lab_factory: LabFactory) -> None:
         drive.must(lab, *words, "-y", "--confirm", lab.name)
         lab.inventory.write_bytes(inventory)
         assert [lines(node) for node in stay] == before
-        assert f"{id}=https://{stay[0].address}:{PORT}" in execute(stay[1], 'cat "$1"', UNIT_PATH)
+        assert f"{id}=https://{stay[0].address}:{PORT}" in execute(stay[1], 'cat "$1"', Layout.UNIT)
     drive.must(lab, "remove-node", "-y", "--name", id)
     assert proof.listed(stay[1]) == {node.name: f"https://{node.address}:2380" for node in lab.nodes}
     assert [lines(node) for node in stay] == before

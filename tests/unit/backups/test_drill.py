@@ -14,7 +14,6 @@ import pytest
 from etcdctl_remote import scripts
 from etcdctl_remote.backups.drill import (
     BAD,
-    FORMER,
     NO_ROOM,
     ROOM,
     NoRoom,
@@ -24,7 +23,7 @@ from etcdctl_remote.backups.drill import (
     drill_on_node,
 )
 from etcdctl_remote.backups.manifest import Content
-from etcdctl_remote.desired.host.hostspec import OWN
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.plan.steps.restore import MARGIN
 from tests.shells import runs, sh
@@ -88,7 +87,7 @@ def on_node(tmp_path: Path) -> Restored:
     """Run the script, with the programs in `bin` before all others."""
     (tmp_path / "x.db").write_text("a snapshot")
     host: Any = Local("n1", path=f"{tmp_path}/bin:{Local.path}", rename=lambda arg: places.get(arg, arg))
-    places = {OWN: str(tmp_path / "drills"), FORMER: str(tmp_path / "former")}
+    places = {Layout.OWN: str(tmp_path / "drills"), Layout.FORMER_DRILLS: str(tmp_path / "former")}
     return drill_on_node(host, str(tmp_path / "bin"), "/etc/etcd/pki/current", tmp_path / "x.db")
 
 

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.host.identity import Identity
-from etcdctl_remote.desired.inventory.model import ClusterSpec, PathsSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed import wal
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.observe import Question, command
@@ -65,7 +66,7 @@ def look(
         (tmp_path / "mine.conf").write_text(
             f"[Service]\nExecStart=\nExecStart=/usr/local/bin/etcd \\\n  {dropin}\n"
         )
-    paths = PathsSpec(config=str(config), data=inventory or f"{tmp_path}/data", wal=None, bin="/nowhere")
+    paths = Layout(config=str(config), data=inventory or f"{tmp_path}/data", wal=None, bin="/nowhere")
     cluster = ClusterSpec("demo", Version(3, 6, 14), (NODE,), Path("i.yaml"), paths=paths)
     asked = command(cluster, Question(NODE, ()))
     path = f"{tmp_path}/bin:/usr/bin:/bin"

@@ -11,7 +11,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.state import Endpoint, Member
 
@@ -361,7 +362,7 @@ def test_argv() -> None:
     """The node's own endpoint and certificates; an IPv6 address has its brackets."""
     node = NodeSpec("n1", "h1", address="fd00::1")
     cluster = ClusterSpec(
-        "demo", Version(3, 6, 14), (node,), Path("i.yaml"), paths=PathsSpec("/opt/bin", "/srv/etcd")
+        "demo", Version(3, 6, 14), (node,), Path("i.yaml"), paths=Layout("/opt/bin", "/srv/etcd")
     )
     assert etcdctl.argv(cluster, node) == (
         "/opt/bin/etcdctl",

@@ -16,8 +16,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH
-from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, PortsSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PortsSpec, Version
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.observe import ETCDCTL_TIMEOUT, Question, command, observe
@@ -65,7 +65,7 @@ def test_a_deployed_member() -> None:
         "active",
         "running",
         "enabled",
-        UNIT_PATH,
+        Layout.UNIT,
         False,
         "success",
         445,
@@ -117,7 +117,7 @@ def test_the_paths_of_a_deployed_member() -> None:
     assert paths["/etc/etcd/pki/current"] == PathState(
         "link", 0o777, "root", "root", target="37a866c19eae721e"
     )
-    unit = paths[UNIT_PATH]
+    unit = paths[Layout.UNIT]
     assert (unit.kind, unit.mode, unit.owner, unit.group) == ("file", 0o644, "root", "root")
     assert unit.sha256 == "d4db6ad853b32987ac836784abf7c4d07e2e587d00b8e9b10bf6282505a74855"
     assert unit.text
@@ -350,9 +350,9 @@ def test_shuffled_and_mutated_answers(chance: random.Random, name: str) -> None:
 NODE = NodeSpec("n1", "h1", address="10.0.0.1")
 
 
-def cluster(paths: PathsSpec | None = None) -> ClusterSpec:
+def cluster(paths: Layout | None = None) -> ClusterSpec:
     return ClusterSpec(
-        "demo", Version(3, 6, 14), (NODE,), Path("i.yaml"), paths=paths or PathsSpec(), ports=PortsSpec(12379)
+        "demo", Version(3, 6, 14), (NODE,), Path("i.yaml"), paths=paths or Layout(), ports=PortsSpec(12379)
     )
 
 

@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.observe import Question, command
 from etcdctl_remote.observed.state import Data, HostState, Marker
@@ -35,7 +36,7 @@ def script(
     stub = tmp_path / "bin" / "systemctl"
     stub.write_text(systemctl)
     stub.chmod(0o755)
-    where = PathsSpec(
+    where = Layout(
         config=f"{tmp_path}/config", data=f"{tmp_path}/data", wal=str(wal) if wal else None, bin=bin
     )
     cluster = ClusterSpec("demo", Version(3, 6, 14), (NODE,), Path("i.yaml"), paths=where)

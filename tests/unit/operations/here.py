@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PathsSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed, Problem
 from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.remote.fleet import Fleet
@@ -92,10 +93,10 @@ class Local:
         return handed_on(self.run(command, check=False), out, err)
 
 
-def cluster(size: int = 3, paths: PathsSpec | None = None) -> ClusterSpec:
+def cluster(size: int = 3, paths: Layout | None = None) -> ClusterSpec:
     """An inventory of n1 … nN."""
     nodes = tuple(NodeSpec(f"n{i}", f"h{i}", address=f"10.0.0.{i}") for i in range(1, size + 1))
-    return ClusterSpec("demo", Version(3, 6, 14), nodes, Path("inventory.yaml"), paths=paths or PathsSpec())
+    return ClusterSpec("demo", Version(3, 6, 14), nodes, Path("inventory.yaml"), paths=paths or Layout())
 
 
 def session(

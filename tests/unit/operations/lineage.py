@@ -11,9 +11,9 @@ from typing import Any
 
 from etcdctl_remote.acquire import Archive
 from etcdctl_remote.desired.etcd import settings
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed, Refused
 from etcdctl_remote.observed.state import ClusterState, Endpoint, HostState, Wire
 from etcdctl_remote.operations.rollout import planner
@@ -196,7 +196,7 @@ class Lineage(World):
 
 def _flags(machine: Machine) -> list[str]:
     """Name the flags of a machine's unit."""
-    text = machine.paths[UNIT_PATH].text or ""
+    text = machine.paths[Layout.UNIT].text or ""
     return re.findall(r"^  --([a-z0-9-]+)=", text, re.MULTILINE)
 
 

@@ -10,9 +10,9 @@ from functools import cache
 
 from cryptography import x509
 
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.render import FOUNDING
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.state import Data, Marker, PathState, UnitConfig, UnitState
 from etcdctl_remote.pki import chain
 
@@ -59,7 +59,7 @@ class Machine:
 
     @property
     def unit(self) -> str:
-        found = self.paths.get(UNIT_PATH)
+        found = self.paths.get(Layout.UNIT)
         return (found.text or "") if found else ""
 
     def flag(self, name: str) -> str:
@@ -91,7 +91,7 @@ class Machine:
             sub="running" if self.running else "auto-restart" if self.looping else "dead",
             result="exit-code" if self.failed and not self.running else "success",
             enabled="enabled" if self.unit else "",
-            fragment=UNIT_PATH if self.unit else "",
+            fragment=Layout.UNIT if self.unit else "",
             pid=100 + self.starts if self.running else 0,
             digest=self.digest if self.running else None,
             program="/opt/etcd/v3.6.14/etcd" if self.running else None,

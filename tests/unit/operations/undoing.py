@@ -10,7 +10,6 @@ from etcdctl_remote.observed.state import ClusterState, Data
 from etcdctl_remote.observed.wal import State, Tail
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.deploy.start_stop import plan_start
-from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.recovery import restore, undo_renames
 from etcdctl_remote.operations.recovery.rebuild import Rebuild
 from etcdctl_remote.operations.recovery.resume import to_continue
@@ -53,7 +52,7 @@ def logs(world: Archive, now: ClusterState) -> dict[str, Survivor]:
 def seen(want: DesiredState, world: Archive) -> ClusterState:
     """What the operation asks for, and what it refuses."""
     now = world.observe(
-        {name: (*known, restore_note_path(want.cluster)) for name, known in paths(want).items()}
+        {name: (*known, want.cluster.paths.restore_note) for name, known in paths(want).items()}
     )
     refuse_unrestorable(want, now)
     return now

@@ -15,9 +15,9 @@ from dataclasses import dataclass, field, replace
 from datetime import datetime
 from typing import Any
 
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.desired.host.spec import FileSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed, Problem
 from etcdctl_remote.observed.state import (
     ClusterState,
@@ -233,7 +233,7 @@ class World:
                 self.leader = to if self.leader == step.host else self.leader
             case ForgetUnit():
                 assert not machine.running, "the unit of a running member was removed"
-                machine.paths.pop(UNIT_PATH, None)
+                machine.paths.pop(Layout.UNIT, None)
             case Remove(paths=paths, certificates=sets):
                 self._remove(machine, (sets, *paths))
             case MoveAside(path=path):

@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.host.spec import DirSpec, FileSpec, HostSpec, LinkSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.state import HostState, PathState, UnitState
 from etcdctl_remote.plan.reconcile import files
 from etcdctl_remote.plan.steps.node import InstallUnit, LoadUnit, WriteFiles, titles
@@ -18,7 +18,7 @@ from etcdctl_remote.secret import Secret
 ENV = FileSpec("/etc/etcd/etcdctl.env", b"A=1\nB=2\n", 0o640, group="etcd")
 KEY = FileSpec("/etc/etcd/pki/g1/server.key", Secret(b"key material"), 0o640, group="etcd")
 CRT = FileSpec("/etc/etcd/pki/g1/server.crt", b"certificate\n")
-UNIT = FileSpec(UNIT_PATH, b"[Service]\nExecStart=etcd\n")
+UNIT = FileSpec(Layout.UNIT, b"[Service]\nExecStart=etcd\n")
 CONFIG = DirSpec("/etc/etcd", 0o750, "root", "etcd")
 DATA = DirSpec("/var/lib/etcd", 0o700, "etcd", "etcd")
 CURRENT = LinkSpec("/etc/etcd/pki/current", "g1")
@@ -168,7 +168,7 @@ def test_the_rights_of_a_link_are_no_difference() -> None:
 @pytest.mark.parametrize("change", [{"sha256": "0" * 64, "text": "[Service]\nNice=1\n"}, {"mode": 0o600}])
 def test_another_unit_is_installed_alone(change: dict[str, object]) -> None:
     """The unit has a step of its own: it is linted first and read by systemd afterwards."""
-    (step,) = files(WANT, but(UNIT_PATH, **change))
+    (step,) = files(WANT, but(Layout.UNIT, **change))
     assert isinstance(step, InstallUnit)
     assert step.unit == UNIT
 
@@ -190,7 +190,7 @@ def test_a_unit_that_systemd_has_not_taken_up(unit: UnitState) -> None:
 
 def test_a_new_unit_is_loaded_once() -> None:
     """Installing it loads and enables it: no second step for that."""
-    now = replace(without(UNIT_PATH), unit=UnitState(needs_reload=True))
+    now = replace(without(Layout.UNIT), unit=UnitState(needs_reload=True))
     (step,) = files(WANT, now)
     assert isinstance(step, InstallUnit)
 

@@ -12,8 +12,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.host.spec import FileSpec, HostSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed, Problem, gather
 from etcdctl_remote.observed.state import ClusterState, HostState, PathState
 from etcdctl_remote.plan.events import Event
@@ -55,7 +55,7 @@ def random_looking(secret: bytes) -> bytes:
 
 
 def spec(secret: bytes) -> HostSpec:
-    unit = FileSpec(UNIT_PATH, b"[Service]\n")
+    unit = FileSpec(Layout.UNIT, b"[Service]\n")
     key = FileSpec("/etc/etcd/pki/g/server.key", Secret(secret), 0o640, group="etcd")
     password = FileSpec("/etc/etcd/password", Secret(secret), 0o600)
     return HostSpec("n1", (), (unit, key, password), (), "digest")

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote import scripts
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.preflight import facts, facts_command
 from tests.shells import runs, sh
 
@@ -146,7 +146,7 @@ def foreign(folder: Path) -> tuple[str, ...]:
 def looked(folder: Path) -> facts.Facts:
     wish = replace(cluster(), paths=replace(cluster().paths, bin=str(folder), data="/nowhere/a"))
     command = facts_command.command(wish)
-    args = tuple(str(folder / "etcd.service") if arg == UNIT_PATH else arg for arg in command.args)
+    args = tuple(str(folder / "etcd.service") if arg == Layout.UNIT else arg for arg in command.args)
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     words = sh(command.script, *args)
     done = subprocess.run(words, capture_output=True, env=environment, check=True)

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.desired.inventory.model import PathsSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.preflight.facts import ask
 from tests.shells import runs
 from tests.unit.operations.here import Local, cluster
@@ -26,7 +26,7 @@ def test_whose_files_lie_in_the_data_directory(tmp_path: Path) -> None:
         folder.mkdir(parents=True)
     for path in (data, data / "member", log):
         os.chown(path, user.pw_uid, user.pw_gid)
-    spec = replace(cluster(paths=PathsSpec(data=str(data))), user=user.pw_name)
+    spec = replace(cluster(paths=Layout(data=str(data))), user=user.pw_name)
     host: Any = Local("n1")
 
     assert ask(spec, spec.nodes[0], host).strange == ()
@@ -44,7 +44,7 @@ def test_every_closed_directory_above_the_data_is_found(tmp_path: Path, user: st
     for name, mode in (("disk", 0o700), ("disk/a", 0o744), ("disk/a/grouped", 0o710)):
         (tmp_path / name).chmod(mode)
     shutil.chown(tmp_path / "disk/a/grouped", group="daemon")
-    spec = replace(cluster(paths=PathsSpec(data=f"{tmp_path}/link")), user=user)
+    spec = replace(cluster(paths=Layout(data=f"{tmp_path}/link")), user=user)
     host: Any = Local("n1")
 
     closed = {path.partition(f"{tmp_path}/")[2] for path in ask(spec, spec.nodes[0], host).closed} - {""}

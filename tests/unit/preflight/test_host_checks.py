@@ -9,7 +9,8 @@ from ipaddress import ip_address
 
 import pytest
 
-from etcdctl_remote.desired.inventory.model import ClusterSpec, PathsSpec, PortsSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec, PortsSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.preflight import host_checks
@@ -349,7 +350,7 @@ def test_less_than_the_quota_is_a_warning() -> None:
 
 def test_the_wal_directory_is_judged_like_the_data() -> None:
     """Foreign files in `paths.wal` are as bad as in `paths.data`."""
-    wish = replace(cluster(), paths=PathsSpec(wal="/wal"))
+    wish = replace(cluster(), paths=Layout(wal="/wal"))
     found = findings(replace(fresh(), wal=Data.OTHER), wish)["data"]
     assert [(f.result, f.message.split()[0]) for f in found] == [
         (Result.PASS, "/var/lib/etcd"),

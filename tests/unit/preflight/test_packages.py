@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote import scripts
-from etcdctl_remote.desired.inventory.model import PathsSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.preflight.packages import Package, read_packages
 from tests.shells import runs, sh
 
@@ -65,15 +65,13 @@ def test_hosts_without_one(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("paths", "user", "deletes"),
     [
-        (PathsSpec(data="/srv/etcd"), "kv", ()),
-        (PathsSpec(data="/var/lib/etcd/demo"), "kv", ("/var/lib/etcd/demo",)),
-        (PathsSpec(data="/var/lib/etcd-demo"), "etcd", ("the user etcd",)),
-        (PathsSpec(data="/srv/etcd", wal="/var/lib/etcd"), "etcd-2", ("/var/lib/etcd",)),
+        (Layout(data="/srv/etcd"), "kv", ()),
+        (Layout(data="/var/lib/etcd/demo"), "kv", ("/var/lib/etcd/demo",)),
+        (Layout(data="/var/lib/etcd-demo"), "etcd", ("the user etcd",)),
+        (Layout(data="/srv/etcd", wal="/var/lib/etcd"), "etcd-2", ("/var/lib/etcd",)),
     ],
 )
-def test_only_what_is_ours_counts(
-    tmp_path: Path, paths: PathsSpec, user: str, deletes: tuple[str, ...]
-) -> None:
+def test_only_what_is_ours_counts(tmp_path: Path, paths: Layout, user: str, deletes: tuple[str, ...]) -> None:
     """By the inventory's own directories and user; what lies deeper goes as well."""
     wish = replace(cluster(), paths=paths, user=user)
     found = read_packages(wish, said(tmp_path, server_postrm=POSTRM))

@@ -11,7 +11,8 @@ import pytest
 
 from etcdctl_remote.desired.etcd import settings
 from etcdctl_remote.desired.host import service
-from etcdctl_remote.desired.inventory.model import ClusterSpec, PathsSpec
+from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.preflight.facts import Facts
@@ -39,7 +40,7 @@ def test_only_the_operators_words_are_linted_by_a_deploy() -> None:
     wish = plain()
     assert customised(wish, {"n1", "n2"}) == ()
     assert customised(replace(wish, service=service.resolve({"Nice": 0})), {"n1", "n2"}) == ("n1", "n2")
-    assert customised(replace(wish, paths=PathsSpec(data="/data")), {"n2"}) == ("n2",)
+    assert customised(replace(wish, paths=Layout(data="/data")), {"n2"}) == ("n2",)
     assert customised(replace(wish, user="kv"), {"n1"}) == ("n1",)
     one = replace(wish.nodes[0], settings={**wish.nodes[0].settings, "snapshot-count": "7"})
     assert customised(replace(wish, nodes=(one, wish.nodes[1])), {"n1", "n2"}) == ("n1",)

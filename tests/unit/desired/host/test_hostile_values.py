@@ -14,11 +14,12 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.desired.etcd import settings
 from etcdctl_remote.desired.host import render, schedule, service
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH, Membership, host_spec
+from etcdctl_remote.desired.host.hostspec import Membership, host_spec
 from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.desired.host.spec import Platform
 from etcdctl_remote.desired.inventory import words
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
+from etcdctl_remote.desired.layout import Layout
 from tests.unit import hostile
 from tests.unit.desired import systemd
 from tests.unit.desired.wishes import pki, wish
@@ -35,7 +36,7 @@ MEMBER = Membership("token-1", "existing", pki())
 def unit(cluster: ClusterSpec, membership: Membership = MEMBER) -> str:
     """Render the unit of the first node."""
     spec = host_spec(cluster, cluster.nodes[0], membership, Platform())
-    return next(file.data.decode() for file in spec.files if file.path == UNIT_PATH)
+    return next(file.data.decode() for file in spec.files if file.path == Layout.UNIT)
 
 
 def keys(text: str) -> list[tuple[str, str]]:

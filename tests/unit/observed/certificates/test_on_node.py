@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.inventory.model import PathsSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.certificates.on_node import NodeCertificates, parse, read
 from tests.shells import runs
@@ -35,7 +35,7 @@ def node(folder: Path) -> Local:
 
 def seen(host: Canned | Local, folder: Path) -> NodeCertificates:
     """Read a host whose configuration is in `folder`."""
-    opened = session(host, spec=cluster(1, PathsSpec(config=str(folder))))
+    opened = session(host, spec=cluster(1, Layout(config=str(folder))))
     return read(opened.cluster, opened.fleet.hosts[host.name])
 
 

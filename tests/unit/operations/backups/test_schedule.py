@@ -56,7 +56,7 @@ def seen(want: DesiredState, world: World, at: datetime = AT) -> ScheduleState:
     taken = any(step == str(TakeBackup("")) for _, step in world.done)
     kept = {}
     for name, machine in world.machines.items():
-        script = machine.paths.get(schedule.script(cluster))
+        script = machine.paths.get(cluster.paths.backup_script)
         told = schedule.read((script.text or "") if script else "")
         waits = schedule.UNITS[-1] in machine.paths
         kept[name] = OnNode(

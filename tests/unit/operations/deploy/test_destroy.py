@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.state import Data, PathState
 from etcdctl_remote.operations.deploy.destroy import plan
@@ -206,7 +206,7 @@ def test_data_without_a_unit_is_nobodys(tmp_path: Path) -> None:
     want = wish(tmp_path)
     world = deployed(want)
     world.stop("n1")
-    del world.machines["n1"].paths[UNIT_PATH]
+    del world.machines["n1"].paths[Layout.UNIT]
     now = world.observe(installed(want.cluster))
     with pytest.raises(Refused) as caught:
         plan(want.cluster, now, AT, token=want.generation.token, delete_data=False)

@@ -12,7 +12,6 @@ from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, HostState, UnitState
 from etcdctl_remote.operations.deploy.start_stop import plan_start, plan_stop, stop
-from etcdctl_remote.operations.ownership import identity_path
 from etcdctl_remote.operations.rollout import planner as converge
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.session import Session, UserInterface
@@ -28,7 +27,7 @@ from tests.unit.operations.world import Crash, Machine, World, run
 
 def seen(want: DesiredState, world: World) -> ClusterState:
     """What the operations ask for."""
-    return world.observe({name: (identity_path(want.cluster),) for name in world.machines})
+    return world.observe(dict.fromkeys(world.machines, (want.cluster.paths.identity,)))
 
 
 def starting(want: DesiredState, world: World) -> Plan:

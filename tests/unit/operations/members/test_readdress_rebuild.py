@@ -12,7 +12,6 @@ import pytest
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import PathState
 from etcdctl_remote.operations.deploy.start_stop import plan_start
-from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.recovery import recover
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
@@ -109,7 +108,7 @@ def test_one_that_was_cut_off_before_its_last_note(
     """All serve: the next run notes that it is done, however late; no member is stopped."""
     found = scattered(tmp_path, monkeypatch)
     readdress(found, tmp_path)
-    began, path = datetime.now(UTC) - timedelta(hours=hours), restore_note_path(found.cluster)
+    began, path = datetime.now(UTC) - timedelta(hours=hours), found.cluster.paths.restore_note
     for machine in found.world.machines.values():
         machine.paths[path] = PathState("file", text=f"{stamp_of(began)} readdress\n")
         machine.paths[f"{DATA}/moved-aside.{stamp_of(began)}/whole"] = PathState("other")

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState, Served, Wire
 from etcdctl_remote.operations.members import move_leader, promote
@@ -297,12 +297,12 @@ def test_who_is_out_of_reach_gets_the_new_list_later(tmp_path: Path) -> None:
     run(todo, world)
     machine = world.machines["n2"]
     old = machine.unit.replace(",n3=https://10.0.0.3:2380", "")
-    machine.paths[UNIT_PATH] = replace(machine.paths[UNIT_PATH], text=old)
-    later = promote.plan(want.cluster, world.observe({"n2": (UNIT_PATH,)}), "n3")
+    machine.paths[Layout.UNIT] = replace(machine.paths[Layout.UNIT], text=old)
+    later = promote.plan(want.cluster, world.observe({"n2": (Layout.UNIT,)}), "n3")
     assert (later.left_out, later.incomplete) == ((), False)
-    assert [str(step) for stage in later.stages for step in stage.steps] == [f"write {UNIT_PATH}"]
+    assert [str(step) for stage in later.stages for step in stage.steps] == [f"write {Layout.UNIT}"]
     run(later, world)
-    assert not promote.plan(want.cluster, world.observe({"n2": (UNIT_PATH,)}), "n3")
+    assert not promote.plan(want.cluster, world.observe({"n2": (Layout.UNIT,)}), "n3")
 
 
 def test_every_member_is_listed_with_what_to_do(tmp_path: Path) -> None:

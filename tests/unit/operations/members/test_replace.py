@@ -10,12 +10,13 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.host.spec import FileSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.add import plan as growth
 from etcdctl_remote.operations.members.replace import plan, refuse
 from etcdctl_remote.operations.members.replaced_member import identify
-from etcdctl_remote.operations.rollout import pending_change, planner
+from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.permit import risks
 from etcdctl_remote.plan.step import Plan
@@ -36,7 +37,7 @@ def planned(want: DesiredState, now: ClusterState, name: str, by: str) -> Plan:
 def verified(world: World) -> None:
     """The run has ended well, and deleted its note."""
     for machine in world.machines.values():
-        machine.paths.pop(pending_change.PATH, None)
+        machine.paths.pop(Layout.PENDING_CHANGE, None)
 
 
 def lose(world: Peopled, name: str, *, all_of_it: bool = False) -> None:
@@ -215,7 +216,7 @@ def test_only_the_note_of_this_replacement_lets_a_voter_take_the_place(
     """It lies on the new node, and names the old node and the very member that is listed."""
     want = wish(tmp_path, 5)
     world = founded(want)
-    world.write_files(host, [FileSpec(pending_change.PATH, f"{text}\n".format(**world.who).encode())])
+    world.write_files(host, [FileSpec(Layout.PENDING_CHANGE, f"{text}\n".format(**world.who).encode())])
     if resumed:
         run(planned(want, world.observe(), "n5", "n4"), world)
         settled(want, world, "n5")

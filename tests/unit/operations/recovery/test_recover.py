@@ -14,7 +14,6 @@ from invoke.exceptions import Exit
 
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.observed.state import ClusterState, Data, HostState, PathState, Served, UnitConfig
-from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.recovery import other_members, resume, undo_renames
 from etcdctl_remote.operations.recovery import recover as module
 from etcdctl_remote.operations.recovery.rebuild import hint_on_failure, undo_hint
@@ -181,7 +180,7 @@ def test_a_quorum_is_not_recovered(tmp_path: Path) -> None:
 def test_one_that_was_cut_off_while_its_members_started(tmp_path: Path) -> None:
     """It serves by then. The next run starts who is left, and notes that it is done; the one after has nothing to do."""
     cluster = town(tmp_path)
-    path = restore_note_path(cluster.cluster)
+    path = cluster.cluster.paths.restore_note
     stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%S}"
     for machine in cluster.world.machines.values():
         machine.paths[path] = PathState("file", text=f"{stamp} recover\n")

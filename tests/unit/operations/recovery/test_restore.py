@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState, Data, PathState
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
-from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.recovery import backup_checks, undo_renames
 from etcdctl_remote.operations.recovery.backup_checks import refuse_newer, refuse_other_cluster
 from etcdctl_remote.operations.recovery.rebuild import cleanup_on_failure
@@ -274,13 +274,13 @@ def test_who_cannot_go_back(tmp_path: Path, noted: bool) -> None:
         world = restored(want)
         for machine in world.machines.values():
             if not noted:
-                machine.paths[restore_note_path(want.cluster)] = PathState(
+                machine.paths[want.cluster.paths.restore_note] = PathState(
                     "file", text=f"{AT:%Y%m%dT%H%M%S}\n"
                 )
         return world
 
     world = without(used(), "n3")
-    del world.machines["n3"].paths[restore_note_path(want.cluster)]
+    del world.machines["n3"].paths[want.cluster.paths.restore_note]
     for each in (world, without(used(), "n3")):
         with pytest.raises(Refused, match="no data from before the last restore of demo on n3") as caught:
             undo_renames.plan(want.cluster, seen(want, each), each.observe, LATER)
@@ -495,7 +495,7 @@ def test_a_restore_that_was_cut_off_and_a_node_that_came_since(tmp_path: Path) -
         run(restoring(want, world), world)
     world.budget = None
     world.write("third")
-    del world.machines["n3"].paths[restore_note_path(want.cluster)]
+    del world.machines["n3"].paths[want.cluster.paths.restore_note]
     run(restoring(want, world, LATER), world)
     undo(want, world, LAST)
     assert world.holds() == [["first", "third"]] * 3
@@ -519,6 +519,6 @@ def test_a_new_cluster_inherits_no_unfinished_member_change(tmp_path: Path) -> N
     """Its members have new ids: `replace-node` would take the one on that host for its own work, and do nothing."""
     want = wish(tmp_path)
     world = archive(want)
-    world.machines["n2"].paths[pending_change.PATH] = PathState("file", text="replace-node n2 77\n")
+    world.machines["n2"].paths[Layout.PENDING_CHANGE] = PathState("file", text="replace-node n2 77\n")
     run(restoring(want, world), world)
     assert list(pending_change.read(world.observe())) == []

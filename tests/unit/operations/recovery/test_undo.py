@@ -10,7 +10,6 @@ import pytest
 
 from etcdctl_remote.errors import Problem, Refused
 from etcdctl_remote.observed.state import ClusterState
-from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.recovery import undo as module
 from etcdctl_remote.operations.recovery.surviving_logs import Survivor
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
@@ -156,7 +155,7 @@ def test_killed_before_anything_was_swapped(tmp_path: Path, monkeypatch: pytest.
         module.undo(found.session(), consent([], confirm="demo"), tmp_path)
     world.budget = None
     assert world.holds() == [["since"]] * 3
-    session, path = found.session(), restore_note_path(found.cluster)
+    session, path = found.session(), found.cluster.paths.restore_note
 
     def now() -> ClusterState:
         return world.observe(dict.fromkeys(world.machines, (path,)))

@@ -7,8 +7,8 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.plan.steps.node import RestartEtcd
@@ -185,10 +185,10 @@ def test_a_unit_that_no_etcd_was_started_with_is_not_put_back(at: Found) -> None
     """Somebody edited it and restarted nobody: it has our digest, and a flag that was never tried."""
     town = at("3.5.37")
     there = world(town)
-    unit = there.machines["n2"].paths[UNIT_PATH]
+    unit = there.machines["n2"].paths[Layout.UNIT]
     edited = (unit.text or "").replace("  --name=n2", "  --name=n2 \\\n  --max-concurrent-streams=7")
     assert edited != unit.text
-    there.machines["n2"].paths[UNIT_PATH] = replace(
+    there.machines["n2"].paths[Layout.UNIT] = replace(
         unit, text=edited, sha256=hashlib.sha256(edited.encode()).hexdigest()
     )
     there.broken, there.poison = {("n2", str(NEW))}, "--max-concurrent-streams=7"

@@ -12,8 +12,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdctl_remote import untrusted
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.inventory.model import ClusterSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Problem, Refused
 from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.state import (
@@ -30,7 +30,6 @@ from etcdctl_remote.observed.state import (
 from etcdctl_remote.operations.connect.interface_addresses import candidates
 from etcdctl_remote.operations.members import initial_cluster, readdress_rolling
 from etcdctl_remote.operations.members.target import find
-from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.rollout import data_checks, membership, restore_state
 from etcdctl_remote.operations.status import logs
 from etcdctl_remote.operations.upkeep import compact
@@ -41,7 +40,7 @@ from tests.unit.desired import systemd
 from tests.unit.observed.test_observe import seen
 from tests.unit.operations.here import Canned, cluster, said, session
 
-UNIT = (seen("deployed").paths[UNIT_PATH].text or "").replace("10.212.158.1", "10.0.0.")
+UNIT = (seen("deployed").paths[Layout.UNIT].text or "").replace("10.212.158.1", "10.0.0.")
 CLUSTER = cluster()
 IDS = {"n1": 0xA1, "n2": 0xA2, "n3": 0xA3}
 OURS = [
@@ -67,7 +66,7 @@ def state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterSt
         return HostState(
             name, unit=UnitState("active", "running", pid=1), installed=TOLD, data=Data.MEMBER, endpoint=endpoint,
             members=members, marker=Marker(spec.name, 1, IDS[name], name),
-            paths={UNIT_PATH: PathState("file", text=UNIT)},
+            paths={Layout.UNIT: PathState("file", text=UNIT)},
         )  # fmt: skip
 
     return ClusterState({node.name: host(node.name) for node in spec.nodes})
@@ -203,7 +202,7 @@ def test_the_note_before_a_restore(text: str) -> None:
     """Its stamp becomes part of a path: it is one as we write it, or there is no note."""
     now = state(listed())
     host = now.hosts["n2"]
-    paths = {**host.paths, restore_note_path(CLUSTER): PathState("file", text=text)}
+    paths = {**host.paths, CLUSTER.paths.restore_note: PathState("file", text=text)}
     found = restore_state.read_note(
         CLUSTER, replace(now, hosts={**now.hosts, "n2": replace(host, paths=paths)})
     )

@@ -9,6 +9,7 @@ import pytest
 
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.inventory import editing, reader
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.operations.deploy import destroy
 from etcdctl_remote.operations.deploy.deploy import deploy
@@ -129,7 +130,7 @@ def test_a_former_node_does_not_end_another_replacement(want: DesiredState) -> N
     """Without its note, the next run would replace the new member once more."""
     world = founded(want)
     run(planned(want, world.observe(), "n2", ""), world)
-    noted = {pending_change.PATH: world.machines["n2"].paths[pending_change.PATH]}
+    noted = {Layout.PENDING_CHANGE: world.machines["n2"].paths[Layout.PENDING_CHANGE]}
     remove(want, world, "n3")
     del world.machines["n3"]
     world.machines["n2"].paths.update(noted)
@@ -223,7 +224,7 @@ def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
 def test_a_note_that_is_stale_or_damaged_gives_no_advice(want: DesiredState, text: str) -> None:
     """It is about a voter, or about no node, or it is no note."""
     world = half_removed(want)
-    world.write_files("n1", [FileSpec(pending_change.PATH, text.encode())])
+    world.write_files("n1", [FileSpec(Layout.PENDING_CHANGE, text.encode())])
     assert pending_change.advice(want.cluster, world.observe()) == {}
 
 

@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.acquire import Archive
-from etcdctl_remote.desired.host.hostspec import UNIT_PATH
 from etcdctl_remote.desired.host.render import FOUNDING
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState, Data, PathState, WrongDataDir
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
@@ -84,7 +84,7 @@ def test_a_first_deploy_writes_each_unit_once(tmp_path: Path) -> None:
     """It says `existing` by itself once the host is marked; and the marker keeps a member without its data from starting."""
     want = wish(tmp_path)
     world = deployed(want)
-    assert sorted(host for host, step in world.done if UNIT_PATH in step) == ["n1", "n2", "n3"]
+    assert sorted(host for host, step in world.done if Layout.UNIT in step) == ["n1", "n2", "n3"]
     assert {machine.flag("initial-cluster-state") for machine in world.machines.values()} == {"existing"}
     world.stop("n2")
     world.machines["n2"].log = None
@@ -117,7 +117,7 @@ def test_a_unit_that_says_existing_stays_so(tmp_path: Path) -> None:
     world = deployed(want)
     for node in want.cluster.nodes:
         spec = want.spec_as(node, world.observe().hosts[node.name], want.membership(node, "existing"))
-        world.write_files(node.name, [file for file in spec.files if file.path == UNIT_PATH])
+        world.write_files(node.name, [file for file in spec.files if file.path == Layout.UNIT])
         assert "--initial-cluster-state=existing \\\n" in world.machines[node.name].unit
     assert not plan(want, world.observe())
 
@@ -129,7 +129,9 @@ def test_the_unit_of_a_first_start_stays_only_with_a_marker(tmp_path: Path) -> N
     paths = {path: state for path, state in now.hosts["n2"].paths.items() if path != MARKER}
     spec = want.spec(want.cluster.node("n2"), replace(now.hosts["n2"], paths=paths), formed=True)
     assert MARKER in [link.path for link in spec.links]
-    assert b"--initial-cluster-state=existing \\\n" in next(f.data for f in spec.files if f.path == UNIT_PATH)
+    assert b"--initial-cluster-state=existing \\\n" in next(
+        f.data for f in spec.files if f.path == Layout.UNIT
+    )
 
 
 def test_a_unit_that_says_new_in_so_many_words_is_rewritten(tmp_path: Path) -> None:
@@ -137,7 +139,7 @@ def test_a_unit_that_says_new_in_so_many_words_is_rewritten(tmp_path: Path) -> N
     want = wish(tmp_path)
     world = deployed(want)
     text = world.machines["n2"].unit.replace(FOUNDING, "--initial-cluster-state=new")
-    world.write_files("n2", [FileSpec(UNIT_PATH, text.encode())])
+    world.write_files("n2", [FileSpec(Layout.UNIT, text.encode())])
     run(plan(want, world.observe()), world)
     assert "--initial-cluster-state=existing \\\n" in world.machines["n2"].unit
     assert world.machines["n2"].starts == 1
@@ -379,15 +381,15 @@ def test_a_flag_that_was_edited_by_hand_is_undone(tmp_path: Path) -> None:
     """The edited unit still carries our digest: the process's own command line tells."""
     world = deployed(wish(tmp_path))
     want, machine = wish(tmp_path), world.machines["n2"]
-    unit = machine.paths[UNIT_PATH]
+    unit = machine.paths[Layout.UNIT]
     edited = machine.unit.replace("--pre-vote=true", "--pre-vote=false")
     assert edited != machine.unit
-    machine.paths[UNIT_PATH] = replace(unit, text=edited)
+    machine.paths[Layout.UNIT] = replace(unit, text=edited)
     world.stop("n2")
     world.start("n2")
     todo = plan(want, world.observe())
     assert restarts(todo) == ["n2"]
-    machine.paths[UNIT_PATH] = unit
+    machine.paths[Layout.UNIT] = unit
     assert restarts(plan(want, world.observe())) == ["n2"], "killed between writing and restarting"
     run(todo, world)
     assert not plan(want, world.observe())

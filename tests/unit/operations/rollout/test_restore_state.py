@@ -13,7 +13,6 @@ from etcdctl_remote.observed.state import ClusterState, PathState
 from etcdctl_remote.observed.wal import State, Tail
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.deploy.start_stop import start
-from etcdctl_remote.operations.ownership import restore_note_path
 from etcdctl_remote.operations.recovery.resume import to_continue
 from etcdctl_remote.operations.recovery.surviving_logs import Survivor
 from etcdctl_remote.operations.rollout.restore_state import (
@@ -38,17 +37,17 @@ def found(tmp_path: Path) -> Town:
     """A cluster whose last restore was cut off."""
     cluster = town(tmp_path)
     for machine in cluster.world.machines.values():
-        machine.paths[restore_note_path(cluster.cluster)] = PathState("file", text=f"{PAST.stamp}\n")
+        machine.paths[cluster.cluster.paths.restore_note] = PathState("file", text=f"{PAST.stamp}\n")
     return cluster
 
 
 def seen(found: Town) -> ClusterState:
-    return found.world.observe(dict.fromkeys(found.world.machines, (restore_note_path(found.cluster),)))
+    return found.world.observe(dict.fromkeys(found.world.machines, (found.cluster.paths.restore_note,)))
 
 
 def test_notes(found: Town) -> None:
     """An earlier release named no task; whoever says that it is done knows it; what is no note is none."""
-    path, machines = restore_note_path(found.cluster), found.world.machines
+    path, machines = found.cluster.paths.restore_note, found.world.machines
     assert read_note(found.cluster, seen(found)) == PAST
     machines["n2"].paths[path] = PathState("file", text=f"{PAST.stamp} recover done\n")
     past = read_note(found.cluster, seen(found))

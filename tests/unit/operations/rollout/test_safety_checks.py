@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.inventory.model import PathsSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.clusters import inventory_cluster_id
 from etcdctl_remote.observed.data_loss import HOLDS
@@ -138,7 +138,7 @@ def test_a_directory_with_files_of_others_has_to_do_for_ours(
 def test_a_host_installed_anew_with_its_log_elsewhere(tmp_path: Path) -> None:
     """Both directories are put aside; without a quorum of the others the data may be all there is, and stays."""
     want = wish(tmp_path)
-    want = replace(want, cluster=replace(want.cluster, paths=PathsSpec(wal="/srv/wal")))
+    want = replace(want, cluster=replace(want.cluster, paths=Layout(wal="/srv/wal")))
     now = deployed(want).observe()
     new = replace(
         now.hosts["n2"], installed=None, marker=None, unit=UnitState(), wal=Data.MEMBER, endpoint=None

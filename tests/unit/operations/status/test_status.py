@@ -15,7 +15,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdctl_remote import scripts
-from etcdctl_remote.desired.inventory.model import PathsSpec
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import ConnectionLost, LoginFailed, Problem, TimedOut, Unreachable, UsageError
 from etcdctl_remote.observed.report import EndpointHealth
 from etcdctl_remote.operations.session import Session
@@ -139,7 +139,7 @@ def test_health_asks_for_both(tmp_path: Path) -> None:
         f"#!/bin/sh\nfor last; do :; done\n[ $last = health ] && echo '{HEALTHY.text}' || echo null\n"
     )
     program.chmod(0o755)
-    assert health(session(Local("n1"), spec=cluster(1, PathsSpec(bin=str(tmp_path))))).healthy
+    assert health(session(Local("n1"), spec=cluster(1, Layout(bin=str(tmp_path))))).healthy
 
 
 @pytest.mark.parametrize("operation", [health, status])
@@ -219,13 +219,13 @@ def certificate(days: int) -> str:
 
 
 @pytest.fixture(scope="module")
-def echoing(tmp_path_factory: pytest.TempPathFactory) -> PathsSpec:
+def echoing(tmp_path_factory: pytest.TempPathFactory) -> Layout:
     """A folder with an etcdctl that prints its arguments, one a NUL."""
     folder = tmp_path_factory.mktemp("bin")
     program = folder / "etcdctl"
     program.write_text("#!/bin/sh\nprintf '%s\\0' \"$@\"\necho to-stderr >&2\nexit 7\n")
     program.chmod(0o755)
-    return PathsSpec(bin=str(folder))
+    return Layout(bin=str(folder))
 
 
 def words(result: Result) -> list[str]:
@@ -244,7 +244,7 @@ def etcdctl(opened: Session, arguments: str, node: str = "") -> Result:
 
 
 @runs("etcdctl/run")
-def test_output_and_exit_code_are_passed_on(echoing: PathsSpec) -> None:
+def test_output_and_exit_code_are_passed_on(echoing: Layout) -> None:
     """As they are, failure or not."""
     found = etcdctl(session(Local("n1"), spec=cluster(1, echoing)), "get /a --prefix")
     assert (found.exit, found.stderr) == (7, b"to-stderr\n")
@@ -258,7 +258,7 @@ ARGUMENT = st.text(
 
 @given(given=st.lists(ARGUMENT, min_size=1, max_size=4))
 @settings(deadline=None, max_examples=40)
-def test_no_shell_reads_the_arguments(echoing: PathsSpec, given: list[str]) -> None:
+def test_no_shell_reads_the_arguments(echoing: Layout, given: list[str]) -> None:
     """Whatever is quoted arrives as it was meant: nothing is expanded, run or split again."""
     found = etcdctl(session(Local("n1"), spec=cluster(1, echoing)), shlex.join(given))
     assert words(found) == given
@@ -396,7 +396,7 @@ def test_a_node_whose_etcd_is_down_names_another(arguments: str, hint: bytes) ->
 
 def test_where_no_etcdctl_is(tmp_path: Path) -> None:
     """As `health` says it, not as a shell does."""
-    found = etcdctl(session(Local("n1"), spec=cluster(1, PathsSpec(bin=str(tmp_path)))), "get k")
+    found = etcdctl(session(Local("n1"), spec=cluster(1, Layout(bin=str(tmp_path)))), "get k")
     assert (found.exit, found.stderr) == (127, b"etcdctl is not installed on this host: run `deploy`\n")
 
 

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from etcdctl_remote.desired.host.hostspec import OWN
+from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.plan.steps import snapshot
 from etcdctl_remote.plan.steps.release import (
@@ -141,7 +141,7 @@ def test_a_host_without_room_for_it_is_left_alone(tmp_path: Path) -> None:
     etcdctl.write_text(f'#!/bin/sh\nfor last; do :; done\ncp {pages} "$last"\n')
     etcdctl.chmod(0o755)
     own = str(tmp_path / "own")
-    host: Any = Local("n1", rename=lambda arg: own if arg == OWN else arg)
+    host: Any = Local("n1", rename=lambda arg: own if arg == Layout.OWN else arg)
     full = SaveSnapshot("n1", (str(etcdctl),), tmp_path / "a.db", size=10**15)
     with pytest.raises(Failed, match=rf"{own} has \d+ bytes free, and 1200000000000000 are needed"):
         full.run(host, no_progress)
@@ -161,7 +161,7 @@ def test_one_that_cannot_be_opened_is_not_sent(tmp_path: Path, tool: str) -> Non
         )
         script.chmod(0o755)
     step = SaveSnapshot("n1", (str(tmp_path / "etcdctl"),), tmp_path / "a.db")
-    host: Any = Local("n1", rename=lambda arg: str(tmp_path / "own") if arg == OWN else arg)
+    host: Any = Local("n1", rename=lambda arg: str(tmp_path / "own") if arg == Layout.OWN else arg)
     with pytest.raises(
         Failed, match=r"the saved snapshot cannot be read: Error: invalid database .*; nothing was stopped"
     ):

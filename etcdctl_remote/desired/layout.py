@@ -1,0 +1,105 @@
+"""Where things lie on a host. No other file spells these paths: scripts get them as arguments."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Layout:
+    """The inventory's `paths`, and all that follows from them. Names in capitals are the same on every host."""
+
+    bin: str = "/usr/local/bin"
+    config: str = "/etc/etcd"
+    data: str = "/var/lib/etcd"
+    wal: str | None = None
+
+    UNITS = "/etc/systemd/system"
+    UNIT = f"{UNITS}/etcd.service"
+    RELEASES = "/opt/etcd"
+    CURRENT = "pki/current"  # below `config`
+    BACKUPS = "/var/backups"
+    OWN = "/var/lib/etcdctl-remote"  # root's, for a task's files; every user can write to /var/tmp
+    PENDING_CHANGE = f"{OWN}/member-change"
+    FORMER_DRILLS = "/var/tmp/etcdctl-remote"  # noqa: S108 (0.1.0 worked there; only root's files are removed)
+    LOCK = "/run/etcdctl-remote.lock"
+    FIRST_START = "/run/etcdctl-remote.first-start"
+    TRIAL = "/run/etcdctl-remote.trial"  # there is one trial at a time, because we hold the lock
+    TEMPORARY = "/run/etcdctl-remote.XXXXXX"  # for `mktemp`
+
+    @property
+    def etcd(self) -> str:
+        """The link to the installed release's etcd."""
+        return f"{self.bin}/etcd"
+
+    @property
+    def etcdctl(self) -> str:
+        """The binary's full path, because sudo may not search there. Our wrapper has the same path plus `.sh`."""
+        return f"{self.bin}/etcdctl"
+
+    @property
+    def etcdctl_env(self) -> str:
+        """The settings of that wrapper."""
+        return f"{self.config}/etcdctl.env"
+
+    @property
+    def pki(self) -> str:
+        """The directory with a subdirectory for each set of certificates and keys."""
+        return f"{self.config}/pki"
+
+    @property
+    def certificates(self) -> str:
+        """The link to the set in use."""
+        return f"{self.config}/{self.CURRENT}"
+
+    @property
+    def identity(self) -> str:
+        """The file that says which member a host is. It exists before the first start."""
+        return f"{self.config}/identity"
+
+    @property
+    def marker(self) -> str:
+        """The link to that file, which says that the member has run here."""
+        return f"{self.config}/member"
+
+    @property
+    def restore_note(self) -> str:
+        """The file that says where the data from before a restore is kept."""
+        return f"{self.config}/before-restore"
+
+    @property
+    def backup_script(self) -> str:
+        """The script that takes scheduled backups."""
+        return f"{self.config}/backup.sh"
+
+    @property
+    def directories(self) -> tuple[str, ...]:
+        """The data directory, and that of the log if it has its own."""
+        return tuple(filter(None, (self.data, self.wal)))
+
+    @property
+    def log(self) -> str:
+        """The directory with the files of the write-ahead log.
+
+        Never `wal` itself, which may be a mount point: etcd creates the log as `wal.tmp` beside this directory, removes
+        this one and renames (server/storage/wal/wal.go, `Create`).
+        """
+        return f"{self.wal or f'{self.data}/member'}/wal"
+
+    @classmethod
+    def release(cls, version: object) -> str:
+        """Return the directory of one version's binaries."""
+        return f"{cls.RELEASES}/v{version}"
+
+    @classmethod
+    def release_of(cls, path: str) -> str:
+        """Return the version whose directory holds this file; empty if none does."""
+        found = re.match(rf"{cls.RELEASES}/v([0-9.]+)/", path)
+        return found[1] if found else ""
+
+    def argv(self, endpoints: str, etcdctl: str = "") -> tuple[str, ...]:
+        """Return etcdctl, or another version's, with this host's certificates, up to the sub-command."""
+        pki = self.certificates
+        certificates = (f"--cacert={pki}/ca.crt", f"--cert={pki}/etcdctl.crt", f"--key={pki}/etcdctl.key")
+        return (etcdctl or self.etcdctl, f"--endpoints={endpoints}", *certificates)
