@@ -27,6 +27,9 @@ from tests.cluster import matrix, secrets, stock
 from tests.cluster.pairs import PAIRS
 from tests.lab import faults, owners
 
+# Failed assertions in helper modules show their values, as those in tests do.
+pytest.register_assert_rewrite("tests.simulation", "tests.unit", "tests.contract")
+
 # An example may take long, to make and to run, on a machine that nodes and other tests share.
 settings.register_profile("unhurried", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("unhurried")

@@ -22,7 +22,7 @@ from etcdctl_remote.plan.steps.release import CheckV2Store
 from etcdctl_remote.remote.fleet import Fleet
 from tests.conftest import Release
 from tests.ports import free_port
-from tests.unit.operations.here import Local, cluster
+from tests.simulation.fake_hosts import LocalHost, cluster_spec
 from tests.waiting import PATIENCE, until
 
 pytestmark = pytest.mark.contract
@@ -91,9 +91,9 @@ class Asked:
 
 def parted(members: Mapping[str, Alone]) -> tuple[dict[str, str], list[str]]:
     """What is refused, by host, and what is only told."""
-    hosts: Any = {name: Local(name) for name in members}
+    hosts: Any = {name: LocalHost(name) for name in members}
     spoken: list[str] = []
-    session = Session(cluster(len(members)), Fleet(hosts), None, UserInterface(tell=spoken.append))
+    session = Session(cluster_spec(len(members)), Fleet(hosts), None, UserInterface(tell=spoken.append))
     seen = {name: observed(name, member) for name, member in members.items()}
     try:
         refuse_hash_mismatch(session, ClusterState(seen))
@@ -148,7 +148,7 @@ def test_v2_data_is_found_by_etcds_own_tool(begin: Callable[..., Alone], program
     """Of 3.4 with `enable-v2`: none, and then one key, in a snapshot or in the log alone."""
     member = begin("3.4.23", "n1", "--enable-v2=true", "--snapshot-count=5")
     etcdutl = str(programs("3.5.37") / "etcdutl")
-    local: Any = Local("n1")
+    local: Any = LocalHost("n1")
     step = CheckV2Store("n1", "root", etcdutl, str(member.data))
     for number in range(20):
         member.ask("put", "a", str(number))

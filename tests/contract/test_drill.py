@@ -22,7 +22,7 @@ from etcdctl_remote.plan.steps.snapshot import members
 from etcdctl_remote.secret import Secret
 from tests.conftest import NEWEST, Release
 from tests.contract.test_first_start import etcd, serves
-from tests.unit.operations.here import cluster
+from tests.simulation.fake_hosts import cluster_spec
 from tests.waiting import PATIENCE, until
 
 pytestmark = pytest.mark.contract
@@ -31,7 +31,7 @@ pytestmark = pytest.mark.contract
 def files(place: Path, at: datetime) -> Mapping[str, bytes | Secret]:
     """Issue a node's certificates at a time."""
     place.mkdir()
-    spec = replace(cluster(1), source=place / "inventory.yaml")
+    spec = replace(cluster_spec(1), source=place / "inventory.yaml")
     return Store.beside(spec).prepare(spec, at).node_files("n1")
 
 

@@ -22,8 +22,8 @@ from etcdctl_remote.plan.steps.node import SetAside
 from tests.conftest import Release
 from tests.ports import free_port
 from tests.shells import sh
+from tests.simulation.fake_hosts import LocalHost
 from tests.unit.observed.bolt import database
-from tests.unit.operations.here import Local
 from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.contract
@@ -128,7 +128,7 @@ def set_aside(data: Path, active: str = "inactive") -> None:
     programs.mkdir(exist_ok=True)
     (programs / "systemctl").write_text(f"#!/bin/sh\necho {active}\n")
     (programs / "systemctl").chmod(0o755)
-    here: Any = Local("n1", path=f"{programs}:{Local.path}")
+    here: Any = LocalHost("n1", path=f"{programs}:{LocalHost.path}")
     SetAside("n1", str(data)).run(here, lambda done, total: None)
 
 

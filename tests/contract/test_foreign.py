@@ -14,7 +14,7 @@ from etcdctl_remote.observed.foreign import Foreign
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.observe import Question, command
 from tests.conftest import Release
-from tests.unit.operations.here import Local, cluster
+from tests.simulation.fake_hosts import LocalHost, cluster_spec
 
 from .test_first_start import etcd
 
@@ -23,8 +23,8 @@ pytestmark = pytest.mark.contract
 
 def found(data: Path, wanted: Path) -> Foreign | None:
     """Look as a task does that would have its data in `wanted`."""
-    wish = replace(cluster(), paths=Layout(data=str(wanted)))
-    said = Local("n1").run(command(wish, Question(wish.nodes[0], (), etcdctl=False))).text
+    wish = replace(cluster_spec(), paths=Layout(data=str(wanted)))
+    said = LocalHost("n1").run(command(wish, Question(wish.nodes[0], (), etcdctl=False))).text
     return next((each for each in parse("n1", said).foreign if each.data == str(data)), None)
 
 
@@ -39,10 +39,10 @@ def test_who_runs_is_known_by_the_database_it_has_open(programs: Release, tmp_pa
     port = int(client.rpartition(":")[2])
     assert port in seen.ports
     assert f"etcd {FOR_TESTS[0]} from another installation is running here and has data: " in str(seen)
-    beside, same = cluster(), replace(cluster(), ports=PortsSpec(client=port))
+    beside, same = cluster_spec(), replace(cluster_spec(), ports=PortsSpec(client=port))
     assert (seen.in_the_way(beside), seen.in_the_way(same)) == (False, True)
     stopped = found(data, wanted)
     assert stopped
     assert "is stopped here" in str(stopped)
     assert stopped.in_the_way(replace(beside, paths=Layout(data=str(wanted))))
-    assert not stopped.in_the_way(cluster())
+    assert not stopped.in_the_way(cluster_spec())

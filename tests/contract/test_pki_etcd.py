@@ -30,7 +30,7 @@ from etcdctl_remote.plan.steps.release import SaveSnapshot
 from etcdctl_remote.secret import Secret
 from tests.conftest import Release
 from tests.ports import free_port
-from tests.unit.operations.here import Local
+from tests.simulation.fake_hosts import LocalHost
 from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.contract
@@ -283,7 +283,7 @@ dd if=/dev/zero of="$file" bs=4096 seek=2 count=9 conv=notrunc status=none
 
 def test_a_snapshot_is_opened_before_it_is_sent(member: Member, tmp_path: Path) -> None:
     """By the release's own tool: a sound one arrives as it was saved, one with damaged pages is told."""
-    host: Any = Local("n1")
+    host: Any = LocalHost("n1")
     flags = (
         f"--endpoints=https://localhost:{member.client_port}",
         f"--cacert={member.pki}/ca.crt",

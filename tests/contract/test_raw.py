@@ -18,7 +18,7 @@ from etcdctl_remote.plan.steps.snapshot import Damaged
 from tests.conftest import NEWEST, Release
 from tests.contract.test_drill import files
 from tests.contract.test_first_start import etcd, serves
-from tests.unit.operations.here import cluster
+from tests.simulation.fake_hosts import cluster_spec
 from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.contract
@@ -55,8 +55,8 @@ def test_a_database_file(programs: Release, tmp_path: Path) -> None:
     given = files(tmp_path / "pki", datetime.now(UTC))
 
     def fetched(text: Path) -> FetchedBackup:
-        stores, name = located(cluster(), str(text))
-        return Fetcher(cluster(), stores, spool).take(name)
+        stores, name = located(cluster_spec(), str(text))
+        return Fetcher(cluster_spec(), stores, spool).take(name)
 
     with pytest.raises(UsageError, match="is a folder") as caught:
         fetched(data)
@@ -74,4 +74,4 @@ def test_a_database_file(programs: Release, tmp_path: Path) -> None:
         drill_locally(release, given, fetched(tmp_path / "torn/db").path, tmp_path / "drills")
     (tmp_path / "torn/none").write_bytes(b"\1" * 4096)
     with pytest.raises(Damaged, match="not a complete snapshot"):
-        Fetcher(cluster(), [Folder(tmp_path / "torn")], spool).take("none")
+        Fetcher(cluster_spec(), [Folder(tmp_path / "torn")], spool).take("none")

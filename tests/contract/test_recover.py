@@ -30,9 +30,9 @@ from tests.contract.test_drill import files
 from tests.contract.test_first_start import SEGMENT, etcd, serves
 from tests.ports import free_port
 from tests.shells import runs
+from tests.simulation.fake_hosts import LocalHost
 from tests.unit.memory import in_memory
 from tests.unit.observed.logs import ENTRY, METADATA, SNAPSHOT, Log, records
-from tests.unit.operations.here import Local
 from tests.waiting import PATIENCE, until
 
 pytestmark = pytest.mark.contract
@@ -110,7 +110,7 @@ class Survivor:
         """Do what the step does, and say what is in the snapshot that comes of it; the data is as it was."""
         into = self.data.parent / "recovered.db"
         before = self.log
-        host: Any = Local("n1")
+        host: Any = LocalHost("n1")
         places = (str(self.data), str(self.apart or ""), str(self.programs), str(self.pki))
         step = SnapshotFromData("n1", *places, Path(SEGMENT).name, tail, into)
         try:

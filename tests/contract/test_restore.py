@@ -17,7 +17,7 @@ from etcdctl_remote.operations.recovery.revisions import can_raise, first_revisi
 from etcdctl_remote.plan.steps.restore import RAISE, Places, PrepareData, PutBack, SwapData
 from tests.conftest import Release
 from tests.contract.test_first_start import etcd, serves
-from tests.unit.operations.here import Local
+from tests.simulation.fake_hosts import LocalHost
 
 pytestmark = pytest.mark.contract
 
@@ -36,7 +36,7 @@ def test_a_log_on_a_disk_of_its_own(version: str, programs: Release, tmp_path: P
         folder.mkdir(mode=0o700)
     (tmp_path / "stubs/systemctl").write_text("#!/bin/sh\necho inactive\n")
     (tmp_path / "stubs/systemctl").chmod(0o755)
-    host: Any = Local("n1", path=f"{tmp_path}/stubs:{Local.path}")
+    host: Any = LocalHost("n1", path=f"{tmp_path}/stubs:{LocalHost.path}")
 
     def run(*commands: str) -> str:
         with etcd(release, data, f"--wal-dir={log}/wal") as (process, client):
@@ -69,7 +69,7 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
 ) -> None:
     """Each host sees them when it has it: also those that a restore had raised before, and to which nobody wrote since."""
     release, found, above = programs(version), [], (5_000_000, 8_000_000, 8_000_050)
-    host: Any = Local("n1")
+    host: Any = LocalHost("n1")
     for number in range(len(above) + 1):
         data = tmp_path / str(number)
         data.mkdir(mode=0o700, exist_ok=True)

@@ -24,7 +24,7 @@ from etcdctl_remote.plan.journal import beside, read
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from tests.shells import runs, sh
-from tests.unit.operations.here import Canned, cluster, said
+from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result
 
 # Port 1 of the loopback: nobody listens, so a connection is refused at once.
 INVENTORY = """
@@ -88,7 +88,7 @@ def test_descriptors_of_the_program_are_no_passphrase(
 
     def connect(*args: object, **options: object) -> tuple[Fleet, dict[str, Problem]]:
         os.dup2(0, number)
-        return fleet(Canned("n1"), Canned("n2"), Canned("n3")), {}
+        return fleet(CannedHost("n1"), CannedHost("n2"), CannedHost("n3")), {}
 
     monkeypatch.setattr(Fleet, "connect", connect)
     with session(inventory, "rotate-certs") as opened:
@@ -98,7 +98,7 @@ def test_descriptors_of_the_program_are_no_passphrase(
     os.close(number)
 
 
-class Lockable(Canned):
+class Lockable(CannedHost):
     """A host that gives its lock, if it does not answer otherwise."""
 
     first_line = "1"
@@ -250,24 +250,26 @@ def listed(folder: Path, lines: tuple[str, ...], interface: str) -> str:
     return done.stdout
 
 
-def fleet(*hosts: Canned) -> Any:
+def fleet(*hosts: CannedHost) -> Any:
     return Fleet({host.name: host for host in hosts})  # type: ignore[misc]
 
 
 def by_interface(*names: str) -> ClusterSpec:
     """A cluster of two, of which these nodes name an interface."""
-    spec = cluster(2)
+    spec = cluster_spec(2)
     nodes = [replace(n, address=None, interface="wg0") if n.name in names else n for n in spec.nodes]
     return replace(spec, nodes=tuple(nodes))
 
 
-def prints(name: str, *lines: str) -> Canned:
-    return Canned(name, {"read the address of wg0": said("".join(f"{line}\n" for line in lines))})
+def prints(name: str, *lines: str) -> CannedHost:
+    return CannedHost(
+        name, {"read the address of wg0": command_result("".join(f"{line}\n" for line in lines))}
+    )
 
 
 def test_only_nodes_with_an_interface_are_asked() -> None:
     """The others have an address."""
-    hosts = prints("n1", FIRST), Canned("n2")
+    hosts = prints("n1", FIRST), CannedHost("n2")
     assert interface_addresses.read(by_interface("n1"), fleet(*hosts)) == ({"n1": "10.8.0.11"}, {})
     assert not hosts[1].asked
     assert interface_addresses.read(by_interface("n1"), fleet(hosts[1])) == ({}, {})
@@ -291,7 +293,7 @@ def test_what_to_do_about_missing_interfaces_is_said_once(
 ) -> None:
     """A name that is wrong everywhere is one mistake."""
     inventory.write_text(re.sub(r"address: 10.0.0.[12]", "interface: wg0", INVENTORY))
-    connected = fleet(prints("n1"), prints("n2"), Canned("n3"))
+    connected = fleet(prints("n1"), prints("n2"), CannedHost("n3"))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
     with pytest.raises(UsageError) as caught, session(inventory, "deploy"):
         pytest.fail("a deploy needs every node")
@@ -308,7 +310,7 @@ def test_a_host_cannot_take_the_address_of_another(
     text = text.replace("n3: {address: 10.0.0.3,", "n3: {interface: wg0,")
     inventory.write_text(text)
     same = FIRST if theirs == "n3" else FIRST.replace("10.8.0.11", theirs)
-    connected = fleet(Canned("n1"), prints("n2", same), prints("n3", FIRST))
+    connected = fleet(CannedHost("n1"), prints("n2", same), prints("n3", FIRST))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
     with session(inventory, "health", partial=True) as opened:
         assert list(opened.fleet.hosts) == (["n1"] if theirs == "n3" else ["n1", "n3"])
@@ -321,7 +323,7 @@ def test_a_node_without_its_interface_is_left_out(inventory: Path, monkeypatch: 
     """It is named among the unreachable, and no task asks it."""
     text = INVENTORY.replace("n2: {address: 10.0.0.2,", "n2: {interface: wg0,")
     inventory.write_text(text.replace("n3: {address: 10.0.0.3,", "n3: {interface: wg0,"))
-    connected = fleet(Canned("n1"), prints("n2"), prints("n3", FIRST))
+    connected = fleet(CannedHost("n1"), prints("n2"), prints("n3", FIRST))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
     with session(inventory, "health", partial=True) as opened:
         assert list(opened.fleet.hosts) == ["n1", "n3"]

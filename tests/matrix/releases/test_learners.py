@@ -17,7 +17,7 @@ from etcdctl_remote.plan.steps.membership import BEHIND, UNHEALTHY
 from etcdctl_remote.plan.steps.release import RewriteMembers
 from tests.conftest import Release
 from tests.ports import free_port
-from tests.unit.operations.here import Local
+from tests.simulation.fake_hosts import LocalHost
 
 pytestmark = pytest.mark.contract
 
@@ -135,7 +135,7 @@ def test_3_6_starts_once_the_members_are_listed_anew(trio: Trio) -> None:
     assert trio.serves("n1")
     before = trio.members()
     assert not any(each.get("isLearner") for each in before)
-    RewriteMembers("n2", trio.etcdctl("n2")).run(Local("n2"), lambda done, total: None)  # type: ignore[arg-type]
+    RewriteMembers("n2", trio.etcdctl("n2")).run(LocalHost("n2"), lambda done, total: None)  # type: ignore[arg-type]
     for node in NAMES:
         assert trio.members(node) == before
         trio.stop(node)

@@ -27,7 +27,7 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.plan.steps.restore import MARGIN
 from tests.shells import runs, sh
-from tests.unit.operations.here import Canned, Local, said
+from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result
 
 pytestmark = runs()
 
@@ -38,7 +38,7 @@ KEYS = '{"header":{"revision":%d},"kvs":[{"key":"YQ=="}],"more":true,"count":5}\
 def drilled(tmp_path: Path, text: str = "", errors: str = "", exit: int = 0) -> Restored:
     """Restore on a node where the script ends so."""
     (tmp_path / "x.db").touch()
-    host: Any = Canned("n1", {"run a test restore": said(text, errors, exit)})
+    host: Any = CannedHost("n1", {"run a test restore": command_result(text, errors, exit)})
     return drill_on_node(host, "/opt/etcd/v3.6.14", "/etc/etcd/pki/current", tmp_path / "x.db")
 
 
@@ -60,7 +60,7 @@ ODD = (
 @pytest.mark.parametrize("text", ODD, ids=range(len(ODD)))
 def test_what_is_no_answer(tmp_path: Path, text: str) -> None:
     """Failed, which a backup outlives; and never a number that is none."""
-    host: Any = Canned("n1", {"count the keys": said(text)})
+    host: Any = CannedHost("n1", {"count the keys": command_result(text)})
     with pytest.raises(Failed, match="n1: unexpected response from etcd when counting its keys: "):
         content_at(host, ("etcdctl",), 6, hashed=True)
     for first in ("6\n", "", "six\n", "-1\n"):
@@ -86,7 +86,9 @@ def stub(folder: Path, name: str, text: str) -> None:
 def on_node(tmp_path: Path) -> Restored:
     """Run the script, with the programs in `bin` before all others."""
     (tmp_path / "x.db").write_text("a snapshot")
-    host: Any = Local("n1", path=f"{tmp_path}/bin:{Local.path}", rename=lambda arg: places.get(arg, arg))
+    host: Any = LocalHost(
+        "n1", path=f"{tmp_path}/bin:{LocalHost.path}", rename=lambda arg: places.get(arg, arg)
+    )
     places = {Layout.OWN: str(tmp_path / "drills"), Layout.FORMER_DRILLS: str(tmp_path / "former")}
     return drill_on_node(host, str(tmp_path / "bin"), "/etc/etcd/pki/current", tmp_path / "x.db")
 
@@ -113,7 +115,7 @@ def test_drills_at_the_same_time(tmp_path: Path) -> None:
     stub(tmp_path / "bin", "etcdutl", 'echo "Error: no snapshot" >&2; exit 1')
     with pytest.raises(Unrestorable):
         on_node(tmp_path)
-    asked: Any = Canned("n1")
+    asked: Any = CannedHost("n1")
     with suppress(Failed):
         drill_on_node(asked, str(tmp_path / "bin"), "/etc/etcd/pki/current", tmp_path / "x.db")
     (tmp_path / "drill").write_text(asked.asked[0].script)
@@ -147,7 +149,7 @@ def test_what_the_system_cannot_do_is_no_verdict(tmp_path: Path, text: str) -> N
 def test_a_node_keeps_room_for_its_member(tmp_path: Path) -> None:
     """One disk may have both, and etcd ends where it has no room for the next piece of its log."""
     (tmp_path / "x.db").touch()
-    host: Any = Canned("n1", {"run a test restore": said("6\n" + HASH % 6 + KEYS % 6)})
+    host: Any = CannedHost("n1", {"run a test restore": command_result("6\n" + HASH % 6 + KEYS % 6)})
     drill_on_node(host, "/opt/etcd/v3.6.14", "/etc/etcd/pki/current", tmp_path / "x.db")
     assert int(host.asked[0].args[3]) == ROOM + MARGIN
 
@@ -193,7 +195,7 @@ esac
 """
     )
     tool.chmod(0o755)
-    host: Any = Local("n1")
+    host: Any = LocalHost("n1")
     assert content_at(host, (str(tool),), 6, hashed=True).hash == 7
     assert host.asked[0].timeout > 600
 

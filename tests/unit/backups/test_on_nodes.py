@@ -22,7 +22,7 @@ from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.operations.backups.schedule import ScheduleReport, newest, show
 from tests.shells import runs
-from tests.unit.operations.here import Canned, Local, cluster, said, session
+from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, command_result, fake_session
 
 NOW = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
 HAS = Schedule(("n1", "n2", "n3"))
@@ -40,7 +40,7 @@ def manifest(at: datetime = NOW, **changed: object) -> str:
 def answer(*manifests: str, script: str = "", **sections: str) -> str:
     """What a node answers; a section can be anything."""
     sound = {
-        "schedule": script or schedule.files(cluster(), HAS, "n1")[0].data.decode(),
+        "schedule": script or schedule.files(cluster_spec(), HAS, "n1")[0].data.decode(),
         "timer": "active\nenabled",
         "next": "1795219200",
         "result": "success",
@@ -51,7 +51,7 @@ def answer(*manifests: str, script: str = "", **sections: str) -> str:
 
 
 def told(text: str) -> OnNode:
-    return parse(cluster(), "n1", text, NOW)
+    return parse(cluster_spec(), "n1", text, NOW)
 
 
 def test_what_a_node_tells() -> None:
@@ -101,7 +101,7 @@ def test_nonsense_is_unknown(sections: dict[str, str]) -> None:
 
 def test_a_script_of_another_release_is_told() -> None:
     """It is read all the same: what takes backups goes on until somebody runs the task."""
-    mine = schedule.files(cluster(), HAS, "n1")[0].data.decode()
+    mine = schedule.files(cluster_spec(), HAS, "n1")[0].data.decode()
     found = told(answer(script=mine.replace("set -eu", "set -u")))
     assert (found.schedule, found.current) == (HAS, False)
 
@@ -109,11 +109,11 @@ def test_a_script_of_another_release_is_told() -> None:
 def test_a_node_that_says_nothing_sensible_hides_no_other() -> None:
     """`--show` tells of the others, and why nothing is known of this one."""
     hosts = (
-        Canned("n1", {"list its backups": said("\n@@schedule\n")}),
-        Canned("n2", {"list its backups": Failed("n2: timed out")}),
-        Canned("n3", {"list its backups": said(answer(manifest()))}),
+        CannedHost("n1", {"list its backups": command_result("\n@@schedule\n")}),
+        CannedHost("n2", {"list its backups": Failed("n2: timed out")}),
+        CannedHost("n3", {"list its backups": command_result(answer(manifest()))}),
     )
-    found: ScheduleReport = show(session(*hosts), Path("etcdctl-remote"))
+    found: ScheduleReport = show(fake_session(*hosts), Path("etcdctl-remote"))
     assert found.kept.keys() == {"n3"}
     assert found.unreachable == {"n1": "the response was incomplete", "n2": "timed out"}
 
@@ -135,10 +135,10 @@ def looked(place: Path, folder: Path) -> OnNode:
     for name in ("systemctl", "journalctl"):
         (place / name).write_text("#!/bin/sh\n")
         (place / name).chmod(0o755)
-    host = Local(
-        "n1", path=f"{place}:{Local.path}", rename=lambda arg: str(folder) if "backups" in arg else arg
+    host = LocalHost(
+        "n1", path=f"{place}:{LocalHost.path}", rename=lambda arg: str(folder) if "backups" in arg else arg
     )
-    return look(cluster(), host)  # type: ignore[arg-type]
+    return look(cluster_spec(), host)  # type: ignore[arg-type]
 
 
 def test_only_files_are_read(place: Path) -> None:

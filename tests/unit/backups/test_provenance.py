@@ -16,8 +16,8 @@ from etcdctl_remote.pki import backup_key
 from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.plan.events import BackedUp
 from etcdctl_remote.plan.journal import Journal, beside
+from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.backups.stored import NOW, keyed, manifest
-from tests.unit.operations.here import cluster
 
 SIGNED = replace(manifest(), pki=pki_of(manifest().name), pki_sha256="ab" * 32)
 OTHERS: dict[str, Any] = {
@@ -58,7 +58,7 @@ def test_a_signature_covers_all_that_is_said(signer: Signer) -> None:
 
 def test_the_journal_speaks_for_the_same(tmp_path: Path, signer: Signer) -> None:
     """Where the key is lost, or never was: for all that was said then, and for nothing else."""
-    spec = replace(cluster(), source=tmp_path / "inventory.yaml")
+    spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     found = signed(SIGNED, signer)
     (tmp_path / "certs" / "demo" / backup_key.FILE).unlink()
     assert "this computer has no backups.key" in read_provenance(spec).doubt(found)
@@ -72,7 +72,7 @@ def test_the_journal_speaks_for_the_same(tmp_path: Path, signer: Signer) -> None
 
 def test_what_was_only_tried_here_was_made_elsewhere(tmp_path: Path) -> None:
     """`backup.verify` notes a colleague's backup, too: that is not when it was made."""
-    spec = replace(cluster(), source=tmp_path / "inventory.yaml")
+    spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     for task, name in (
         ("backup", "one"),
         ("backup.verify", "theirs"),
@@ -89,7 +89,7 @@ def test_what_was_only_tried_here_was_made_elsewhere(tmp_path: Path) -> None:
 
 def test_why_nothing_speaks_for_it(tmp_path: Path, signer: Signer) -> None:
     """Not signed, by another, or nobody here can tell: a damaged key ends nobody's restore."""
-    spec = replace(cluster(), source=tmp_path / "inventory.yaml")
+    spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     assert read_provenance(spec).doubt(manifest()) == "it is not signed"
     other = signed(manifest(), keyed(tmp_path / "other"))
     assert read_provenance(spec).doubt(other) == "it is not signed with this cluster's key"

@@ -7,20 +7,20 @@ from dataclasses import replace
 from etcdctl_remote.observed.diagnosis import Fault, diagnose
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.operations.status.members import _rows
-from tests.unit.operations.rollout.test_planner import wish
-from tests.unit.operations.roster import Entry, founded
+from tests.simulation.builders import desired_cluster
+from tests.simulation.membership import MemberEntry, membership_world
 
 
 def test_a_healthy_cluster_has_no_fault(tmp_path) -> None:
     """Nothing is said of members that are as they should be."""
-    want = wish(tmp_path)
-    assert diagnose(want.cluster, founded(want).observe()) == ()
+    want = desired_cluster(tmp_path)
+    assert diagnose(want.cluster, membership_world(want).observe()) == ()
 
 
 def test_status_and_members_advise_the_same(tmp_path) -> None:
     """A member without its data is not told to start, by either."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.stop("n3")
     world.machines["n3"].log = None
     now = world.observe()
@@ -33,9 +33,9 @@ def test_status_and_members_advise_the_same(tmp_path) -> None:
 
 def test_a_ghost_with_the_name_of_a_node_goes_by_its_id(tmp_path) -> None:
     """`remove-node --name n3` would mean the healthy member."""
-    want = wish(tmp_path)
-    world = founded(want)
-    world.roster[0x77] = Entry(0x77, "n3", "https://10.9.9.9:2380", learner=False, started=True)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
+    world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380", learner=False, started=True)
     (found,) = diagnose(want.cluster, world.observe())
     assert (found.row.id, found.fault) == (0x77, Fault.MEMBERSHIP)
     assert found.advice.endswith("`remove-node --name 77`")
@@ -43,6 +43,6 @@ def test_a_ghost_with_the_name_of_a_node_goes_by_its_id(tmp_path) -> None:
 
 def test_a_new_node_out_of_reach_is_not_to_be_replaced(tmp_path) -> None:
     """It has no member that could be."""
-    now = replace(founded(wish(tmp_path)).observe(), unreachable={"n4": "no route"})
-    (found,) = diagnose(wish(tmp_path, 4).cluster, now)
+    now = replace(membership_world(desired_cluster(tmp_path)).observe(), unreachable={"n4": "no route"})
+    (found,) = diagnose(desired_cluster(tmp_path, 4).cluster, now)
     assert (found.fault, found.advice) == (Fault.DOWN, "the state of n4 is unknown: no route")

@@ -14,8 +14,8 @@ from etcdctl_remote.observed.failure import failure, parse
 from etcdctl_remote.observed.state import ClusterState, Endpoint, HostState, UnitState
 from etcdctl_remote.plan.explain import explain
 from tests.shells import runs
+from tests.simulation.fake_hosts import LocalHost, cluster_spec
 from tests.unit.observed.journals import ETCD, NOISE, SYSTEMD, entry, zap
-from tests.unit.operations.here import Local, cluster
 
 FAILED = entry("etcd.service: Failed with result 'exit-code'.", systemd=True)
 
@@ -161,7 +161,7 @@ def test_the_error_names_each_node_with_cause_and_fix() -> None:
         },
         unreachable={"n4": "no route to host"},
     )
-    problem = explain(cluster(), now, "Start all members together: n1: etcd is failed")
+    problem = explain(cluster_spec(), now, "Start all members together: n1: etcd is failed")
     assert isinstance(problem, Failed)
     assert problem.message.startswith("Start all members together")
     assert "another process listens" in problem.hosts["n1"]
@@ -174,7 +174,7 @@ def test_the_error_names_each_node_with_cause_and_fix() -> None:
 
 def test_a_deadline_is_a_timeout() -> None:
     """Nothing failed, it only takes too long: said as such, with the way to the journals."""
-    problem = explain(cluster(), ClusterState({"n1": HostState("n1")}), "n1: etcd does not respond yet")
+    problem = explain(cluster_spec(), ClusterState({"n1": HostState("n1")}), "n1: etcd does not respond yet")
     assert isinstance(problem, TimedOut)
     assert problem.hint.startswith("fix the error in etcd's log (`logs` shows")
 
@@ -218,7 +218,7 @@ def test_the_host_sends_no_info_lines_and_no_stack(tmp_path):
     (tmp_path / "journal").write_text("\n".join(compact) + "\n")
     (tmp_path / "journalctl").write_text(f"#!/bin/sh\ncat {tmp_path}/journal\n")
     (tmp_path / "journalctl").chmod(0o755)
-    host = Local("n1", f"{tmp_path}:/usr/bin:/bin")
+    host = LocalHost("n1", f"{tmp_path}:/usr/bin:/bin")
     assert read_failure(HostState("n1"), host).means == "its data directory is damaged"
     (asked,) = host.asked
     assert (asked.writes, asked.args, asked.timeout) == (False, ("400",), 20)

@@ -34,8 +34,8 @@ from etcdctl_remote.operations.recovery.surviving_logs import Survivor
 from etcdctl_remote.operations.rollout.restart_member import restart_stages
 from etcdctl_remote.plan.steps.node import CreateUser
 from tests.shells import runs, sh
+from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.memory import in_memory
-from tests.unit.operations.here import cluster
 
 UNIT = "/etc/systemd/system/etcd.service"
 MEMBERS = tuple(Member(i, f"n{i}", (f"https://10.0.0.{i}:2380",), ("https://x:2379",)) for i in (1, 2, 3))
@@ -72,7 +72,7 @@ def seen(*hosts):
 
 
 def printed(now):
-    return status_table(status(cluster(), now, {})).text(plain)
+    return status_table(status(cluster_spec(), now, {})).text(plain)
 
 
 OBSTACLES = {
@@ -148,14 +148,14 @@ def test_two_damaged_members_of_three_need_recover():
     assert "`recover --confirm demo`" in said
     assert "`start`" not in said
     assert "replace-node" not in said
-    refuse_startable(cluster(), now, "")
+    refuse_startable(cluster_spec(), now, "")
 
 
 def test_three_damaged_members_need_a_backup():
     now = seen(*(down(number, "database=damaged") for number in (1, 2, 3)))
     assert "`restore --from latest`" in printed(now)
     with pytest.raises(Refused, match="no host has any usable data"):
-        refuse_startable(cluster(), now, "")
+        refuse_startable(cluster_spec(), now, "")
 
 
 def test_a_voter_outside_the_inventory_counts_without_a_quorum():
@@ -168,13 +168,13 @@ def test_a_voter_outside_the_inventory_counts_without_a_quorum():
 
 def test_running_members_that_cannot_be_asked_are_not_called_down():
     lacking = (member(n, endpoint=None, members=None, missing=("/usr/local/bin/etcdctl",)) for n in (1, 2, 3))
-    found = status(cluster(), seen(*lacking), {})
+    found = status(cluster_spec(), seen(*lacking), {})
     assert (found.tolerates, status_document(found)["state"]) == (None, "unknown")
     assert [line[:13] for line in found.advice] == ["n1 is running", "n2 is running", "n3 is running"]
     refusing = (
         member(n, endpoint=None, members=None, endpoint_error="certificate has expired") for n in (1, 2, 3)
     )
-    assert status(cluster(), seen(*refusing), {}).state == "unknown"
+    assert status(cluster_spec(), seen(*refusing), {}).state == "unknown"
 
 
 def test_a_member_list_may_be_out_of_date_while_a_member_with_data_is_stopped():
@@ -211,11 +211,11 @@ def log(number, index, cluster_id=9):
 def test_recover_takes_the_sound_member_and_names_what_a_damaged_one_has_more():
     now = seen(leaderless(1), down(2, "database=damaged"), down(3, "database=damaged"))
     logs = {each.node: each for each in (log(1, 10), log(2, 15), log(3, 10))}
-    best = best_undamaged(cluster(), now, logs)
+    best = best_undamaged(cluster_spec(), now, logs)
     assert best.node == "n1"
-    assert "still on n2 (log entries: 5); its data is damaged" in loss_note(cluster(), now, logs, best)
+    assert "still on n2 (log entries: 5); its data is damaged" in loss_note(cluster_spec(), now, logs, best)
     with pytest.raises(Refused, match="2 different clusters"):
-        best_undamaged(cluster(), now, {**logs, "n1": log(1, 10, cluster_id=8)})
+        best_undamaged(cluster_spec(), now, {**logs, "n1": log(1, 10, cluster_id=8)})
 
 
 def test_under_an_alarm_no_tolerance_is_claimed():

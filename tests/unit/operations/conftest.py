@@ -14,14 +14,14 @@ from etcdctl_remote.operations.releases import restarts
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.rollout import check_certificates, stability
 from etcdctl_remote.plan import execute
+from tests.simulation import releases
+from tests.simulation.deployment import Deployment, new_deployment, simulated_handshake
+from tests.simulation.releases import release_deployment
 from tests.unit.memory import in_memory
-from tests.unit.operations import lineage
-from tests.unit.operations.lineage import founded
-from tests.unit.operations.rotating import Town, shown_in, town
 
 
 @pytest.fixture(autouse=True)
-def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
+def no_gate_retries(monkeypatch: pytest.MonkeyPatch) -> None:
     """A gate of a fake that says no says so for ever: take its word after the fewest attempts."""
     monkeypatch.setattr(execute, "SETTLE", 0.0)
 
@@ -34,35 +34,35 @@ def tmp_path(tmp_path: Path) -> Iterator[Path]:
 
 
 @pytest.fixture
-def found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Town]:
-    """Found a town: a deployed cluster whose hosts are dialled in the world, and waited for by nobody."""
+def make_deployment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Deployment]:
+    """Make deployments whose hosts are dialled in the world, without any waiting."""
     monkeypatch.setattr(stability, "SETTLE", 0.0)
     monkeypatch.setattr(stability, "INTERVAL", 0.0)
     numbers = itertools.count()
 
-    def build(size: int = 3, **wishes: Any) -> Town:
-        folder = tmp_path / f"town-{next(numbers)}"
+    def build(size: int = 3, **wishes: Any) -> Deployment:
+        folder = tmp_path / f"deployment-{next(numbers)}"
         folder.mkdir()
-        made = town(folder, size, **wishes)
-        monkeypatch.setattr(check_certificates, "shown", shown_in(made.world))
+        made = new_deployment(folder, size, **wishes)
+        monkeypatch.setattr(check_certificates, "shown", simulated_handshake(made.world))
         return made
 
     return build
 
 
 @pytest.fixture
-def at(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Town]:
-    """Found a town of a release; nobody waits, nothing is fetched."""
+def deploy_release(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Deployment]:
+    """Make deployments of a release; nobody waits, nothing is fetched."""
     monkeypatch.setattr(stability, "SETTLE", 0.0)
     monkeypatch.setattr(stability, "INTERVAL", 0.0)
     for module in (up, down):
-        monkeypatch.setattr(module, "all_archives", lineage.given)
+        monkeypatch.setattr(module, "all_archives", releases.fake_archives)
     monkeypatch.setattr(restarts, "AGREEMENT", 0.0)
     count = iter(range(1000))
 
-    def build(version: str, **more: object) -> Town:
+    def build(version: str, **more: object) -> Deployment:
         folder = tmp_path / str(next(count))
         folder.mkdir()
-        return founded(folder, version, **more)  # type: ignore[arg-type]
+        return release_deployment(folder, version, **more)  # type: ignore[arg-type]
 
     return build

@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.observed.state import ClusterState, HostState, UnitState
 from etcdctl_remote.operations.ownership import recognised
 from etcdctl_remote.pki.generation import Formed
-from tests.unit.operations.rollout.test_planner import deployed, wish
+from tests.simulation.builders import deployed_world, desired_cluster
 
 
 def anew(host: HostState, written_by: tuple[int, int]) -> HostState:
@@ -32,8 +32,8 @@ def anew(host: HostState, written_by: tuple[int, int]) -> HostState:
 @pytest.mark.parametrize("whose", ["its own", "n2's", "another cluster's", "a copy of its own"])
 def test_a_host_installed_anew(tmp_path: Path, whose: str, serving: bool) -> None:
     """It is ours by its very member's data; of another's, or of a copy, a member would run twice."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     hosts = {
         name: host if serving else replace(host, endpoint=None, members=None)
         for name, host in now.hosts.items()
@@ -54,8 +54,8 @@ def test_a_host_installed_anew(tmp_path: Path, whose: str, serving: bool) -> Non
 
 def test_a_member_that_was_replaced_and_runs_without_its_note(tmp_path: Path) -> None:
     """Its id is not the one that a first start would give, and nobody can ask it: its log tells."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     host = now.hosts["n3"]
     assert host.marker
     ids = host.marker.cluster_id, 0xABC

@@ -11,33 +11,35 @@ import pytest
 from etcdctl_remote.errors import ConnectionLost, Failed, TimedOut, Unreachable
 from etcdctl_remote.observed.state import ClusterState, HostState, UnitConfig, UnitState
 from etcdctl_remote.operations.session import cache_dir, resolved
+from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
 from tests.unit.observed.journals import entry
-from tests.unit.operations.here import Canned, cluster, said, session
 
-WHOLE = said("@@data\nempty\n\n@@end\n")
+WHOLE = command_result("@@data\nempty\n\n@@end\n")
 
 
 def test_one_silent_host_does_not_spoil_the_observation() -> None:
     """The others are seen; the silent one is named with its reason."""
-    found = session(
-        Canned("n1", {"observe": WHOLE}), Canned("n2", {"observe": TimedOut("n2: late")}),
+    found = fake_session(
+        CannedHost("n1", {"observe": WHOLE}), CannedHost("n2", {"observe": TimedOut("n2: late")}),
         unreachable={"n3": Unreachable("n3: no route")},
     ).observe()  # fmt: skip
     assert set(found.hosts) == {"n1"}
     assert found.unreachable == {"n2": "late", "n3": "no route"}
 
 
-@pytest.mark.parametrize("answer", [ConnectionLost("gone"), said("@@data\nempty\n"), said("", "boom", 1)])
+@pytest.mark.parametrize(
+    "answer", [ConnectionLost("gone"), command_result("@@data\nempty\n"), command_result("", "boom", 1)]
+)
 def test_no_answer_is_never_a_state(answer: object) -> None:
     """A broken link, half an answer, a script that failed."""
-    found = session(Canned("n1", {"observe": answer})).observe()  # type: ignore[dict-item]
+    found = fake_session(CannedHost("n1", {"observe": answer})).observe()  # type: ignore[dict-item]
     assert (dict(found.hosts), set(found.unreachable)) == ({}, {"n1"})
 
 
 def test_only_what_was_asked_for_is_asked() -> None:
     """Paths by node."""
-    first, second = Canned("n1", {"observe": WHOLE}), Canned("n2", {"observe": WHOLE})
-    session(first, second).observe({"n1": ("/a", "/b")})
+    first, second = CannedHost("n1", {"observe": WHOLE}), CannedHost("n2", {"observe": WHOLE})
+    fake_session(first, second).observe({"n1": ("/a", "/b")})
     assert first.asked[0].args[-2:] == ("/a", "/b")
     assert "/a" not in second.asked[0].args
 
@@ -45,7 +47,10 @@ def test_only_what_was_asked_for_is_asked() -> None:
 def test_a_member_is_dialled_where_it_listens_now() -> None:
     """The inventory may want another port already; who does not tell is taken to have that."""
     told = "@@told\ndata=/var/lib/etcd\nendpoint=https://10.0.0.1:4001\n"
-    opened = session(Canned("n1", {"observe": said(f"{told}\n@@end\n")}), Canned("n2", {"observe": WHOLE}))
+    opened = fake_session(
+        CannedHost("n1", {"observe": command_result(f"{told}\n@@end\n")}),
+        CannedHost("n2", {"observe": WHOLE}),
+    )
     opened.observe()
     assert [opened.running(name).ports.client for name in ("n1", "n2")] == [4001, 2379]
 
@@ -53,7 +58,7 @@ def test_a_member_is_dialled_where_it_listens_now() -> None:
 def test_a_bug_is_not_an_unreachable_host() -> None:
     """It is raised, with the host it was met on."""
     with pytest.raises(Failed, match="n1: observe: KeyError: 'x'"):
-        session(Canned("n1", {"observe": KeyError("x")})).observe()
+        fake_session(CannedHost("n1", {"observe": KeyError("x")})).observe()
 
 
 def test_cache_dir(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -66,7 +71,7 @@ def test_cache_dir(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_resolved() -> None:
     """Every address must be known before anything is planned."""
-    known = cluster(2)
+    known = cluster_spec(2)
     assert resolved(known) is known
     nodes = (replace(known.nodes[0], address=None, interface="wg0"), known.nodes[1])
     with pytest.raises(Failed, match="the addresses of n1 are not known"):
@@ -75,11 +80,13 @@ def test_resolved() -> None:
 
 def test_why_a_start_failed_is_read_from_the_journal_only() -> None:
     """Where etcd logs to a file alone, the error leads to `logs`, which names that file."""
-    host = Canned("n1", {"read the journal": said(entry("Starting etcd...", systemd=True))})
-    (node,) = cluster(1).nodes
-    spec = replace(cluster(1), nodes=(replace(node, settings={"log-outputs": "/var/log/etcd/etcd.log"}),))
+    host = CannedHost("n1", {"read the journal": command_result(entry("Starting etcd...", systemd=True))})
+    (node,) = cluster_spec(1).nodes
+    spec = replace(
+        cluster_spec(1), nodes=(replace(node, settings={"log-outputs": "/var/log/etcd/etcd.log"}),)
+    )
     failed = HostState("n1", unit=UnitState("failed"), installed=UnitConfig("/d", "", "/c", "/etcdctl", ""))
-    problem = session(host, spec=spec).explain(ClusterState({"n1": failed}), "n1 is down")
+    problem = fake_session(host, spec=spec).explain(ClusterState({"n1": failed}), "n1 is down")
     assert problem.hosts["n1"].startswith("etcd is failed")
     assert "`logs`" in problem.hint
     assert len(host.asked) == 1

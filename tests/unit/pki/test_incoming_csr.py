@@ -16,7 +16,7 @@ from etcdctl_remote.pki.applications import IssueOptions, application
 from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.pki.incoming_csr import requested_key
 from etcdctl_remote.pki.inspect import read_leaf
-from tests.unit.operations.here import cluster
+from tests.simulation.fake_hosts import cluster_spec
 
 from .stores import NOW
 
@@ -45,7 +45,7 @@ def test_nothing_but_the_key_is_copied(encoding: Encoding) -> None:
     """Neither the extensions, nor the subject: what was asked for here decides."""
     key = ec.generate_private_key(ec.SECP256R1())
     taken = requested_key(request(key, encoding), "f", ("client",))
-    profile = application(cluster(), IssueOptions("app", names="app.example")).profile
+    profile = application(cluster_spec(), IssueOptions("app", names="app.example")).profile
     leaf = read_leaf(Authority.create("ca", "ecdsa-p256", 10, NOW).certify(profile, taken, NOW))
     assert leaf.certificate.public_key() == key.public_key()
     assert leaf.certificate.subject.rfc4514_string() == "CN=app"

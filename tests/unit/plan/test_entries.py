@@ -13,7 +13,7 @@ from etcdctl_remote.operations.upkeep import defrag_time, revision_times
 from etcdctl_remote.plan import entries as module
 from etcdctl_remote.plan.entries import Entry, backwards, entries
 from etcdctl_remote.plan.journal import beside, saved
-from tests.unit.operations.here import cluster, session
+from tests.simulation.fake_hosts import cluster_spec, fake_session
 
 SOUND: list[Entry] = [
     {"run": "a", "at": "2026-12-20T10:00:00+00:00", "event": "start", "task": "remove-node",
@@ -69,7 +69,9 @@ def test_damage_is_named_once_a_run(tmp_path: Path, line: str) -> None:
     """Not what a dead laptop has cut off, which is nobody's mistake."""
     told: list[str] = []
     path = tmp_path / "inventory.yaml"
-    opened = replace(session(spec=replace(cluster(), source=path)), ui=UserInterface(tell=told.append))
+    opened = replace(
+        fake_session(spec=replace(cluster_spec(), source=path)), ui=UserInterface(tell=told.append)
+    )
     beside(path).write_text(f"{json.dumps(SOUND[0])}\n{line}\n\n{line}\n" + '{"run": "a", "at": "20')
     assert list(opened.past()) == [SOUND[0]]
     assert told == [f"skipped a damaged line of the journal: {line!r}, and 1 more"]
@@ -80,7 +82,9 @@ def test_a_journal_that_cannot_be_read_ends_no_task(tmp_path: Path) -> None:
     told: list[str] = []
     path = tmp_path / "inventory.yaml"
     beside(path).mkdir()
-    opened = replace(session(spec=replace(cluster(), source=path)), ui=UserInterface(tell=told.append))
+    opened = replace(
+        fake_session(spec=replace(cluster_spec(), source=path)), ui=UserInterface(tell=told.append)
+    )
     assert list(opened.past()) == []
     assert "cannot be read: Is a directory" in told[0]
 

@@ -14,7 +14,7 @@ import pytest
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.preflight.facts import ask
 from tests.shells import runs
-from tests.unit.operations.here import Local, cluster
+from tests.simulation.fake_hosts import LocalHost, cluster_spec
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="changes owners, so it runs as root only")
@@ -26,8 +26,8 @@ def test_whose_files_lie_in_the_data_directory(tmp_path: Path) -> None:
         folder.mkdir(parents=True)
     for path in (data, data / "member", log):
         os.chown(path, user.pw_uid, user.pw_gid)
-    spec = replace(cluster(paths=Layout(data=str(data))), user=user.pw_name)
-    host: Any = Local("n1")
+    spec = replace(cluster_spec(paths=Layout(data=str(data))), user=user.pw_name)
+    host: Any = LocalHost("n1")
 
     assert ask(spec, spec.nodes[0], host).strange == ()
     os.chown(log, 0, 0)
@@ -44,8 +44,8 @@ def test_every_closed_directory_above_the_data_is_found(tmp_path: Path, user: st
     for name, mode in (("disk", 0o700), ("disk/a", 0o744), ("disk/a/grouped", 0o710)):
         (tmp_path / name).chmod(mode)
     shutil.chown(tmp_path / "disk/a/grouped", group="daemon")
-    spec = replace(cluster(paths=Layout(data=f"{tmp_path}/link")), user=user)
-    host: Any = Local("n1")
+    spec = replace(cluster_spec(paths=Layout(data=f"{tmp_path}/link")), user=user)
+    host: Any = LocalHost("n1")
 
     closed = {path.partition(f"{tmp_path}/")[2] for path in ask(spec, spec.nodes[0], host).closed} - {""}
     assert closed == {"disk", "disk/a"} | (set() if user == "daemon" else {"disk/a/grouped"})

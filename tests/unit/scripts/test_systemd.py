@@ -14,7 +14,7 @@ from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.remote import files, units
 from etcdctl_remote.remote.host import Command
 from tests.shells import runs
-from tests.unit.operations.here import Local
+from tests.simulation.fake_hosts import LocalHost
 
 from .programs import Programs
 
@@ -23,7 +23,7 @@ STRICT = 'for unit do :; done; ! grep -q bad "$unit" || echo "$unit:1: Unknown k
 
 
 def write(host: Programs, by: Command, texts: dict[Path, str]) -> None:
-    here: Any = Local("n1", host.path)
+    here: Any = LocalHost("n1", host.path)
     files.write(here, [FileSpec(str(path), text.encode()) for path, text in texts.items()], by=by)
 
 

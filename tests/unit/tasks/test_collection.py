@@ -25,7 +25,7 @@ from etcdctl_remote.tasks import namespace
 from etcdctl_remote.tasks.flags import HELP, SHORT
 from etcdctl_remote.tasks.lab import lab_up
 from etcdctl_remote.tasks.running import consent_on
-from tests.unit.operations.here import Canned, session
+from tests.simulation.fake_hosts import CannedHost, fake_session
 
 CHANGING = {
     "deploy", "start", "stop", "destroy", "rotate-certs", "certs.revoke", "restart", "upgrade", "downgrade",
@@ -180,7 +180,7 @@ def test_logs_tell_of_nodes_that_are_out_of_reach(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """A silent node must not look quiet: it is named, and the exit code says it too."""
-    opened = session(Canned("n1"), unreachable={"n2": Unreachable("n2: no route to host")})
+    opened = fake_session(CannedHost("n1"), unreachable={"n2": Unreachable("n2: no route to host")})
     monkeypatch.setattr("etcdctl_remote.open_session.session", opening(opened, []))
     (tmp_path / "i.yaml").touch()
     with pytest.raises(Exit) as caught:
@@ -203,7 +203,7 @@ def test_what_goes_past_the_gate_is_refused_before_anybody_is_reached(
 ) -> None:
     """Wrong usage: no connection is made for it."""
     seen: list[object] = []
-    monkeypatch.setattr("etcdctl_remote.open_session.session", opening(session(unreachable={}), seen))
+    monkeypatch.setattr("etcdctl_remote.open_session.session", opening(fake_session(unreachable={}), seen))
     with pytest.raises(Exit) as caught:
         TASKS["etcdctl"](Context(), command="-w json member remove 1")
     assert (caught.value.code, seen) == (2, [])
@@ -213,7 +213,7 @@ def test_what_goes_past_the_gate_is_refused_before_anybody_is_reached(
 def test_the_journal_gets_the_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """What can cost data above all; of etcdctl's words only the first."""
     seen: list[object] = []
-    monkeypatch.setattr("etcdctl_remote.open_session.session", opening(session(unreachable={}), seen))
+    monkeypatch.setattr("etcdctl_remote.open_session.session", opening(fake_session(unreachable={}), seen))
     path = tmp_path / "i.yaml"
     path.touch()
     with suppress(Exit):

@@ -19,7 +19,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.operations.backups.save import sealed_pki
 from etcdctl_remote.pki.store import Store
 from tests.unit.backups.stored import NOW, manifest
-from tests.unit.operations.backups.test_fetch import put, sized
+from tests.unit.operations.backups.backup_files import put_backup, with_checksums
 from tests.unit.program import run
 
 HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9, user: nobody}\n'
@@ -29,7 +29,7 @@ HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9,
 def test_certificates_are_fetched_where_there_are_none(tmp_path: Path, have: bool, said: str) -> None:
     """Somebody copied the backup without them: where this computer has its own, that is no reason to stop."""
     (tmp_path / "inventory.yaml").write_text(HEAD)
-    found = put(Folder(tmp_path / "backups"), replace(manifest(), pki=pki_of(manifest().name)))
+    found = put_backup(Folder(tmp_path / "backups"), replace(manifest(), pki=pki_of(manifest().name)))
     if have:
         cluster = reader.load(tmp_path / "inventory.yaml")
         store = Store.beside(cluster)
@@ -57,10 +57,10 @@ def test_no_new_ca_where_another_backup_has_the_certificates(tmp_path: Path, fil
     """Also where the backup is a file from elsewhere. The command that is named puts them in place."""
     cluster, _ = deployed(tmp_path)
     place, old = Folder(tmp_path / "backups"), manifest(NOW - timedelta(days=9))
-    put(place, replace(old, pki=pki_of(old.name)))
+    put_backup(place, replace(old, pki=pki_of(old.name)))
     (place.path / pki_of(old.name)).write_bytes(sealed_pki(cluster))
     shutil.rmtree(tmp_path / "certs")
-    found = put(Folder(tmp_path / "from a node") if file else place, manifest())
+    found = put_backup(Folder(tmp_path / "from a node") if file else place, manifest())
     words = ("restore", "--from", f"from a node/{found.name}" if file else "latest", "--confirm", "demo")
 
     done = run(*words, folder=tmp_path)
@@ -76,7 +76,7 @@ def test_the_certificates_of_a_lost_laptop(tmp_path: Path) -> None:
     cluster, store = deployed(tmp_path)
     place, signer, pki = Folder(tmp_path / "backups"), store.signer(), sealed_pki(cluster)
     found = replace(manifest(), pki=pki_of(manifest().name), pki_sha256=hashlib.sha256(pki).hexdigest())
-    found = put(place, signed(sized(found), signer))
+    found = put_backup(place, signed(with_checksums(found), signer))
     (place.path / found.pki).write_bytes(pki)
     shutil.rmtree(tmp_path / "certs")
 
@@ -105,7 +105,7 @@ def test_the_certificates_of_a_lost_laptop(tmp_path: Path) -> None:
 def test_no_backup_has_certificates(tmp_path: Path) -> None:
     """Then a new CA is all there is: it goes on to the hosts."""
     (tmp_path / "inventory.yaml").write_text(HEAD)
-    put(Folder(tmp_path / "backups"), manifest())
+    put_backup(Folder(tmp_path / "backups"), manifest())
     (tmp_path / "backups" / pki_of(manifest(cluster="demo-eu").name)).touch()
     assert "127.0.0.1" in run("restore", "--from", "latest", "--confirm", "demo", folder=tmp_path).stderr
 
@@ -114,7 +114,7 @@ def test_no_backup_has_certificates(tmp_path: Path) -> None:
 def test_a_backup_that_fills_the_quota(tmp_path: Path, settings: str, refused: bool) -> None:
     """Every member would serve it, and take no write: refused before any host hears of it, with both figures."""
     (tmp_path / "inventory.yaml").write_text(f"{HEAD}settings: {{{settings}}}\n")
-    found = put(Folder(tmp_path / "backups"), manifest())
+    found = put_backup(Folder(tmp_path / "backups"), manifest())
     done = run("restore", "--from", found.name, "--confirm", "demo", folder=tmp_path)
     assert (done.returncode == 4) == refused, done.stderr
     assert (f"the database of {found.name} is " in done.stderr) == refused
@@ -124,7 +124,7 @@ def test_a_backup_that_fills_the_quota(tmp_path: Path, settings: str, refused: b
 def test_another_clusters_backup(tmp_path: Path) -> None:
     """Refused before any host hears of it, with the flag that takes it on purpose."""
     (tmp_path / "inventory.yaml").write_text(HEAD)
-    found = put(Folder(tmp_path / "there"), manifest(cluster="other"))
+    found = put_backup(Folder(tmp_path / "there"), manifest(cluster="other"))
     words = ("restore", "--from", f"there/{found.name}", "--confirm", "demo")
     refused = run(*words, folder=tmp_path)
     assert refused.returncode == 4

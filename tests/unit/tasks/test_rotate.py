@@ -20,7 +20,7 @@ from etcdctl_remote.pki.rotation import BOTH
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import StartEtcd
 from etcdctl_remote.tasks.rotate import rotate_certs
-from tests.unit.operations.here import session
+from tests.simulation.fake_hosts import fake_session
 
 Told = pytest.CaptureFixture[str]
 
@@ -58,7 +58,7 @@ def call(monkeypatch: pytest.MonkeyPatch) -> Call:
     def opening(*_: object, **options: object) -> Iterator[Any]:
         made.opened += 1
         made.noted = options.get("arguments")
-        yield session()
+        yield fake_session()
 
     monkeypatch.setattr("etcdctl_remote.open_session.session", opening)
     monkeypatch.setattr("etcdctl_remote.operations.certificates.rotate.rotate", made.leaves)

@@ -12,12 +12,12 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.observed.certificates.on_node import NodeCertificates, parse, read
 from tests.shells import runs
-from tests.unit.operations.here import Canned, Local, cluster, said, session
+from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, command_result, fake_session
 
 pytestmark = runs()
 
 
-def node(folder: Path) -> Local:
+def node(folder: Path) -> LocalHost:
     """This machine, with certificates below a folder."""
     pki = folder / "pki" / "0123"
     pki.mkdir(parents=True)
@@ -30,12 +30,12 @@ def node(folder: Path) -> Local:
         (pki / name).write_text(content, encoding="utf-8")
     (pki / "server.key").chmod(0o600)
     (pki / "big.crt").write_bytes(b"x" * 300_000)
-    return Local("n1")
+    return LocalHost("n1")
 
 
-def seen(host: Canned | Local, folder: Path) -> NodeCertificates:
+def seen(host: CannedHost | LocalHost, folder: Path) -> NodeCertificates:
     """Read a host whose configuration is in `folder`."""
-    opened = session(host, spec=cluster(1, Layout(config=str(folder))))
+    opened = fake_session(host, spec=cluster_spec(1, Layout(config=str(folder))))
     return read(opened.cluster, opened.fleet.hosts[host.name])
 
 
@@ -68,14 +68,14 @@ def test_no_key_leaves_the_host(tmp_path: Path) -> None:
 @runs("observe/certificates")
 def test_a_node_without_certificates(tmp_path: Path) -> None:
     """Nothing is installed: no files, and no error."""
-    found = seen(Local("n1"), tmp_path / "none")
+    found = seen(LocalHost("n1"), tmp_path / "none")
     assert found.files == {}
 
 
 def test_an_answer_that_was_cut_off() -> None:
     """Never taken for a node without certificates."""
     with pytest.raises(Failed, match="the output stopped after 7 bytes"):
-        seen(Canned("n1", {"read certificates": said("\n@@fact")}), Path("/etc/etcd"))
+        seen(CannedHost("n1", {"read certificates": command_result("\n@@fact")}), Path("/etc/etcd"))
 
 
 @pytest.mark.parametrize(

@@ -18,8 +18,8 @@ from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.remote.host import Host, Tunnel
 from etcdctl_remote.remote.tunnels import SshTunnel
+from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.observed.sights import CLUSTER
-from tests.unit.operations.here import Canned, session
 
 
 @cache
@@ -30,7 +30,7 @@ def generation() -> Generation:
 
 
 @dataclass
-class Serving(Canned):
+class Serving(CannedHost):
     """A host whose member serves both ports with its own certificates."""
 
     newest: ssl.TLSVersion = ssl.TLSVersion.TLSv1_3
@@ -49,15 +49,15 @@ class Serving(Canned):
 
 
 @dataclass
-class Closed(Canned):
+class Closed(CannedHost):
     """A host on which nobody listens."""
 
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
         raise ConnectionRefusedError(111, "Connection refused")
 
 
-def host(one: Canned) -> Host:
-    return session(one).fleet.hosts["n1"]
+def host(one: CannedHost) -> Host:
+    return fake_session(one).fleet.hosts["n1"]
 
 
 def shown(kind: Kind) -> str:

@@ -21,9 +21,9 @@ from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.plan.events import BackedUp
 from etcdctl_remote.plan.journal import Journal, beside
 from etcdctl_remote.plan.steps.snapshot import Damaged
+from tests.simulation import fake_hosts
 from tests.unit.backups.stored import NOW, keyed, manifest
-from tests.unit.operations import here
-from tests.unit.operations.backups.test_fetch import content, damage, put, sized
+from tests.unit.operations.backups.backup_files import flip_bit, put_backup, snapshot_bytes, with_checksums
 
 HOUR = timedelta(hours=1)
 
@@ -34,7 +34,7 @@ def cluster(tmp_path: Path) -> ClusterSpec:
     identity = pyrage.x25519.Identity.generate()
     (tmp_path / "identity").write_text(str(identity))
     backup = BackupSpec(encrypt=(str(identity.to_public()),), identity=tmp_path / "identity")
-    return replace(here.cluster(), source=tmp_path / "inventory.yaml", backup=backup)
+    return replace(fake_hosts.cluster_spec(), source=tmp_path / "inventory.yaml", backup=backup)
 
 
 @pytest.fixture
@@ -49,7 +49,7 @@ def stores(tmp_path: Path) -> tuple[Folder, Folder]:
 
 def ours(folder: Folder, found: Manifest, signer: Signer) -> Manifest:
     """Store a backup that is signed."""
-    return put(folder, signed(sized(found), signer))
+    return put_backup(folder, signed(with_checksums(found), signer))
 
 
 def take(cluster: ClusterSpec, *stores: Folder, name: str = "latest") -> FetchedBackup:
@@ -66,11 +66,13 @@ def test_a_forged_one_is_not_the_latest(
 ) -> None:
     """However good its manifest says it is: who restores says which, as it may be a colleague's, and the newest there is."""
     known = ours(stores[0], manifest(), signer)
-    older = put(stores[0], manifest(NOW - HOUR))
+    older = put_backup(stores[0], manifest(NOW - HOUR))
     found = take(cluster, *stores)
     assert (found.manifest, found.doubt, found.passed) == (known, "", ())
-    forged = put(stores[0], manifest(NOW + HOUR))
-    stranger = put(stores[1], signed(sized(manifest(NOW + 2 * HOUR)), keyed(cluster.source.parent / "x")))
+    forged = put_backup(stores[0], manifest(NOW + HOUR))
+    stranger = put_backup(
+        stores[1], signed(with_checksums(manifest(NOW + 2 * HOUR)), keyed(cluster.source.parent / "x"))
+    )
     untried = ours(stores[0], manifest(NOW + HOUR / 2, drilled=None), signer)
     with pytest.raises(
         Refused,
@@ -88,8 +90,8 @@ def test_a_forged_one_is_not_the_latest(
 
 def test_where_nobody_speaks_for_any(cluster: ClusterSpec, stores: tuple[Folder, Folder]) -> None:
     """As with all that was made before backups were signed: the newest is taken, and that is said."""
-    put(stores[0], manifest(NOW - HOUR))
-    newest = put(stores[1], manifest())
+    put_backup(stores[0], manifest(NOW - HOUR))
+    newest = put_backup(stores[1], manifest())
     found = take(cluster, *stores)
     assert (found.manifest, found.doubt, found.passed) == (newest, "it is not signed", ())
 
@@ -98,8 +100,8 @@ def test_where_those_that_were_signed_are_gone(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     """Whoever may delete there has left what he made: the operator has to say that he wants it."""
-    put(stores[0], manifest(NOW - HOUR))
-    newest = put(stores[1], manifest())
+    put_backup(stores[0], manifest(NOW - HOUR))
+    newest = put_backup(stores[1], manifest())
     with pytest.raises(
         Refused, match=f"{newest.name} is not verified, and no backup location has any backup that was signed"
     ) as caught:
@@ -112,7 +114,7 @@ def test_older_ones_that_were_never_signed(
     cluster: ClusterSpec, signer: Signer, stores: tuple[Folder, Folder]
 ) -> None:
     """After an update, where the first that is signed could not be restored: the newest that could is taken, as before."""
-    old = put(stores[0], manifest(NOW - HOUR))
+    old = put_backup(stores[0], manifest(NOW - HOUR))
     failed = ours(stores[0], manifest(drilled=False), signer)
     found = take(cluster, *stores)
     assert (found.manifest, found.doubt) == (old, "it is not signed")
@@ -125,7 +127,7 @@ def test_an_old_one_is_not_made_young(
     """By a manifest in another store that gives it today's date."""
     old = ours(stores[0], manifest(NOW - 99 * HOUR), signer)
     newest = ours(stores[0], manifest(), signer)
-    put(stores[1], replace(old, taken_at=NOW + HOUR, signature=""))
+    put_backup(stores[1], replace(old, taken_at=NOW + HOUR, signature=""))
     assert take(cluster, *stores).manifest == newest
 
 
@@ -134,12 +136,12 @@ def test_one_of_ours_and_a_forged_one_of_the_same_name(
 ) -> None:
     """Ours is taken, or none: where it is damaged, the other does not step in for it."""
     known = ours(stores[1], manifest(), signer)
-    put(stores[0], manifest())
+    put_backup(stores[0], manifest())
     for name in ("latest", known.name):
         found = take(cluster, *stores, name=name)
         assert (found.manifest, found.doubt) == (known, "")
         assert found.passed == (f"{stores[0].url}: its copy of {known.name} was skipped: it is not signed",)
-    damage(stores[1].path / known.name)
+    flip_bit(stores[1].path / known.name)
     with pytest.raises(Damaged):
         take(cluster, *stores)
     assert take(cluster, stores[0], name=known.name).doubt == "it is not signed", "asked for by its place"
@@ -154,7 +156,7 @@ class TwoFaced(Folder):
         super().get(name, into, sent)
         if name.endswith(".json"):
             self.asked += 1
-            (self.path / name).write_bytes(sized(manifest()).encode())
+            (self.path / name).write_bytes(with_checksums(manifest()).encode())
 
 
 def test_a_store_that_says_this_and_then_that(
@@ -173,7 +175,9 @@ def test_any_number_of_forged_ones(
 ) -> None:
     """Do not fill a screen before the question."""
     ours(stores[0], manifest(), signer)
-    forged = [put(stores[0], manifest(NOW + hours * HOUR, drilled=False)) for hours in range(1, SHOWN + 4)]
+    forged = [
+        put_backup(stores[0], manifest(NOW + hours * HOUR, drilled=False)) for hours in range(1, SHOWN + 4)
+    ]
     more, *told = take(cluster, *stores).passed
     assert more == "3 more: `backup.list` shows them all"
     assert [line.partition(" ")[0] for line in told] == [each.name for each in forged[3:]]
@@ -198,7 +202,7 @@ def test_a_file_that_has_grown(cluster: ClusterSpec, signer: Signer, stores: tup
     with (stores[0].path / known.name).open("r+b") as file:
         file.truncate(1 << 40)
     found = take(cluster, *stores)
-    assert found.path.read_bytes() == content(known)
+    assert found.path.read_bytes() == snapshot_bytes(known)
     assert f"is larger than expected: more than {known.size} B were received" in found.passed[0]
 
 
@@ -217,7 +221,7 @@ def test_an_unproven_one_with_a_future_date(
 ) -> None:
     """It is never taken as the latest: the operator has to choose, whether or not one of ours could be restored."""
     known = ours(stores[0], manifest(drilled=drilled), signer)
-    ahead = put(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
+    ahead = put_backup(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
     with pytest.raises(Refused, match=ahead.name) as caught:
         take(cluster, *stores)
     assert f"`restore --from {ahead.name}`" in caught.value.hint

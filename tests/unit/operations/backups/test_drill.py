@@ -16,7 +16,7 @@ from etcdctl_remote.errors import CommandFailed, ConnectionLost, Problem
 from etcdctl_remote.observed.state import ClusterState, HostState, UnitConfig
 from etcdctl_remote.operations.backups.drill import DrillSite, compared
 from etcdctl_remote.remote.host import Command, Result
-from tests.unit.operations.here import said, session
+from tests.simulation.fake_hosts import command_result, fake_session
 
 MINE = Content(revision=100, compacted=10, keys=5, hash=7)
 SOURCE = HostState("n1", installed=UnitConfig("", "", "", "etcdctl", ""))
@@ -36,7 +36,7 @@ class Member:
         header = {"revision": answer.revision + 50}
         hashed = {"header": header, "hash": answer.hash, "compact_revision": answer.compacted}
         lines = [[{"HashKV": hashed}], {"header": header, "count": answer.keys}]
-        return said("".join(f"{json.dumps(line)}\n" for line in lines))
+        return command_result("".join(f"{json.dumps(line)}\n" for line in lines))
 
 
 @dataclass
@@ -72,7 +72,7 @@ def compare(copy: Copy, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Comp
 
     def run(*answers: Content | Problem) -> tuple[Restored, Drill]:
         host: Any = Member(iter(answers))
-        opened = session(host)
+        opened = fake_session(host)
         at = DrillSite(opened, ClusterState({"n1": SOURCE}), opened.cluster.version)
         return compared(at, SOURCE, snapshot, lambda size: None)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -13,7 +12,7 @@ import pytest
 from etcdctl_remote.backups.certificates import Certificates
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.backups.listing import note
-from etcdctl_remote.backups.manifest import Manifest, pki_of
+from etcdctl_remote.backups.manifest import pki_of
 from etcdctl_remote.backups.seal import seal
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.errors import Refused, UsageError
@@ -21,32 +20,11 @@ from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, loca
 from etcdctl_remote.pki.keyring import encrypt
 from etcdctl_remote.plan.steps.snapshot import Damaged
 from etcdctl_remote.secret import Secret
+from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.backups.stored import NOW, manifest
-from tests.unit.operations.here import cluster
+from tests.unit.operations.backups.backup_files import flip_bit, put_backup, snapshot_bytes
 
 HOUR = timedelta(hours=1)
-
-
-def content(found: Manifest) -> bytes:
-    """What stands for a snapshot: pages, and their sum."""
-    body = found.name.encode().ljust(512, b"\0")
-    return body + hashlib.sha256(body).digest()
-
-
-def sized(found: Manifest) -> Manifest:
-    """Have a manifest say how large that is, and what its sum is."""
-    data = content(found)
-    sum_ = hashlib.sha256(data).hexdigest()
-    return replace(found, size=len(data), sha256=sum_, stored_size=len(data), stored_sha256=sum_)
-
-
-def put(folder: Folder, found: Manifest) -> Manifest:
-    """Store a backup with its manifest."""
-    found = sized(found)
-    folder.path.mkdir(exist_ok=True)
-    (folder.path / found.name).write_bytes(content(found))
-    note(folder, found)
-    return found
 
 
 @pytest.fixture
@@ -62,28 +40,28 @@ def own(tmp_path: Path) -> Path:
 
 
 def latest(own: Path, *stores: Folder) -> FetchedBackup:
-    return Fetcher(cluster(), stores, own).take("latest")
+    return Fetcher(cluster_spec(), stores, own).take("latest")
 
 
 def test_latest_is_the_newest_that_could_be_restored(stores: tuple[Folder, Folder], own: Path) -> None:
     """In whichever store; not one of a cluster whose name begins the same, nor one whose file is gone."""
     one, two = stores
-    put(one, manifest(NOW - 3 * HOUR))
-    wanted = put(two, manifest(NOW - 2 * HOUR))
-    put(one, manifest(NOW - 4 * HOUR, drilled=False))
-    put(one, manifest(NOW, cluster="demo-eu"))
-    (one.path / put(one, manifest(NOW - HOUR / 2)).name).unlink()
+    put_backup(one, manifest(NOW - 3 * HOUR))
+    wanted = put_backup(two, manifest(NOW - 2 * HOUR))
+    put_backup(one, manifest(NOW - 4 * HOUR, drilled=False))
+    put_backup(one, manifest(NOW, cluster="demo-eu"))
+    (one.path / put_backup(one, manifest(NOW - HOUR / 2)).name).unlink()
     found = latest(own, one, two)
-    assert (found.manifest, found.path.read_bytes()) == (wanted, content(wanted))
+    assert (found.manifest, found.path.read_bytes()) == (wanted, snapshot_bytes(wanted))
     assert found.passed == ()
 
 
 def test_what_may_be_newer_is_told(stores: tuple[Folder, Folder], own: Path) -> None:
     """A store that does not answer, what nobody has tried, or has no manifest: whoever restores loses what came since."""
     one, two = stores
-    put(one, manifest(NOW - HOUR))
+    put_backup(one, manifest(NOW - HOUR))
     (one.path / manifest(NOW).name).touch()
-    untried = put(one, manifest(NOW + HOUR, drilled=None))
+    untried = put_backup(one, manifest(NOW + HOUR, drilled=None))
     (one.path / manifest(NOW - 2 * HOUR).name).touch()
     two.path.touch()
     found = latest(own, two, one)
@@ -96,8 +74,8 @@ def test_what_may_be_newer_is_told(stores: tuple[Folder, Folder], own: Path) -> 
 
 def test_one_that_claims_to_be_taken_in_the_future(stores: tuple[Folder, Folder], own: Path) -> None:
     """The clock here may be behind, or another was ahead: it asks, and never takes an older one by itself."""
-    ahead = put(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
-    known = put(stores[1], manifest())
+    ahead = put_backup(stores[0], manifest(datetime.now(UTC).replace(microsecond=0) + HOUR))
+    known = put_backup(stores[1], manifest())
     with pytest.raises(Refused, match=f"{ahead.name} may not be the newest backup: it is dated") as caught:
         latest(own, *stores)
     assert (
@@ -109,7 +87,7 @@ def test_one_that_claims_to_be_taken_in_the_future(stores: tuple[Folder, Folder]
 def test_nothing_that_could_be_restored(stores: tuple[Folder, Folder], own: Path) -> None:
     """Which may be as a store does not answer: that is said."""
     one, two = stores
-    put(one, manifest(drilled=None))
+    put_backup(one, manifest(drilled=None))
     two.path.touch()
     with pytest.raises(Refused, match="found no backup of demo that has passed a test restore") as caught:
         latest(own, one, two)
@@ -129,32 +107,26 @@ def test_a_store_whose_disk_is_not_mounted(tmp_path: Path, own: Path) -> None:
 def test_by_its_name(stores: tuple[Folder, Folder], own: Path) -> None:
     """From the first store that has it, drilled or not; a manifest that speaks of another backup is refused."""
     one, two = stores
-    known = put(two, manifest(drilled=None))
-    assert Fetcher(cluster(), stores, own).take(known.name).manifest == known
+    known = put_backup(two, manifest(drilled=None))
+    assert Fetcher(cluster_spec(), stores, own).take(known.name).manifest == known
     with pytest.raises(UsageError, match=r"other\.db was not found"):
-        Fetcher(cluster(), stores, own).take("other.db")
-    other = put(one, manifest(cluster="other"))
+        Fetcher(cluster_spec(), stores, own).take("other.db")
+    other = put_backup(one, manifest(cluster="other"))
     with pytest.raises(Refused, match="is a backup of other, but this is the inventory of demo"):
-        Fetcher(cluster(), stores, own).take(other.name)
+        Fetcher(cluster_spec(), stores, own).take(other.name)
     (two.path / f"{known.name}.json").write_bytes(other.encode())
     with pytest.raises(Refused, match=f"is the manifest of {other.name}"):
-        Fetcher(cluster(), stores, own).take(known.name)
+        Fetcher(cluster_spec(), stores, own).take(known.name)
 
 
 def test_another_clusters_backup_on_purpose(stores: tuple[Folder, Folder], own: Path) -> None:
     """The certificates beside it are the other cluster's, and stay there."""
     there = stores[0]
     other = manifest(cluster="other")
-    other = put(there, replace(other, pki=pki_of(other.name)))
+    other = put_backup(there, replace(other, pki=pki_of(other.name)))
     (there.path / other.pki).touch()
-    found = Fetcher(cluster(), [there], own, foreign=True).take(other.name, with_pki=True)
+    found = Fetcher(cluster_spec(), [there], own, foreign=True).take(other.name, with_pki=True)
     assert (found.manifest, found.pki) == (other, None)
-
-
-def damage(file: Path) -> None:
-    """Change one bit."""
-    content = file.read_bytes()
-    file.write_bytes(content[:99] + bytes([content[99] ^ 1]) + content[100:])
 
 
 @pytest.mark.parametrize("by_name", [True, False])
@@ -162,10 +134,10 @@ def test_a_damaged_copy_is_passed_over(stores: tuple[Folder, Folder], own: Path,
     """Another store has a sound one: it is taken, and the damage is told. Nothing is left of the first."""
     known = manifest()
     for folder in stores:
-        put(folder, known)
-    damage(stores[0].path / known.name)
-    found = Fetcher(cluster(), stores, own).take(known.name if by_name else "latest")
-    assert found.path.read_bytes() == content(known)
+        put_backup(folder, known)
+    flip_bit(stores[0].path / known.name)
+    found = Fetcher(cluster_spec(), stores, own).take(known.name if by_name else "latest")
+    assert found.path.read_bytes() == snapshot_bytes(known)
     (said,) = found.passed
     assert said.startswith(
         f"{stores[0].url}: its copy of {known.name} was skipped: {known.name} is not a complete snapshot"
@@ -177,13 +149,13 @@ def test_a_damaged_copy_is_passed_over(stores: tuple[Folder, Folder], own: Path,
 def test_what_was_drilled_well_comes_first(stores: tuple[Folder, Folder], own: Path) -> None:
     """A copy that nobody could restore is the last resort."""
     one, two = stores
-    put(one, manifest(drilled=False))
-    known = put(two, manifest())
-    found = Fetcher(cluster(), stores, own).take(known.name)
+    put_backup(one, manifest(drilled=False))
+    known = put_backup(two, manifest())
+    found = Fetcher(cluster_spec(), stores, own).take(known.name)
     assert (found.manifest, found.passed) == (known, ())
     found.path.unlink()
-    damage(two.path / known.name)
-    found = Fetcher(cluster(), stores, own).take("latest")
+    flip_bit(two.path / known.name)
+    found = Fetcher(cluster_spec(), stores, own).take("latest")
     assert found.manifest
     assert not found.manifest.drilled
     assert found.passed[-1].startswith(f"{two.url}: its copy of {known.name} was skipped")
@@ -192,16 +164,16 @@ def test_what_was_drilled_well_comes_first(stores: tuple[Folder, Folder], own: P
 def test_no_copy_is_sound(stores: tuple[Folder, Folder], own: Path) -> None:
     """What each store said is told, also of one that does not answer."""
     one, two = stores
-    known = put(one, manifest())
-    put(two, manifest())
-    damage(one.path / known.name)
+    known = put_backup(one, manifest())
+    put_backup(two, manifest())
+    flip_bit(one.path / known.name)
     (two.path / f"{known.name}.json").write_bytes(b"{")
     silent = Folder(own / "file")
     silent.path.touch()
     with pytest.raises(
         Refused, match=f"no backup location has a usable copy of {known.name}; nothing was changed"
     ) as caught:
-        Fetcher(cluster(), (*stores, silent), own).take(known.name)
+        Fetcher(cluster_spec(), (*stores, silent), own).take(known.name)
     said = caught.value.hosts
     assert "is not a complete snapshot" in said[one.url]
     assert "is not a backup manifest" in said[two.url]
@@ -216,7 +188,7 @@ def test_damaged_certificates_are_passed_over(
     identity = pyrage.x25519.Identity.generate()
     (tmp_path / "identity").write_text(str(identity))
     to = [str(identity.to_public())]
-    known = put(stores[0], manifest())
+    known = put_backup(stores[0], manifest())
     plain, sealed = stores[0].path / known.name, tmp_path / "sealed"
     sum_ = seal(plain, sealed, to, lambda size: None)
     size = sealed.stat().st_size
@@ -229,9 +201,9 @@ def test_damaged_certificates_are_passed_over(
         (folder.path / known.name).write_bytes(sealed.read_bytes())
         (folder.path / known.pki).write_bytes(encrypt(Secret(b"keys" * 99), to))
         note(folder, known)
-    damage(stores[0].path / known.pki)
-    damage(stores[1].path / known.name)
-    spec = replace(cluster(), backup=BackupSpec(identity=tmp_path / "identity"))
+    flip_bit(stores[0].path / known.pki)
+    flip_bit(stores[1].path / known.name)
+    spec = replace(cluster_spec(), backup=BackupSpec(identity=tmp_path / "identity"))
     found = Fetcher(spec, (*stores, third), own).take(known.name, with_pki=True)
     assert found.pki
     assert found.pki.read_bytes() == (third.path / known.pki).read_bytes()
@@ -245,11 +217,11 @@ def test_where_the_newest_certificates_lie(stores: tuple[Folder, Folder], own: P
     """Where none lie beside the backup: in any store; one that does not answer is passed over."""
     one, two = stores
     (tmp_path / "file").touch()
-    known, older = put(one, manifest()), (manifest(NOW - hours * HOUR).name for hours in (9, 5, 7))
+    known, older = put_backup(one, manifest()), (manifest(NOW - hours * HOUR).name for hours in (9, 5, 7))
     two.path.mkdir()
     for folder, name in zip((one, two, one), older, strict=True):
         (folder.path / pki_of(name)).touch()
-    fetching = Fetcher(cluster(), (Folder(tmp_path / "file"), one, two), own)
+    fetching = Fetcher(cluster_spec(), (Folder(tmp_path / "file"), one, two), own)
     found = fetching.take(known.name, with_pki=True).elsewhere
     assert found == Certificates(two.url, pki_of(manifest(NOW - 5 * HOUR).name))
 
@@ -258,14 +230,14 @@ def test_a_wrong_identity_is_no_damage(stores: tuple[Folder, Folder], own: Path,
     """However many stores have the backup: it is what is wrong that is told."""
     mine, other = (pyrage.x25519.Identity.generate() for _ in range(2))
     (tmp_path / "identity").write_text(str(other))
-    known = put(stores[0], manifest())
+    known = put_backup(stores[0], manifest())
     for folder in stores:
         folder.path.mkdir(exist_ok=True)
         file = folder.path / f"{known.name}.age"
         sum_ = seal(stores[0].path / known.name, file, [str(mine.to_public())], lambda size: None)
         size = file.stat().st_size
         note(folder, replace(known, name=file.name, stored_size=size, stored_sha256=sum_))
-    spec = replace(cluster(), backup=BackupSpec(identity=tmp_path / "identity"))
+    spec = replace(cluster_spec(), backup=BackupSpec(identity=tmp_path / "identity"))
     with pytest.raises(UsageError, match="was not encrypted for"):
         Fetcher(spec, stores, own).take(f"{known.name}.age")
 
@@ -278,21 +250,21 @@ def test_encrypted_and_damaged_or_not_for_us(
     mine, theirs = (pyrage.x25519.Identity.generate() for _ in range(2))
     for name, identity in (("mine", mine), ("theirs", theirs)):
         (tmp_path / name).write_text(str(identity))
-    plain = put(one, manifest())
+    plain = put_backup(one, manifest())
     sealed = replace(plain, name=f"{plain.name}.age")
     file = one.path / sealed.name
     sum_ = seal(one.path / plain.name, file, [str(mine.to_public())], lambda size: None)
     note(one, replace(sealed, stored_sha256=sum_, stored_size=file.stat().st_size))
 
     def take(identity: str) -> FetchedBackup:
-        spec = replace(cluster(), backup=BackupSpec(identity=tmp_path / identity))
+        spec = replace(cluster_spec(), backup=BackupSpec(identity=tmp_path / identity))
         place = own / identity
         place.mkdir(exist_ok=True)
         for left in place.iterdir():
             left.unlink()
         return Fetcher(spec, [one], place).take(sealed.name)
 
-    assert take("mine").path.read_bytes() == content(plain)
+    assert take("mine").path.read_bytes() == snapshot_bytes(plain)
     with pytest.raises(UsageError, match="was not encrypted for"):
         take("theirs")
     damaged = file.read_bytes()
@@ -305,7 +277,7 @@ def test_encrypted_and_damaged_or_not_for_us(
 def test_where_to_look(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """A path names a file; a name is one in the inventory's stores, unless such a file lies here."""
     monkeypatch.chdir(tmp_path)
-    spec = replace(cluster(), backup=BackupSpec(to=(str(tmp_path / "backups"),)))
+    spec = replace(cluster_spec(), backup=BackupSpec(to=(str(tmp_path / "backups"),)))
     (tmp_path / "here.db").touch()
     for text, place, name in (
         ("./there/x.db", tmp_path / "there", "x.db"),

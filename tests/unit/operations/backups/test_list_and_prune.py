@@ -18,7 +18,7 @@ from etcdctl_remote.backups.provenance import signed
 from etcdctl_remote.backups.store import Store
 from etcdctl_remote.console.backup_list import BackupsView, document
 from etcdctl_remote.console.style import plain
-from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec, KeepSpec, Version
+from etcdctl_remote.desired.inventory.model import KeepSpec
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.backups.list import Report, listed, write_metrics
 from etcdctl_remote.operations.backups.prune import Pruned, prune
@@ -26,22 +26,18 @@ from etcdctl_remote.operations.consent import Declined
 from etcdctl_remote.plan.events import Event, StepDone, StepFailed
 from tests.unit.backups.stored import NOW, keyed, manifest, store
 from tests.unit.memory import in_memory
+from tests.unit.operations.backups.retention_specs import KEEP_ONE, retention_spec
 
 HOUR = timedelta(hours=1)
 LATER = NOW + 72 * HOUR
 """When backups are pruned."""
-ONE = KeepSpec(1, 0, 0, 0, 0)
 
 
-def cluster(keep: KeepSpec = ONE) -> ClusterSpec:
-    return ClusterSpec("demo", Version(3, 6, 14), (), Path("inventory.yaml"), backup=BackupSpec(keep=keep))
+def look_at(*stores: Store, keep: KeepSpec = KEEP_ONE, at: datetime = NOW) -> Report:
+    return listed(retention_spec(keep), stores, at)
 
 
-def look_at(*stores: Store, keep: KeepSpec = ONE, at: datetime = NOW) -> Report:
-    return listed(cluster(keep), stores, at)
-
-
-def pruned(*stores: Store, keep: KeepSpec = ONE, events: list[Event] | None = None) -> Pruned:
+def pruned(*stores: Store, keep: KeepSpec = KEEP_ONE, events: list[Event] | None = None) -> Pruned:
     told = [] if events is None else events
     return prune(look_at(*stores, keep=keep, at=LATER), stores, lambda: True, told.append)
 
@@ -236,7 +232,7 @@ def test_never_a_strangers_file(
         for name in strangers:
             (folder.path / name).write_text(f"{name} is mine")
         before = names(folder)
-        done = pruned(folder, keep=replace(ONE, last=last))
+        done = pruned(folder, keep=replace(KEEP_ONE, last=last))
         ours = {f"{each.name}{suffix}" for _, each in done.deleted for suffix in ("", ".json")}
         assert before - names(folder) == ours
         assert ours.isdisjoint(strangers)
@@ -245,7 +241,7 @@ def test_never_a_strangers_file(
 
 def test_what_nobody_speaks_for_is_shown_and_does_not_count(tmp_path: Path) -> None:
     """Before there is a key nobody can tell, and all count as ever; then a place with nothing of ours is not well."""
-    folder, spec = Folder(tmp_path / "backups"), replace(cluster(), source=tmp_path / "inventory.yaml")
+    folder, spec = Folder(tmp_path / "backups"), replace(retention_spec(), source=tmp_path / "inventory.yaml")
     for hours in range(5):
         store(folder, manifest(NOW - hours * HOUR))
     report = listed(spec, [folder], NOW)

@@ -32,8 +32,8 @@ from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.pki.store import Store as PkiStore
 from etcdctl_remote.plan.journal import Journal, beside
 from etcdctl_remote.plan.steps import snapshot
-from tests.unit.operations.here import Canned, Local, cluster, said, session
-from tests.unit.operations.rollout.test_planner import deployed, wish
+from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, command_result, fake_session
 
 BODY = b"all that was written"
 
@@ -60,19 +60,19 @@ def running(now: ClusterState, version: str) -> ClusterState:
 
 def test_a_follower_that_has_kept_up(tmp_path: Path) -> None:
     """The furthest of them; the leader where nobody else is left; who is named, if it serves."""
-    now = applied(deployed(wish(tmp_path)).observe(), n1=9000, n2=8999, n3=9000)
+    now = applied(deployed_world(desired_cluster(tmp_path)).observe(), n1=9000, n2=8999, n3=9000)
     assert now.leader == "n1"
     assert choose_member(now) == "n3"
     assert choose_member(applied(now, n3=10)) == "n2"
     assert choose_member(applied(now, n2=10, n3=10)) == "n1"
     assert choose_member(applied(now, n3=10), "n3") == "n3"
-    alone = deployed(wish(tmp_path, 1)).observe()
+    alone = deployed_world(desired_cluster(tmp_path, 1)).observe()
     assert choose_member(alone) == "n1"
 
 
 def test_who_claims_to_be_far_ahead(tmp_path: Path) -> None:
     """It is not taken for the only one that has kept up, and another is asked."""
-    now = applied(deployed(wish(tmp_path)).observe(), n1=9000, n2=8990, n3=9000)
+    now = applied(deployed_world(desired_cluster(tmp_path)).observe(), n1=9000, n2=8990, n3=9000)
     end = now.hosts["n3"].endpoint
     assert end
     for claim in (replace(end, raft_applied=1 << 62), replace(end, raft_applied=1 << 62, raft_index=1 << 62)):
@@ -82,7 +82,7 @@ def test_who_claims_to_be_far_ahead(tmp_path: Path) -> None:
 
 def test_nobody_to_ask(tmp_path: Path) -> None:
     """Without a quorum a snapshot may lack what was acknowledged: another task takes that out."""
-    world = deployed(wish(tmp_path))
+    world = deployed_world(desired_cluster(tmp_path))
     world.stop("n1")
     with pytest.raises(Refused, match="n1 is unhealthy"):
         choose_member(world.observe(), "n1")
@@ -97,11 +97,11 @@ GRANT = "user grant-role etcdctl-{} root`"
 
 def test_auth_that_denies_us_a_snapshot(tmp_path: Path) -> None:
     """Some releases deny the status already, others only the snapshot: either way the role that is missing is named."""
-    now = deployed(wish(tmp_path)).observe()
+    now = deployed_world(desired_cluster(tmp_path)).observe()
     denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
-    told = said(stderr=f'{{"level":"warn","error":"{denial}"}}\nError: {denial}\n', exit=1)
-    host = Canned("n2", {"save a snapshot": told})
-    opened = replace(session(host), ui=UserInterface())
+    told = command_result(stderr=f'{{"level":"warn","error":"{denial}"}}\nError: {denial}\n', exit=1)
+    host = CannedHost("n2", {"save a snapshot": told})
+    opened = replace(fake_session(host), ui=UserInterface())
     with pytest.raises(
         Refused, match="only users with the role root may take a snapshot; nothing was saved"
     ) as caught:
@@ -131,7 +131,7 @@ Back = Callable[..., Saved]
 @pytest.fixture
 def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
     """Back up a cluster whose snapshot comes at once, into these stores."""
-    now = deployed(wish(tmp_path)).observe()
+    now = deployed_world(desired_cluster(tmp_path)).observe()
 
     def fetch(host: object, etcdctl: object, into: Path, sent: object, told: int) -> snapshot.Sums:
         into.write_bytes(BODY)
@@ -156,7 +156,7 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
         monkeypatch.setattr(operation, "compared", lambda *given: (restored, drill))
         folder = tmp_path / "run"
         folder.mkdir(exist_ok=True)
-        opened = session(*(Local(name) for name in now.hosts))
+        opened = fake_session(*(LocalHost(name) for name in now.hosts))
         ui = UserInterface(tell=(told if told is not None else []).append)
         journal = Journal(beside(opened.cluster.source))
         return backup(replace(opened, ui=ui, journal=journal), stores, folder, pki=pki)
@@ -208,11 +208,11 @@ def test_a_folder_that_was_not_there(save: Back, tmp_path: Path, monkeypatch: py
 
 def test_who_made_it_can_be_told(save: Back, tmp_path: Path) -> None:
     """It is signed, and the journal has its sum: either is enough, for the certificates beside it, too."""
-    folder, store = Folder(tmp_path / "folder"), PkiStore.beside(cluster())
-    store.save(store.prepare(cluster(), datetime.now(UTC)))
+    folder, store = Folder(tmp_path / "folder"), PkiStore.beside(cluster_spec())
+    store.save(store.prepare(cluster_spec(), datetime.now(UTC)))
     found = save(folder, pki=b"keys").manifest
     assert found.pki_sha256 == hashlib.sha256(b"keys").hexdigest()
-    by = read_provenance(cluster())
+    by = read_provenance(cluster_spec())
     assert look(folder, "demo", by).manifests == (found,)
     assert (by.doubt(found), replace(by, noted=frozenset()).doubt(found)) == ("", "")
     assert replace(by, signer=Signer()).doubt(found) == ""
@@ -233,7 +233,7 @@ def test_what_cannot_be_signed_is_stored_all_the_same(save: Back, tmp_path: Path
         in told[0]
     )
     assert json.loads((folder.path / f"{found.manifest.name}.json").read_bytes())["format"] == 1
-    assert look(folder, "demo", read_provenance(cluster())).doubts == {}
+    assert look(folder, "demo", read_provenance(cluster_spec())).doubts == {}
     assert look(folder, "demo").doubts == {found.manifest.name: "it is not signed"}
 
 
@@ -248,7 +248,7 @@ def test_what_is_not_what_the_member_holds(save: Back, tmp_path: Path) -> None:
 def test_keys_go_along_encrypted_or_not_at_all() -> None:
     """Nobody named for whom: exit 2."""
     with pytest.raises(UsageError, match="--with-pki"):
-        sealed_pki(cluster())
+        sealed_pki(cluster_spec())
 
 
 def test_whoever_is_to_open_it_can(tmp_path: Path) -> None:
@@ -259,7 +259,7 @@ def test_whoever_is_to_open_it_can(tmp_path: Path) -> None:
 
     def ask(recipient: pyrage.x25519.Identity, identity: Path | None) -> None:
         spec = BackupSpec(encrypt=(str(recipient.to_public()),), identity=identity)
-        refuse_locked_out(replace(cluster(), backup=spec))
+        refuse_locked_out(replace(cluster_spec(), backup=spec))
 
     ask(mine, key)
     ask(other, None)
@@ -274,5 +274,5 @@ def test_an_identity_with_a_passphrase(tmp_path: Path) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "secret", "-f", key], check=True)
     spec = BackupSpec(encrypt=(key.with_suffix(".pub").read_text("utf-8"),), identity=key)
     with pytest.raises(UsageError, match="ssh key must be decrypted first") as caught:
-        refuse_locked_out(replace(cluster(), backup=spec))
+        refuse_locked_out(replace(cluster_spec(), backup=spec))
     assert "without a passphrase" in caught.value.hint

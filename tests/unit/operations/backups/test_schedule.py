@@ -1,4 +1,4 @@
-"""The planner of backups that nodes take on their own, in a world with physics."""
+"""The planner of backups that nodes take on their own, in a simulated cluster."""
 
 from __future__ import annotations
 
@@ -36,8 +36,8 @@ from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.timer import ForgetTimer, TakeBackup
 from etcdctl_remote.secret import Secret
-from tests.unit.operations.rollout.test_planner import bare, deployed, wish
-from tests.unit.operations.world import Crash, World, run
+from tests.simulation.builders import blank_world, deployed_world, desired_cluster
+from tests.simulation.cluster import ClusterWorld, Crash, run
 
 AT = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
 HOUR = timedelta(hours=1)
@@ -49,7 +49,7 @@ def manifest(at: datetime) -> Manifest:
     return Manifest(name_of("demo", at), "demo", 1, "n1", 2, "3.6.14", at, 9, "", 9, "")
 
 
-def seen(want: DesiredState, world: World, at: datetime = AT) -> ScheduleState:
+def seen(want: DesiredState, world: ClusterWorld, at: datetime = AT) -> ScheduleState:
     """Look at the world as the operation does; a backup is there once the nodes were told to take one."""
     cluster = want.cluster
     paths = (schedule.folder(cluster), *schedule.installed(cluster))
@@ -66,26 +66,26 @@ def seen(want: DesiredState, world: World, at: datetime = AT) -> ScheduleState:
     return ScheduleState(now, kept, at, want.generation.token)
 
 
-def planned(want: DesiredState, world: World, wanted: ScheduleRequest = NOTHING) -> Plan:
+def planned(want: DesiredState, world: ClusterWorld, wanted: ScheduleRequest = NOTHING) -> Plan:
     return plan(want.cluster, seen(want, world), wanted)
 
 
-def scheduled(want: DesiredState, wanted: ScheduleRequest = NOTHING) -> World:
+def scheduled(want: DesiredState, wanted: ScheduleRequest = NOTHING) -> ClusterWorld:
     """A deployed cluster whose nodes take backups."""
-    world = deployed(want)
+    world = deployed_world(want)
     run(planned(want, world, wanted), world)
     return world
 
 
-def had(want: DesiredState, world: World) -> set[Schedule | None]:
+def had(want: DesiredState, world: ClusterWorld) -> set[Schedule | None]:
     return {each.schedule for each in seen(want, world).kept.values()}
 
 
 @pytest.mark.parametrize("size", [1, 3])
 def test_installs_once_and_disturbs_nobody(tmp_path: Path, size: int) -> None:
     """The second plan is empty, and so is a deploy's: what is there is no stranger's."""
-    want = wish(tmp_path, size)
-    world = deployed(want)
+    want = desired_cluster(tmp_path, size)
+    world = deployed_world(want)
     starts = {name: machine.starts for name, machine in world.machines.items()}
     run(planned(want, world), world)
     assert had(want, world) == {Schedule(tuple(sorted(world.machines)))}
@@ -96,9 +96,9 @@ def test_installs_once_and_disturbs_nobody(tmp_path: Path, size: int) -> None:
 
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
     """From what is seen alone."""
-    want = wish(tmp_path)
-    for cut in range(planned(want, deployed(want)).changes):
-        world = deployed(want)
+    want = desired_cluster(tmp_path)
+    for cut in range(planned(want, deployed_world(want)).changes):
+        world = deployed_world(want)
         world.budget = cut
         with pytest.raises(Crash):
             run(planned(want, world), world)
@@ -109,7 +109,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path) -> None:
 
 def test_what_is_not_said_stays_as_it_is(tmp_path: Path) -> None:
     """A run without flags, after another laptop's, changes nothing; one flag changes one thing."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR, 5))
     assert not planned(want, world)
     run(planned(want, world, ScheduleRequest(max_size=1 << 30)), world)
@@ -118,7 +118,7 @@ def test_what_is_not_said_stays_as_it_is(tmp_path: Path) -> None:
 
 def test_who_was_away_is_brought_up_to_date(tmp_path: Path) -> None:
     """What most nodes have is what was asked for last, whoever comes first by name."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR))
     old = schedule.files(want.cluster, Schedule(("n1", "n2", "n3"), 6 * HOUR), "n1")
     world.write_files("n1", old)
@@ -130,7 +130,7 @@ def test_who_was_away_is_brought_up_to_date(tmp_path: Path) -> None:
 
 def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
     """With the schedule that it had, by one step a host, and no member notices."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR, 5))
     for name in world.machines:
         mine = schedule.files(want.cluster, Schedule(("n1", "n2", "n3"), HOUR, 5), name)[0]
@@ -145,7 +145,7 @@ def test_a_script_of_a_former_release_is_replaced(tmp_path: Path) -> None:
 
 def test_a_new_node_gets_what_the_others_have(tmp_path: Path) -> None:
     """Until then the others let it take no turn, and `add-node` says so."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR))
     for path in schedule.installed(want.cluster):
         del world.machines["n3"].paths[path]
@@ -155,14 +155,14 @@ def test_a_new_node_gets_what_the_others_have(tmp_path: Path) -> None:
     run(planned(want, world), world)
     assert had(want, world) == {Schedule(("n1", "n2", "n3"), HOUR)}
     assert not list(unscheduled(world.observe(), ["n3"]))
-    assert not list(unscheduled(deployed(want).observe(), ["n3"]))
+    assert not list(unscheduled(deployed_world(want).observe(), ["n3"]))
 
 
 def test_who_is_out_of_reach_keeps_its_turn_if_it_has_one(tmp_path: Path) -> None:
     """One that never had a schedule would let its turns pass; either is said."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
 
-    def without_n3(world: World) -> Plan:
+    def without_n3(world: ClusterWorld) -> Plan:
         found = seen(want, world)
         hosts = {name: host for name, host in found.now.hosts.items() if name != "n3"}
         now = replace(found.now, hosts=hosts, unreachable={"n3": "timed out"})
@@ -170,7 +170,7 @@ def test_who_is_out_of_reach_keeps_its_turn_if_it_has_one(tmp_path: Path) -> Non
         return plan(want.cluster, replace(found, now=now, kept=kept), ScheduleRequest())
 
     assert not without_n3(scheduled(want))
-    world = deployed(want)
+    world = deployed_world(want)
     todo = without_n3(world)
     assert (todo.left_out, todo.incomplete) == (("n3",), False)
     assert todo.notes == ("n3 is skipped: timed out",)
@@ -180,18 +180,18 @@ def test_who_is_out_of_reach_keeps_its_turn_if_it_has_one(tmp_path: Path) -> Non
 
 def test_a_node_without_a_member_is_left_out(tmp_path: Path) -> None:
     """And a cluster without any is none to back up."""
-    want = wish(tmp_path)
-    world = deployed(want)
-    world.machines["n3"] = bare(want).machines["n3"]
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
+    world.machines["n3"] = blank_world(want).machines["n3"]
     todo = planned(want, world)
     assert (todo.left_out, todo.incomplete) == (("n3",), True)
     with pytest.raises(Refused, match="nothing was changed"):
-        planned(want, bare(want))
+        planned(want, blank_world(want))
 
 
 def test_a_timer_that_was_switched_off_is_started(tmp_path: Path) -> None:
     """Its files are as they should be all the same."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     found = seen(want, scheduled(want))
     kept = {**found.kept, "n2": replace(found.kept["n2"], waits=False)}
     todo = plan(want.cluster, replace(found, kept=kept), ScheduleRequest())
@@ -200,7 +200,7 @@ def test_a_timer_that_was_switched_off_is_started(tmp_path: Path) -> None:
 
 def test_no_backup_for_two_intervals_is_late(tmp_path: Path) -> None:
     """Then a run has the nodes take one; a single turn that failed is made up for by the next."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world = scheduled(want, ScheduleRequest(HOUR))
     kept = seen(want, world).kept
     assert [is_late(kept, Schedule((), HOUR), AT + age * HOUR) for age in (0, 2, 2.1)] == [False, False, True]
@@ -214,8 +214,8 @@ def test_no_backup_for_two_intervals_is_late(tmp_path: Path) -> None:
 
 def test_removal_takes_all_of_it(tmp_path: Path) -> None:
     """What was there before is there after; the second plan is empty."""
-    want = wish(tmp_path)
-    before = {name: set(machine.paths) for name, machine in deployed(want).machines.items()}
+    want = desired_cluster(tmp_path)
+    before = {name: set(machine.paths) for name, machine in deployed_world(want).machines.items()}
     world = scheduled(want)
     run(plan_removal(want.cluster, seen(want, world)), world)
     folder = schedule.folder(want.cluster)
@@ -225,7 +225,7 @@ def test_removal_takes_all_of_it(tmp_path: Path) -> None:
 
 def test_destroy_takes_it_first(tmp_path: Path) -> None:
     """Nobody begins a backup of a member that is being taken away."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world = scheduled(want)
     now = world.observe(destroy.installed(want.cluster))
     todo = destroy.plan(want.cluster, now, AT, token=want.generation.token, delete_data=False)
@@ -255,7 +255,7 @@ def test_flags_that_say_two_things_are_refused() -> None:
 
 def test_the_line_for_cron(tmp_path: Path) -> None:
     """Whole paths, quoted for the shell, and `%` for cron; often enough that one may fail."""
-    cluster = replace(wish(tmp_path).cluster, source=Path("/home/ann's/100%/inventory.yaml"))
+    cluster = replace(desired_cluster(tmp_path).cluster, source=Path("/home/ann's/100%/inventory.yaml"))
     assert cron(cluster, Path("/opt/x y/etcdctl-remote")) == (
         "48 */12 * * * { '/opt/x y/etcdctl-remote' backup -i '/home/ann'\"'\"'s/100\\%/inventory.yaml' && "
         "'/opt/x y/etcdctl-remote' backup.prune -y -i '/home/ann'\"'\"'s/100\\%/inventory.yaml'; } "
@@ -275,7 +275,7 @@ def test_cron_saves_the_certificates_and_asks_nobody(
     tmp_path: Path, protect: Literal["none", "passphrase"]
 ) -> None:
     """Only for whom backups are encrypted; sealed keys of CAs go along sealed."""
-    cluster = wish(tmp_path).cluster
+    cluster = desired_cluster(tmp_path).cluster
     spec = replace(cluster.backup, encrypt=(str(pyrage.x25519.Identity.generate().to_public()),))
     cluster = replace(cluster, backup=spec, pki=PkiSpec(ca_key=CaKeySpec(protect)))
     store = Store.beside(cluster, Keyring(cluster.pki.ca_key, lambda what: Secret(b"correct horse")))

@@ -19,8 +19,8 @@ from etcdctl_remote.backups.store import Sent
 from etcdctl_remote.errors import Failed, Locked, Problem, Refused, UsageError
 from etcdctl_remote.operations.backups.drill import DrillSite
 from etcdctl_remote.operations.backups.verify import Verified, verify
+from tests.simulation.fake_hosts import fake_session
 from tests.unit.backups.stored import NOW, keyed, manifest, store
-from tests.unit.operations.here import session
 
 BODY = bytes(range(256)) * 4
 SNAPSHOT = BODY + hashlib.sha256(BODY).digest()
@@ -61,7 +61,7 @@ def drill(folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Dr
 
     def run(ends: Content | Problem) -> Verified:
         monkeypatch.setattr(DrillSite, "restore", lambda *given: Drills(ends)(*given))
-        (found,) = verify(session(), [folder], tmp_path).backups
+        (found,) = verify(fake_session(), [folder], tmp_path).backups
         assert [path.name for path in tmp_path.iterdir()] == ["backups"], "nothing is left in the clear"
         return found
 
@@ -111,12 +111,12 @@ def test_a_store_that_does_not_answer_hides_no_other(folder: Folder, drill: Dril
     assert known.content
     drill(known.content)
     silent = Folder(tmp_path / "not mounted" / "backups")
-    found = verify(session(), [silent, folder], tmp_path)
+    found = verify(fake_session(), [silent, folder], tmp_path)
     assert [each.problem for each in found.backups] == [""]
     assert "not mounted does not exist" in found.silent[0]
     assert not found.well
     with pytest.raises(Failed, match="not mounted does not exist"):
-        verify(session(), [silent], tmp_path)
+        verify(fake_session(), [silent], tmp_path)
 
 
 def test_the_newest_is_one_whose_age_is_known(folder: Folder, drill: Drill) -> None:
@@ -132,7 +132,7 @@ def test_nothing_to_verify(folder: Folder, tmp_path: Path) -> None:
     store(folder, manifest(NOW, cluster="demo-eu"))
     for name in ("", manifest(cluster="demo-eu").name):
         with pytest.raises(UsageError, match="no backup location has"):
-            verify(session(), [folder], tmp_path, name)
+            verify(fake_session(), [folder], tmp_path, name)
 
 
 def told(folder: Folder) -> tuple[bool, str]:
@@ -183,6 +183,6 @@ def test_what_changes_meanwhile_is_not_noted(folder: Folder, drill: Drill, tmp_p
     known = stored(folder)
     assert known.content
     drill(known.content)
-    (found,) = verify(session(), [TwoFaced(folder.path)], tmp_path).backups
+    (found,) = verify(fake_session(), [TwoFaced(folder.path)], tmp_path).backups
     assert found.problem == "its manifest changed during the check; run the task again"
     assert len(look(folder, "demo").manifests[0].drills) == 2

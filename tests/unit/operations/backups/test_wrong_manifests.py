@@ -19,11 +19,10 @@ from etcdctl_remote.operations.backups.list import listed
 from etcdctl_remote.operations.backups.prune import prune, staying
 from etcdctl_remote.operations.backups.verify import verify
 from etcdctl_remote.operations.session import UserInterface
+from tests.simulation.fake_hosts import fake_session
 from tests.unit.backups.stored import NOW, manifest, store
-from tests.unit.operations.backups.test_fetch import put
-from tests.unit.operations.backups.test_list_and_prune import ONE
-from tests.unit.operations.backups.test_list_and_prune import cluster as keeping
-from tests.unit.operations.here import session
+from tests.unit.operations.backups.backup_files import put_backup
+from tests.unit.operations.backups.retention_specs import KEEP_ONE, retention_spec
 
 DAMAGED = {
     "taken_at": "2026-12-20T10:15:00",
@@ -56,7 +55,7 @@ def damaged(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Folder, Man
 def test_it_is_named_and_passed_over(damaged: tuple[Folder, Manifest], tmp_path: Path) -> None:
     """`backup.list`, `backup.prune`, `backup.verify` and `restore --from latest`."""
     folder, bad = damaged
-    report = listed(keeping(ONE), [folder], NOW)
+    report = listed(retention_spec(KEEP_ONE), [folder], NOW)
     (place,) = report.places
     assert f"{bad.name}.json is not a backup manifest" in place.listing.unknown[bad.name]
     assert len(place.verdicts) == 2
@@ -66,11 +65,11 @@ def test_it_is_named_and_passed_over(damaged: tuple[Folder, Manifest], tmp_path:
     assert [bad.name in passed for passed in found.passed] == [True]
 
     said: list[str] = []
-    verified = verify(replace(session(), ui=UserInterface(tell=said.append)), [folder], tmp_path)
+    verified = verify(replace(fake_session(), ui=UserInterface(tell=said.append)), [folder], tmp_path)
     assert [each.manifest.taken_at for each in verified.backups] == [NOW - timedelta(hours=1)]
     assert any(f"{bad.name} was skipped" in line for line in said)
     with pytest.raises(Refused, match=f"{bad.name} is not a valid backup: {bad.name}.json"):
-        verify(session(), [folder], tmp_path, bad.name)
+        verify(fake_session(), [folder], tmp_path, bad.name)
 
     assert [f"keeping {bad.name}:" in line for line in staying(report)] == [True]
     prune(report, [folder], lambda: True, lambda event: None)
@@ -98,11 +97,11 @@ def test_by_its_name_there_is_a_way_to_the_file(tmp_path: Path) -> None:
     """Which may be whole: followed word for word, it is taken without the manifest."""
     folder, own = Folder(tmp_path / "backups"), tmp_path / "own"
     own.mkdir()
-    found = put(folder, manifest(NOW))
+    found = put_backup(folder, manifest(NOW))
     (folder.path / f"{found.name}.json").write_text("[]")
     with pytest.raises(Refused, match="it is not a JSON object") as caught:
-        Fetcher(keeping(ONE), (folder,), own).take(found.name)
+        Fetcher(retention_spec(KEEP_ONE), (folder,), own).take(found.name)
     assert f"`cp {folder.path}/{found.name} .`, then `restore --from ./{found.name}`" in caught.value.hint
     away = Folder(tmp_path)
     (away.path / found.name).write_bytes((folder.path / found.name).read_bytes())
-    assert Fetcher(keeping(ONE), (away,), own).take(found.name).doubt == "it has no manifest"
+    assert Fetcher(retention_spec(KEEP_ONE), (away,), own).take(found.name).doubt == "it has no manifest"

@@ -17,7 +17,7 @@ from etcdctl_remote.pki import rotation
 from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.bundle import Bundle
 from etcdctl_remote.pki.store import Store
-from tests.unit.operations.here import cluster
+from tests.simulation.fake_hosts import cluster_spec
 
 NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
 POSTGRES = 54321
@@ -28,7 +28,7 @@ as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files
 def spec(tmp_path: Path) -> ClusterSpec:
     """Three nodes, whose store holds certificates."""
     tmp_path.chmod(0o755)
-    spec = replace(cluster(), source=tmp_path / "inventory.yaml")
+    spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     store = Store.beside(spec)
     store.save(store.prepare(spec, NOW))
     return spec

@@ -25,7 +25,7 @@ from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.crl import Revoked
 from etcdctl_remote.pki.issued import issued
 from etcdctl_remote.pki.store import Store
-from tests.unit.operations.here import cluster
+from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.pki.stores import contents
 
 NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
@@ -34,7 +34,7 @@ NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
 @pytest.fixture
 def spec(tmp_path: Path) -> ClusterSpec:
     """Three nodes, whose store holds certificates."""
-    spec = replace(cluster(), source=tmp_path / "inventory.yaml")
+    spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     store = Store.beside(spec)
     store.save(store.prepare(spec, NOW))
     return spec
@@ -247,7 +247,7 @@ def test_the_line_that_makes_another_repeats_what_was_asked_for(spec: ClusterSpe
 
 def test_without_a_ca_nothing_is_made(tmp_path: Path) -> None:
     """A CA that nobody trusts would be worse than none."""
-    spec = replace(cluster(), source=tmp_path / "inventory.yaml")
+    spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     with pytest.raises(Refused, match="the certificates of demo are not in certs/demo") as caught:
         issue(spec, IssueOptions("app"), NOW)
     first = caught.value.hint.split("`")[1]

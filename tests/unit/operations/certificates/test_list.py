@@ -22,16 +22,16 @@ from etcdctl_remote.pki.crl import Revoked, revoke
 from etcdctl_remote.pki.rotation import advanced, trust_both
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.host import Tunnel
+from tests.simulation.fake_hosts import Answer, CannedHost, command_result, fake_session
 from tests.unit.memory import in_memory
 from tests.unit.observed.sights import CLUSTER
-from tests.unit.operations.here import Answer, Canned, said, session
 
 GONE = Unreachable("n3: no route to host", "is it up?")
-BLANK = said("\n@@facts\nMainPID=0\n@@end\n")
+BLANK = command_result("\n@@facts\nMainPID=0\n@@end\n")
 
 
 @dataclass
-class Closed(Canned):
+class Closed(CannedHost):
     """A host on which nobody listens."""
 
     def dial(self, address: str, port: int, timeout: float) -> Tunnel:
@@ -54,7 +54,7 @@ def opened(folder: Path, answer: Answer = BLANK, unreachable: Problem | None = N
     """Two hosts that answer alike, and perhaps a third one that does not."""
     hosts = [Closed(name, {"read certificates": answer}) for name in ("n1", "n2")]
     spec = replace(CLUSTER, source=folder / "inventory.yaml")
-    return session(*hosts, unreachable={"n3": unreachable} if unreachable else {}, spec=spec)
+    return fake_session(*hosts, unreachable={"n3": unreachable} if unreachable else {}, spec=spec)
 
 
 def verdicts(report: Report, node: str) -> set[tuple[str, Verdict]]:

@@ -19,9 +19,9 @@ from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.generation import State
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.plan.steps.node import RestartEtcd
-from tests.unit.operations.here import Canned, session
-from tests.unit.operations.rotating import FORCED, Found, hosts, restarts, state
-from tests.unit.operations.world import Crash
+from tests.simulation.cluster import Crash
+from tests.simulation.deployment import FORCED, DeploymentFactory, ca_state, restarts_since, step_hosts
+from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.pki import openssl
 
 
@@ -36,245 +36,251 @@ def steps_of(number: int, todo: object) -> list[str]:
 
 @pytest.mark.parametrize("pki", ["", "peer_ca: same"])
 @pytest.mark.parametrize("size", [1, 3, 5])
-def test_two_rolling_restarts_and_none_for_leaves(found: Found, size: int, pki: str) -> None:
+def test_two_rolling_restarts_and_none_for_leaves(
+    make_deployment: DeploymentFactory, size: int, pki: str
+) -> None:
     """Everybody trusts the new CA only, shows leaves of it, and nobody was ever refused."""
-    town = found(size, pki=pki)
-    before, old = town.starts(), town.held
+    deployment = make_deployment(size, pki=pki)
+    before, old = deployment.starts(), deployment.held
     if size == 1:
         with pytest.raises(UsageError, match="nobody to ask"):
-            town.replace_ca()
-        town.shown.clear()
-    todo = town.replace_ca(confirm="demo" if size == 1 else "")
-    assert len(town.shown) == 1, "asked once"
+            deployment.replace_ca()
+        deployment.shown.clear()
+    todo = deployment.replace_ca(confirm="demo" if size == 1 else "")
+    assert len(deployment.shown) == 1, "asked once"
     for number, restarted in ((1, size), (2, 0), (3, size)):
         assert steps_of(number, todo).count("RestartEtcd") == restarted
-    assert restarts(town, before) == dict.fromkeys(before, 2)
-    new = town.held
+    assert restarts_since(deployment, before) == dict.fromkeys(before, 2)
+    new = deployment.held
     assert new.rotation is None
     assert new.ca_bundle == new.authorities.client.certificate != old.ca_bundle
     assert new.peer_ca_bundle == new.authorities.peer.certificate != old.peer_ca_bundle
     assert not old.authorities.client.signed(new.leaf("n1", Kind.SERVER).certificate)
-    assert town.world.strangers == []
+    assert deployment.world.strangers == []
     if size > 1:
-        town.assert_unharmed()
-    town.assert_whole()
+        deployment.assert_unharmed()
+    deployment.assert_whole()
 
 
-def test_the_plan_is_what_is_done(found: Found) -> None:
+def test_the_plan_is_what_is_done(make_deployment: DeploymentFactory) -> None:
     """A dry run shows all three states, in the order and with the steps that follow; nothing changes."""
-    town = found()
-    before = town.held.seen
-    todo = town.replace_ca(dry_run=True)
-    assert (town.held.seen, town.world.done) == (before, [])
+    deployment = make_deployment()
+    before = deployment.held.seen
+    todo = deployment.replace_ca(dry_run=True)
+    assert (deployment.held.seen, deployment.world.done) == (before, [])
     titles = {stage.title.partition(":")[0] for stage in todo.stages}
     assert titles == {
         "State 1 of 3, trust both CAs",
         "State 2 of 3, use new certificates",
         "State 3 of 3, trust only the new CA",
     }
-    done = town.replace_ca()
+    done = deployment.replace_ca()
     assert [stage.title for stage in done.stages] == [stage.title for stage in todo.stages]
-    assert len(town.world.done) == todo.changes
+    assert len(deployment.world.done) == todo.changes
 
 
-def test_the_plan_names_each_new_leaf(found: Found) -> None:
+def test_the_plan_names_each_new_leaf(make_deployment: DeploymentFactory) -> None:
     """Each has one line with its reason, as in a deploy."""
-    todo = found().replace_ca(dry_run=True)
+    todo = make_deployment().replace_ca(dry_run=True)
     leaves = [note.partition(" (")[0] for note in todo.notes if "issuer changed" in note]
     assert leaves == [f"{kind.value} certificate for {node}" for node in ("n1", "n2", "n3") for kind in Kind]
 
 
-def test_clients_are_warned_with_the_day(found: Found) -> None:
+def test_clients_are_warned_with_the_day(make_deployment: DeploymentFactory) -> None:
     """What they have to trust before the leaves change, and from when on they are refused."""
-    town = found()
-    day = f"{town.held.authorities.client.not_after:%Y-%m-%d}"
-    notes = "\n".join(town.replace_ca(dry_run=True).notes)
+    deployment = make_deployment()
+    day = f"{deployment.held.authorities.client.not_after:%Y-%m-%d}"
+    notes = "\n".join(deployment.replace_ca(dry_run=True).notes)
     assert "clients must trust both the new CA and 'demo etcd CA " in notes
     assert f"in any case after {day}" in notes
     assert "(signs from now on)" in notes
     assert "(no longer trusted)" in notes
 
 
-def test_applications_with_certificates_of_the_old_ca_are_named(found: Found) -> None:
+def test_applications_with_certificates_of_the_old_ca_are_named(make_deployment: DeploymentFactory) -> None:
     """With their last day, for whoever has to issue them anew; replacing the peer CA concerns none of them."""
-    town = found()
-    issue(town.cluster, IssueOptions("billing", "", "client", "", 30), datetime.now(UTC))
-    notes = "\n".join(town.replace_ca(dry_run=True).notes)
+    deployment = make_deployment()
+    issue(deployment.cluster, IssueOptions("billing", "", "client", "", 30), datetime.now(UTC))
+    notes = "\n".join(deployment.replace_ca(dry_run=True).notes)
     assert "after state 2 and before the last state, issue new certificates for: billing (serial " in notes
-    assert "billing" not in "\n".join(town.replace_ca(dry_run=True, which=frozenset(("peer",))).notes)
+    assert "billing" not in "\n".join(deployment.replace_ca(dry_run=True, which=frozenset(("peer",))).notes)
 
 
 @pytest.mark.parametrize("which", ["client", "peer"])
-def test_one_of_two_cas(found: Found, which: str) -> None:
+def test_one_of_two_cas(make_deployment: DeploymentFactory, which: str) -> None:
     """The other CA stays, and so do its leaves."""
-    town = found()
-    old, before = town.held, town.starts()
-    town.replace_ca(which=frozenset((which,)))
-    new = town.held
+    deployment = make_deployment()
+    old, before = deployment.held, deployment.starts()
+    deployment.replace_ca(which=frozenset((which,)))
+    new = deployment.held
     assert (new.ca_bundle == old.ca_bundle) is (which == "peer")
     assert (new.peer_ca_bundle == old.peer_ca_bundle) is (which == "client")
     for (node, kind), leaf in new.leaves.items():
         stays = (kind is Kind.PEER) is (which == "client")
         assert (leaf == old.leaves[node, kind]) is stays
-    assert restarts(town, before) == dict.fromkeys(before, 2)
-    town.assert_unharmed()
-    town.assert_whole()
+    assert restarts_since(deployment, before) == dict.fromkeys(before, 2)
+    deployment.assert_unharmed()
+    deployment.assert_whole()
 
 
-def test_one_of_one_ca_is_wrong_usage(found: Found) -> None:
+def test_one_of_one_ca_is_wrong_usage(make_deployment: DeploymentFactory) -> None:
     """Clients and peers share it."""
-    town = found(pki="peer_ca: same")
-    before = town.held.seen
+    deployment = make_deployment(pki="peer_ca: same")
+    before = deployment.held.seen
     with pytest.raises(UsageError, match="share one CA"):
-        town.replace_ca(which=frozenset(("client",)))
-    assert town.held.seen == before
+        deployment.replace_ca(which=frozenset(("client",)))
+    assert deployment.held.seen == before
 
 
-def test_leaves_alone_are_not_renewed_while_members_lag_behind(found: Found) -> None:
+def test_leaves_alone_are_not_renewed_while_members_lag_behind(make_deployment: DeploymentFactory) -> None:
     """Cut off in the last state: some trust both, some the new only; whose task it is is said."""
-    town = found()
-    todo = town.replace_ca(dry_run=True)
+    deployment = make_deployment()
+    todo = deployment.replace_ca(dry_run=True)
     first = next(n for n, stage in enumerate(todo.stages) if stage.title.startswith("State 3 of 3"))
-    town.world.budget = sum(len(stage.steps) for stage in todo.stages[: first + 2])
+    deployment.world.budget = sum(len(stage.steps) for stage in todo.stages[: first + 2])
     with pytest.raises(Crash):
-        town.replace_ca()
-    town.world.budget = None
-    held = town.held.seen
+        deployment.replace_ca()
+    deployment.world.budget = None
+    held = deployment.held.seen
     with pytest.raises(Refused, match=r"n[23]: not yet restarted with the current CAs") as caught:
-        town.rotate(FORCED)
+        deployment.rotate(FORCED)
     assert caught.value.hint.startswith("run `rotate-certs --ca` to finish")
-    assert town.held.seen == held
-    town.replace_ca()
-    town.assert_unharmed()
-    town.assert_whole()
+    assert deployment.held.seen == held
+    deployment.replace_ca()
+    deployment.assert_unharmed()
+    deployment.assert_whole()
 
 
-def test_status_tells_of_a_replacement_that_waits(found: Found, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_status_tells_of_a_replacement_that_waits(
+    make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A run was cut off, a deploy brought the state to its end, and all serve: nobody else remembers."""
     monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
-    town = found()
-    monkeypatch.setattr(Session, "observe", lambda self, *asked: town.world.observe())
-    looking = session(*map(Canned, town.world.machines), spec=town.cluster)
+    deployment = make_deployment()
+    monkeypatch.setattr(Session, "observe", lambda self, *asked: deployment.world.observe())
+    looking = fake_session(*map(CannedHost, deployment.world.machines), spec=deployment.cluster)
     assert not [line for line in status(looking).advice if "CA" in line]
-    town.world.budget = 5
+    deployment.world.budget = 5
     with pytest.raises(Crash):
-        town.replace_ca()
-    town.world.budget = None
-    town.deploy()
-    assert not town.deploy()
+        deployment.replace_ca()
+    deployment.world.budget = None
+    deployment.deploy()
+    assert not deployment.deploy()
     assert status(looking).advice[-1] == (
         "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue"
     )
-    town.replace_ca(pause="before-drop")
+    deployment.replace_ca(pause="before-drop")
     told = []
     looking = replace(looking, ui=replace(looking.ui, tell=told.append))
     assert not [line for line in status(looking).advice if "CA" in line]
     (note,) = told
     assert "(state 2 of 3, use new certificates), and the old CA is still trusted" in note
-    town.replace_ca()
+    deployment.replace_ca()
     status(looking)
     assert told == [note]
 
 
-def test_every_host_is_needed(found: Found) -> None:
+def test_every_host_is_needed(make_deployment: DeploymentFactory) -> None:
     """One that is out of reach would be locked out by the last state."""
-    town = found()
-    town.lose("n2")
-    before = town.held.seen
+    deployment = make_deployment()
+    deployment.lose("n2")
+    before = deployment.held.seen
     with pytest.raises(Unreachable):
-        town.replace_ca()
-    assert (town.held.seen, town.world.done) == (before, [])
+        deployment.replace_ca()
+    assert (deployment.held.seen, deployment.world.done) == (before, [])
 
 
-def test_a_missing_release_is_the_business_of_deploy(found: Found) -> None:
+def test_a_missing_release_is_the_business_of_deploy(make_deployment: DeploymentFactory) -> None:
     """Nothing is installed on the way."""
-    town = found()
-    town.world.machines["n2"].releases.clear()
-    before = town.held.seen
+    deployment = make_deployment()
+    deployment.world.machines["n2"].releases.clear()
+    before = deployment.held.seen
     with pytest.raises(Refused, match="must match the inventory") as caught:
-        town.replace_ca()
+        deployment.replace_ca()
     assert set(caught.value.hosts) == {"n2"}
-    assert town.held.seen == before
+    assert deployment.held.seen == before
 
 
-def test_no_quorum_is_refused(found: Found) -> None:
+def test_no_quorum_is_refused(make_deployment: DeploymentFactory) -> None:
     """Nothing could be proven, and a rolling restart keeps nothing alive."""
-    town = found()
+    deployment = make_deployment()
     for name in ("n1", "n2"):
-        town.world.stop(name)
-    before = town.held.seen
+        deployment.world.stop(name)
+    before = deployment.held.seen
     with pytest.raises(Refused, match="no quorum"):
-        town.replace_ca()
-    assert town.held.seen == before
+        deployment.replace_ca()
+    assert deployment.held.seen == before
 
 
-def test_a_leader_that_changes_meanwhile(found: Found) -> None:
+def test_a_leader_that_changes_meanwhile(make_deployment: DeploymentFactory) -> None:
     """Each state looks anew at who leads."""
-    town = found()
-    town.world.leader = "n1"
-    apply = town.world.apply
+    deployment = make_deployment()
+    deployment.world.leader = "n1"
+    apply = deployment.world.apply
 
     def unruly(step: object) -> None:
         apply(step)  # type: ignore[arg-type]
         if isinstance(step, RestartEtcd):
-            others = [name for name in town.world.machines if name != town.world.leader]
-            town.world.leader = others[len(town.world.done) % 2]
+            others = [name for name in deployment.world.machines if name != deployment.world.leader]
+            deployment.world.leader = others[len(deployment.world.done) % 2]
 
-    town.world.apply = unruly  # type: ignore[method-assign]
-    town.replace_ca()
-    town.assert_unharmed()
-    town.assert_whole()
+    deployment.world.apply = unruly  # type: ignore[method-assign]
+    deployment.replace_ca()
+    deployment.assert_unharmed()
+    deployment.assert_whole()
 
 
-def test_a_member_that_is_down_is_started_on_the_way(found: Found) -> None:
+def test_a_member_that_is_down_is_started_on_the_way(make_deployment: DeploymentFactory) -> None:
     """It has to load the bundle of both like everybody else, or it would be locked out."""
-    town = found()
-    town.world.stop("n3")
-    town.world.forget()
-    town.replace_ca()
-    assert town.world.machines["n3"].running
-    town.assert_unharmed()
-    town.assert_whole()
+    deployment = make_deployment()
+    deployment.world.stop("n3")
+    deployment.world.forget()
+    deployment.replace_ca()
+    assert deployment.world.machines["n3"].running
+    deployment.assert_unharmed()
+    deployment.assert_whole()
 
 
-def test_twice_are_two_replacements(found: Found) -> None:
+def test_twice_are_two_replacements(make_deployment: DeploymentFactory) -> None:
     """A finished one is finished: asked for again, the next CA is made."""
-    town = found()
-    town.replace_ca()
-    first = town.held.authorities
-    todo = town.replace_ca()
-    assert len(hosts(todo)) > 0
-    assert town.held.authorities != first
-    town.assert_unharmed()
-    town.assert_whole()
+    deployment = make_deployment()
+    deployment.replace_ca()
+    first = deployment.held.authorities
+    todo = deployment.replace_ca()
+    assert len(step_hosts(todo)) > 0
+    assert deployment.held.authorities != first
+    deployment.assert_unharmed()
+    deployment.assert_whole()
 
 
-def test_a_store_that_no_member_trusts_any_more_restarts_nobody(found: Found) -> None:
+def test_a_store_that_no_member_trusts_any_more_restarts_nobody(make_deployment: DeploymentFactory) -> None:
     """An older copy, of before a replacement: its leaves would shut each member out as it restarts."""
-    town = found()
-    older = town.held
-    town.replace_ca()
-    town.store.save(replace(older, seen=town.held.seen, issued=("restored",)))
-    before, starts = town.held.seen, town.starts()
+    deployment = make_deployment()
+    older = deployment.held
+    deployment.replace_ca()
+    deployment.store.save(replace(older, seen=deployment.held.seen, issued=("restored",)))
+    before, starts = deployment.held.seen, deployment.starts()
     with pytest.raises(
         Refused, match="n1, n2, n3: running with other CAs than those in certs/demo"
     ) as caught:
-        town.rotate(FORCED)
+        deployment.rotate(FORCED)
     assert "if certs/demo is an old copy, replace it with the newer one" in (caught.value.hint or "")
     with pytest.raises(Refused, match="new certificates would not work") as caught:
-        town.replace_ca()
+        deployment.replace_ca()
     assert "n2 rejects the new peer certificate" in caught.value.hosts["n1"]
     assert "old copy" in (caught.value.hint or "")
-    assert (town.held.seen, town.starts()) == (before, starts)
+    assert (deployment.held.seen, deployment.starts()) == (before, starts)
 
 
-def test_signing_elsewhere_is_told_before_anything_is_begun(found: Found, tmp_path: Path) -> None:
+def test_signing_elsewhere_is_told_before_anything_is_begun(
+    make_deployment: DeploymentFactory, tmp_path: Path
+) -> None:
     """From CAs of our own to somebody else's, through a folder: who signs what is in the plan, once, and by name."""
-    town = found(pki="peer_ca: same")
+    deployment = make_deployment(pki="peer_ca: same")
     ca = openssl.root(tmp_path, "theirs")
     away = ExternalSpec(ca.certificate, None, tmp_path / "requests", (), ())
-    town.cluster = replace(town.cluster, pki=replace(town.cluster.pki, external=away))
-    todo = town.replace_ca(dry_run=True)
+    deployment.cluster = replace(deployment.cluster, pki=replace(deployment.cluster.pki, external=away))
+    todo = deployment.replace_ca(dry_run=True)
     told = [note for note in todo.notes if "to be signed externally, from requests" in note]
     assert len(told) == 1
     assert all(
@@ -285,19 +291,21 @@ def test_signing_elsewhere_is_told_before_anything_is_begun(found: Found, tmp_pa
     with pytest.raises(
         Refused, match=r"9 of 9 certificates must be signed by the external CA before the task can continue"
     ):
-        town.replace_ca()
-    assert state(town) is State.TRUST_BOTH
+        deployment.replace_ca()
+    assert ca_state(deployment) is State.TRUST_BOTH
     for csr in (tmp_path / "requests").glob("*.csr"):
         csr.with_suffix(".crt").write_bytes(openssl.sign(ca, csr.read_bytes(), tmp_path))
-    town.world.clock = datetime.now(UTC) + timedelta(seconds=1)  # what openssl signs begins now
-    town.replace_ca()
-    assert state(town) is None
-    assert town.held.ca_bundle == chain.pem(chain.load(ca.certificate.read_bytes()))
-    town.assert_unharmed()
-    town.assert_whole()
+    deployment.world.clock = datetime.now(UTC) + timedelta(seconds=1)  # what openssl signs begins now
+    deployment.replace_ca()
+    assert ca_state(deployment) is None
+    assert deployment.held.ca_bundle == chain.pem(chain.load(ca.certificate.read_bytes()))
+    deployment.assert_unharmed()
+    deployment.assert_whole()
 
 
-def test_nobody_is_cut_off_by_a_new_ca(found: Found, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_nobody_is_cut_off_by_a_new_ca(
+    make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Who could not make its links anew is told before the first CA is made."""
 
     def cut_off(session: object, generation: object, now: object, nodes: object, *, leaves: bool) -> None:
@@ -305,8 +313,8 @@ def test_nobody_is_cut_off_by_a_new_ca(found: Found, monkeypatch: pytest.MonkeyP
         raise Refused("would not be able to reconnect to each other after a restart")
 
     monkeypatch.setattr(operation, "refuse_unreachable_peers", cut_off)
-    town = found()
-    before = town.held
+    deployment = make_deployment()
+    before = deployment.held
     with pytest.raises(Refused):
-        town.replace_ca()
-    assert (town.held, town.world.done) == (before, [])
+        deployment.replace_ca()
+    assert (deployment.held, deployment.world.done) == (before, [])

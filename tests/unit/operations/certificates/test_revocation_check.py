@@ -15,9 +15,9 @@ from etcdctl_remote.operations.certificates.revocation import RevokeOptions
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.inspect import read_leaf
-from tests.unit.operations.here import Canned, session
+from tests.simulation.fake_hosts import CannedHost, fake_session
 
-from .test_revoke import app, elsewhere, targets, wish
+from .revocations import desired_with_store, issue_client, revocation_targets, without_ca_key
 
 
 def proving(
@@ -44,8 +44,8 @@ def proving(
 
 
 def prove(want: DesiredState, wanted: RevokeOptions) -> None:
-    opened = session(*(Canned(node.name) for node in want.cluster.nodes), spec=want.cluster)
-    revocation_check.prove(opened, want.generation, targets(want, wanted))
+    opened = fake_session(*(CannedHost(node.name) for node in want.cluster.nodes), spec=want.cluster)
+    revocation_check.prove(opened, want.generation, revocation_targets(want, wanted))
 
 
 @pytest.mark.parametrize(
@@ -73,8 +73,8 @@ def test_one_member_that_errs_fails_it_all(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, key: tuple[str, bool, str], answer: Acceptance, said: str
 ) -> None:
     """It is named, with what it did; silence is no refusal."""
-    want = wish(tmp_path)
-    app(want)
+    want = desired_with_store(tmp_path)
+    issue_client(want)
     proving(want, monkeypatch, {key: (answer,)})
     with pytest.raises(Failed, match=said) as caught:
         prove(want, RevokeOptions("app"))
@@ -86,8 +86,8 @@ def test_the_certificate_itself_is_shown_where_its_key_is_here(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """To every member, in both protocols; who is busy is asked again."""
-    want = wish(tmp_path)
-    one = app(want)
+    want = desired_with_store(tmp_path)
+    one = issue_client(want)
     busy = (Acceptance(None, "it did not respond in time"), Acceptance(False, "closed"))
     shown = proving(want, monkeypatch, {("n1", True, "h2"): busy})
     prove(want, RevokeOptions("app"))
@@ -96,7 +96,7 @@ def test_the_certificate_itself_is_shown_where_its_key_is_here(
 
 def test_a_twin_is_shown_where_it_is_not(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The same serial, signed by the CA of each port; nothing of it is kept."""
-    want = wish(tmp_path)
+    want = desired_with_store(tmp_path)
     shown = proving(want, monkeypatch, {})
     before = set(tmp_path.rglob("*"))
     prove(want, RevokeOptions(serial="abc"))
@@ -112,7 +112,7 @@ def test_a_twin_is_shown_where_it_is_not(tmp_path: Path, monkeypatch: pytest.Mon
 
 def test_without_any_key_it_is_not_said_to_be_proven(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The list is there, and that is said; success is not."""
-    want, _ = elsewhere(wish(tmp_path))
+    want, _ = without_ca_key(desired_with_store(tmp_path))
     proving(want, monkeypatch, {})
     with pytest.raises(Failed, match="is not verified that members refuse"):
         prove(want, RevokeOptions(serial="abc"))

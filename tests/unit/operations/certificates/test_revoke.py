@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -14,10 +14,9 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.serialization import Encoding
 
 from etcdctl_remote.acquire import Archive
-from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.operations.certificates.revocation import RevokeOptions, found, listed
+from etcdctl_remote.operations.certificates.revocation import RevokeOptions, listed
 from etcdctl_remote.operations.certificates.revoke import OPEN, RESTARTS
 from etcdctl_remote.operations.certificates.revoke import plan as plan_revocation
 from etcdctl_remote.operations.rollout import planner as converge
@@ -27,52 +26,29 @@ from etcdctl_remote.pki import crl
 from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Authority, load_key
 from etcdctl_remote.pki.generation import Due, Generation
-from etcdctl_remote.pki.issued import Issued
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.secret import Secret
-from tests.unit.operations.rollout.test_planner import bare
-from tests.unit.operations.world import World, run
-
-NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
-INVENTORY = """
-cluster: demo
-version: "{version}"
-nodes: {{n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}}
-{extra}
-"""
-
-
-def wish(tmp_path: Path, version: str = "3.6.14", extra: str = "") -> DesiredState:
-    """What a deploy wants, with a saved store."""
-    cluster = reader.parse(INVENTORY.format(version=version, extra=extra), tmp_path / "inventory.yaml")
-    store = Store.beside(cluster)
-    store.save(store.prepare(cluster, NOW))
-    return DesiredState(cluster, held(DesiredState(cluster, store.prepare(cluster, NOW), {})), {})
+from tests.simulation.builders import blank_world
+from tests.simulation.cluster import ClusterWorld, run
+from tests.unit.operations.certificates.revocations import (
+    NOW,
+    desired_with_store,
+    issue_client,
+    revocation_targets,
+    stored_generation,
+    without_ca_key,
+)
 
 
-def held(want: DesiredState) -> Generation:
-    kept = Store.beside(want.cluster).load()
-    assert kept is not None
-    return kept
-
-
-def deployed(want: DesiredState) -> World:
-    world = bare(want)
+def deployed(want: DesiredState) -> ClusterWorld:
+    world = blank_world(want)
     with_archive = replace(want, archives={"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
     run(converge.plan(with_archive, world.observe()), world)
     world.write("first")
     return world
-
-
-def app(want: DesiredState, name: str = "app") -> Issued:
-    return issue(want.cluster, IssueOptions(name), NOW).certificate
-
-
-def targets(want: DesiredState, wanted: RevokeOptions, now: datetime = NOW) -> Any:
-    return found(Store.beside(want.cluster).root, held(want), wanted, now)
 
 
 def planner(before: Generation, chosen: Any) -> Any:
@@ -81,10 +57,10 @@ def planner(before: Generation, chosen: Any) -> Any:
 
 def revoking(want: DesiredState, wanted: RevokeOptions) -> tuple[DesiredState, Any]:
     """What is wanted then, saved, and what is revoked."""
-    before, chosen = held(want), targets(want, wanted)
+    before, chosen = stored_generation(want), revocation_targets(want, wanted)
     later = replace(before, revocations=listed(before, chosen, wanted, NOW), issued=("revoked",))
     Store.beside(want.cluster).save(later)
-    return replace(want, generation=held(want)), planner(before, chosen)
+    return replace(want, generation=stored_generation(want)), planner(before, chosen)
 
 
 def restarts(todo: Plan) -> list[str]:
@@ -93,9 +69,9 @@ def restarts(todo: Plan) -> list[str]:
 
 def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Path) -> None:
     """It converges, plans nothing then, and never costs the quorum."""
-    want = wish(tmp_path)
+    want = desired_with_store(tmp_path)
     world = deployed(want)
-    app(want), app(want, "other")
+    issue_client(want), issue_client(want, "other")
     first, plan = revoking(want, RevokeOptions("app"))
     todo = plan(first, world.observe())
     assert sorted(restarts(todo)) == ["n1", "n2", "n3"]
@@ -124,15 +100,15 @@ def test_the_first_revocation_restarts_one_by_one_and_the_next_none(tmp_path: Pa
 
 def test_killed_after_each_step_the_rest_is_planned(tmp_path: Path) -> None:
     """The store has it from the first moment: running again goes on."""
-    want = wish(tmp_path)
+    want = desired_with_store(tmp_path)
     start = deployed(want)
-    app(want)
+    issue_client(want)
     later, plan = revoking(want, RevokeOptions("app"))
     total = plan(later, start.observe()).changes
     for cut in range(total):
         world = deployed(want)
         run(replace(todo := plan(later, world.observe()), stages=todo.stages[:cut]), world)
-        again = planner(later.generation, targets(want, RevokeOptions("app")))
+        again = planner(later.generation, revocation_targets(want, RevokeOptions("app")))
         run(again(later, world.observe()), world)
         assert not again(later, world.observe())
         assert world.has_quorum()
@@ -140,9 +116,9 @@ def test_killed_after_each_step_the_rest_is_planned(tmp_path: Path) -> None:
 
 def test_the_first_list_of_peers_is_said_to_be_that(tmp_path: Path) -> None:
     """It restarts every member like the first of clients; it is not the first revocation."""
-    want = wish(tmp_path)
+    want = desired_with_store(tmp_path)
     world = deployed(want)
-    app(want)
+    issue_client(want)
     later, plan = revoking(want, RevokeOptions("app"))
     run(plan(later, world.observe()), world)
     later, plan = revoking(want, RevokeOptions(serial="abc"))
@@ -154,26 +130,26 @@ def test_the_first_list_of_peers_is_said_to_be_that(tmp_path: Path) -> None:
 @pytest.mark.parametrize("release", ["3.4.23", "3.5.16", "3.5.30", "3.6.12"])
 def test_every_release_refuses_what_is_revoked(tmp_path: Path, release: str) -> None:
     """None ignores lists as we start it: GHSA-3wh4-j44w-pg92 takes `listen-client-http-urls` (test_revoked.py)."""
-    want = wish(tmp_path, release)
+    want = desired_with_store(tmp_path, release)
     now = deployed(want).observe()
     hosts = {
         name: replace(host, endpoint=replace(host.endpoint, version=release))
         for name, host in now.hosts.items()
         if host.endpoint
     }
-    app(want)
+    issue_client(want)
     later, plan = revoking(want, RevokeOptions("app"))
     assert sorted(restarts(plan(later, replace(now, hosts=hosts)))) == ["n1", "n2", "n3"]
 
 
 def test_without_a_quorum_or_a_cluster_nothing_is_done(tmp_path: Path) -> None:
     """As a deploy refuses; and a cluster that does not run yet proves nothing."""
-    want = wish(tmp_path)
+    want = desired_with_store(tmp_path)
     world = deployed(want)
-    app(want)
+    issue_client(want)
     later, plan = revoking(want, RevokeOptions("app"))
     with pytest.raises(Refused, match="is not running yet"):
-        plan(later, bare(want).observe())
+        plan(later, blank_world(want).observe())
     world.stop_all()
     with pytest.raises(Refused, match="lost its quorum"):
         plan(later, world.observe())
@@ -181,30 +157,34 @@ def test_without_a_quorum_or_a_cluster_nothing_is_done(tmp_path: Path) -> None:
 
 def test_what_else_is_to_do_goes_along_and_is_said(tmp_path: Path) -> None:
     """Unless the certificate may be one that a node still uses: then the nodes come first."""
-    want = wish(tmp_path)
+    want = desired_with_store(tmp_path)
     world = deployed(want)
-    one = app(want)
-    changed = replace(want, cluster=wish(tmp_path, extra="settings: {heartbeat-interval: 150}").cluster)
+    one = issue_client(want)
+    changed = replace(
+        want, cluster=desired_with_store(tmp_path, extra="settings: {heartbeat-interval: 150}").cluster
+    )
     later, plan = revoking(changed, RevokeOptions("app"))
     assert any("also includes the changes of `deploy`" in note for note in plan(later, world.observe()).notes)
-    unknown = planner(held(want), targets(want, RevokeOptions(serial="abc")))
+    unknown = planner(stored_generation(want), revocation_targets(want, RevokeOptions(serial="abc")))
     with pytest.raises(Refused, match="may still use the certificate"):
         unknown(later, world.observe())
-    assert one.leaf.serial in held(want).revocations.serials
+    assert one.leaf.serial in stored_generation(want).revocations.serials
 
 
 def test_a_certificate_that_a_node_uses_is_refused(tmp_path: Path) -> None:
     """It would be cut off; once it is replaced, it may be revoked on the port where it counts."""
-    want = wish(tmp_path)
-    leaf = held(want).leaf("n2", Kind.PEER)
+    want = desired_with_store(tmp_path)
+    leaf = stored_generation(want).leaf("n2", Kind.PEER)
     with pytest.raises(Refused, match="the peer certificate that n2 uses") as caught:
-        targets(want, RevokeOptions(serial=leaf.serial))
+        revocation_targets(want, RevokeOptions(serial=leaf.serial))
     assert "rotate-certs --node n2 --force" in caught.value.hint
     with pytest.raises(Refused, match="is a CA"):
-        targets(want, RevokeOptions(serial=f"{held(want).authorities.peer.parsed.serial_number:x}"))
+        revocation_targets(
+            want, RevokeOptions(serial=f"{stored_generation(want).authorities.peer.parsed.serial_number:x}")
+        )
     store = Store.beside(want.cluster)
     store.save(store.prepare(want.cluster, NOW, Due(force=True)))
-    (target,) = targets(want, RevokeOptions(serial=leaf.serial))
+    (target,) = revocation_targets(want, RevokeOptions(serial=leaf.serial))
     assert (target.revoked.ports, target.accounted) == (("peer",), False)
     assert target.credential is not None
     assert "peer certificate of n2" in str(target)
@@ -212,18 +192,18 @@ def test_a_certificate_that_a_node_uses_is_refused(tmp_path: Path) -> None:
 
 def test_a_former_leaf_that_is_damaged_is_an_unknown_serial(tmp_path: Path) -> None:
     """It can still be revoked, on both ports, with the cluster's name."""
-    want = wish(tmp_path)
-    serial, store = held(want).leaf("n2", Kind.PEER).serial, Store.beside(want.cluster)
+    want = desired_with_store(tmp_path)
+    serial, store = stored_generation(want).leaf("n2", Kind.PEER).serial, Store.beside(want.cluster)
     store.save(store.prepare(want.cluster, NOW, Due(force=True)))
     (store.root / "generations" / "0001" / "n2" / "peer.key").write_text("damaged")
-    (target,) = targets(want, RevokeOptions(serial=serial))
+    (target,) = revocation_targets(want, RevokeOptions(serial=serial))
     assert (target.known, target.revoked.ports) == (False, ("client", "peer"))
 
 
 def test_one_ca_for_all_means_one_list_for_all(tmp_path: Path) -> None:
     """An application's certificate would be accepted on the peer port, too."""
-    want = wish(tmp_path, extra="pki: {peer_ca: same}")
-    app(want)
+    want = desired_with_store(tmp_path, extra="pki: {peer_ca: same}")
+    issue_client(want)
     later, _ = revoking(want, RevokeOptions("app"))
     assert set(later.generation.revocations.files) == {"ca.crl", "peer-ca.crl"}
 
@@ -241,16 +221,16 @@ def test_one_ca_for_all_means_one_list_for_all(tmp_path: Path) -> None:
     ],
 )
 def test_bad_input_is_told(tmp_path: Path, wanted: RevokeOptions, said: str) -> None:
-    want = wish(tmp_path)
-    app(want)
+    want = desired_with_store(tmp_path)
+    issue_client(want)
     with pytest.raises(UsageError, match=said):
-        targets(want, wanted)
+        revocation_targets(want, wanted)
 
 
 def test_serials_are_read_as_others_write_them(tmp_path: Path) -> None:
     """openssl in capitals, browsers with colons; whose it is stands in the register."""
-    want = wish(tmp_path)
-    serial = app(want).leaf.serial
+    want = desired_with_store(tmp_path)
+    serial = issue_client(want).leaf.serial
     padded = serial.upper().zfill(40)
     for text in (
         serial,
@@ -259,31 +239,25 @@ def test_serials_are_read_as_others_write_them(tmp_path: Path) -> None:
         f"serial={padded}",
         ":".join(padded[i : i + 2] for i in range(0, 40, 2)),
     ):
-        (target,) = targets(want, RevokeOptions(serial=text))
+        (target,) = revocation_targets(want, RevokeOptions(serial=text))
         assert (target.revoked.name, target.revoked.serial) == ("app", serial)
 
 
 def test_by_name_all_that_has_not_ended_is_revoked(tmp_path: Path) -> None:
     """An expired one needs no list; if nothing else is left, that is said."""
-    want = wish(tmp_path)
+    want = desired_with_store(tmp_path)
     short = issue(want.cluster, IssueOptions("app", days=1), NOW).certificate.leaf.serial
     later = NOW + timedelta(days=2)
     for wanted in (RevokeOptions("app"), RevokeOptions(serial=short)):
         with pytest.raises(UsageError, match="every member already refuses it"):
-            targets(want, wanted, later)
-    serials = {app(want).leaf.serial, app(want).leaf.serial}
-    assert {target.revoked.serial for target in targets(want, RevokeOptions("app"), later)} == serials
+            revocation_targets(want, wanted, later)
+    serials = {issue_client(want).leaf.serial, issue_client(want).leaf.serial}
+    assert {
+        target.revoked.serial for target in revocation_targets(want, RevokeOptions("app"), later)
+    } == serials
 
 
 # -- a CA whose key is elsewhere -------------------------------------------------------------------
-
-
-def elsewhere(want: DesiredState) -> tuple[DesiredState, Authority]:
-    """The same, without the key of the CA for clients; and the CA with it."""
-    kept = held(want)
-    ca = kept.authorities.client
-    bare = replace(kept.authorities, client=Authority(ca.certificate, None, ca.key_file))
-    return replace(want, generation=replace(kept, authorities=bare)), ca
 
 
 def owners(ca: Authority, *serials: str) -> bytes:
@@ -299,10 +273,10 @@ def owners(ca: Authority, *serials: str) -> bytes:
 
 def test_without_the_key_the_owners_list_is_taken(tmp_path: Path) -> None:
     """It has to hold what is revoked here, and may hold more; without it the way is named."""
-    want = wish(tmp_path)
-    serial = app(want).leaf.serial
-    want, ca = elsewhere(want)
-    chosen = targets(want, RevokeOptions("app"))
+    want = desired_with_store(tmp_path)
+    serial = issue_client(want).leaf.serial
+    want, ca = without_ca_key(want)
+    chosen = revocation_targets(want, RevokeOptions("app"))
     with pytest.raises(Refused, match="no revocation list can be signed") as caught:
         listed(want.generation, chosen, RevokeOptions("app"), NOW)
     assert "--crl FILE" in caught.value.hint
@@ -322,7 +296,7 @@ def test_without_the_key_the_owners_list_is_taken(tmp_path: Path) -> None:
     path.write_bytes(owners(ca, serial, want.generation.leaf("n1", Kind.SERVER).serial))
     with pytest.raises(Refused, match="server of n1"):
         listed(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
-    path.write_bytes(owners(held(want).authorities.peer, serial))
+    path.write_bytes(owners(stored_generation(want).authorities.peer, serial))
     with pytest.raises(UsageError, match="would still be accepted on the client port"):
         listed(want.generation, chosen, RevokeOptions("app", crl=str(path)), NOW)
     with pytest.raises(UsageError, match="--crl"):

@@ -12,31 +12,31 @@ from typing import Any
 import pytest
 
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.observed.certificates.acceptance import Acceptance
-from etcdctl_remote.operations.certificates import revocation_check
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.revocation import RevokeOptions
 from etcdctl_remote.operations.certificates.revoke import KNOWN_THERE, OPEN, RESTARTS, UNKNOWN, revoke
 from etcdctl_remote.operations.deploy.deploy import deploy
-from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.pki import crl
 from etcdctl_remote.pki.applications import IssueOptions
-from etcdctl_remote.pki.authority import Authority, Credential
+from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.pki.crl import Revocations, Revoked
 from etcdctl_remote.plan.step import Plan
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.rotating import Town, scribble, town
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import Deployment, change_pki_file, new_deployment
+from tests.unit.operations.certificates.revocations import refuse_clients, skip_host_checks
 
 UNHEARD = "7F935E19AABBCCDDEEFF0011"
 
 
-def planned(found: Town, serial: str = UNHEARD) -> Plan:
-    return revoke(found.session(), consent(found.shown, dry_run=True), RevokeOptions(serial=serial))
+def planned(found: Deployment, serial: str = UNHEARD) -> Plan:
+    return revoke(
+        found.session(), unattended_consent(found.shown, dry_run=True), RevokeOptions(serial=serial)
+    )
 
 
 def test_a_serial_nobody_knows_is_revoked_where_nothing_else_is_to_do(tmp_path: Path) -> None:
     """Straight after a deploy the hosts are as the inventory says, and nothing else is said."""
-    found = town(tmp_path)
+    found = new_deployment(tmp_path)
     todo = planned(found)
     assert set(todo.hosts) == {"n1", "n2", "n3"}
     assert todo.notes[0] == UNKNOWN
@@ -46,13 +46,13 @@ def test_a_serial_nobody_knows_is_revoked_where_nothing_else_is_to_do(tmp_path: 
 
 def test_nodes_that_differ_come_first(tmp_path: Path) -> None:
     """They may use what is to be revoked."""
-    found = town(tmp_path)
-    scribble(found.world, "n2", "ca.crt", sha256="0" * 64)
+    found = new_deployment(tmp_path)
+    change_pki_file(found.world, "n2", "ca.crt", sha256="0" * 64)
     with pytest.raises(Refused, match="may still use the certificate"):
         planned(found)
 
 
-def ship(found: Town, *serials: str, port: crl.Port = "client") -> None:
+def ship(found: Deployment, *serials: str, port: crl.Port = "client") -> None:
     """Revoke on one port what only the serial is known of, everywhere."""
     held, now = found.held, datetime.now(UTC)
     new = [Revoked(serial, "", now, None, (port,)) for serial in serials]
@@ -62,7 +62,7 @@ def ship(found: Town, *serials: str, port: crl.Port = "client") -> None:
     found.deploy()
 
 
-def behind(found: Town) -> Path:
+def behind(found: Deployment) -> Path:
     """A cluster where `abc` and `def` were revoked, and a store that knows of the first; the newer list."""
     ship(found, "abc")
     root, kept = found.store.root, found.store.root.with_name("kept")
@@ -75,8 +75,8 @@ def behind(found: Town) -> Path:
     return newer
 
 
-def deployed(found: Town) -> Plan:
-    return deploy(found.session(), consent(found.shown, dry_run=True))
+def deployed(found: Deployment) -> Plan:
+    return deploy(found.session(), unattended_consent(found.shown, dry_run=True))
 
 
 @pytest.mark.parametrize(
@@ -89,9 +89,9 @@ def deployed(found: Town) -> Plan:
     ],
     ids=["deploy", "revoke", "rotate", "replace the CA"],
 )
-def test_nobody_goes_back_to_an_older_list(tmp_path: Path, task: Callable[[Town], Any]) -> None:
+def test_nobody_goes_back_to_an_older_list(tmp_path: Path, task: Callable[[Deployment], Any]) -> None:
     """What would be accepted again is named, on each node, and nothing was done."""
-    found = town(tmp_path)
+    found = new_deployment(tmp_path)
     behind(found)
     found.world.done.clear()
     with pytest.raises(Refused, match="would be accepted again") as caught:
@@ -104,32 +104,11 @@ def test_nobody_goes_back_to_an_older_list(tmp_path: Path, task: Callable[[Town]
 
 def test_the_list_of_a_node_leads_out(tmp_path: Path) -> None:
     """As the refusal says: it was signed by our CA, and holds what was forgotten."""
-    found = town(tmp_path)
+    found = new_deployment(tmp_path)
     newer = behind(found)
-    agreed = consent(found.shown, dry_run=True)
+    agreed = unattended_consent(found.shown, dry_run=True)
     todo = revoke(found.session(), agreed, RevokeOptions(serial="def", crl=str(newer)))
     assert "certificate (serial def)" in todo.title
-
-
-def unchecked(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Leave out what is looked at on real hosts before a plan is carried out."""
-    monkeypatch.setattr(apply, "_refuse_unready", lambda *_: None)
-    monkeypatch.setattr(apply, "refuse_rejected_leaves", lambda *_: None)
-
-
-def refusing(monkeypatch: pytest.MonkeyPatch, found: Town) -> set[int]:
-    """Have every port refuse all but the nodes' own certificates; the ports that were dialled with others."""
-    good = [one.certificate_pem for one in found.held.credentials.values()]
-    dialled_with: set[int] = set()
-
-    def taken(host: Any, address: str, port: int, own: Credential, protocol: str) -> Acceptance:
-        if own.certificate_pem in good:
-            return Acceptance(True, "answered")
-        dialled_with.add(port)
-        return Acceptance(False, "closed")
-
-    monkeypatch.setattr(revocation_check, "probe", taken)
-    return dialled_with
 
 
 @pytest.mark.parametrize("serial", ["def", "abc"])
@@ -137,17 +116,17 @@ def test_a_list_is_taken_in_where_no_node_needs_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, serial: str
 ) -> None:
     """They have it already: it is saved all the same, and proven where it refuses; then `plan` is content."""
-    found = town(tmp_path)
+    found = new_deployment(tmp_path)
     newer = behind(found)
-    ports = refusing(monkeypatch, found)
+    ports = refuse_clients(monkeypatch, found)
     wanted = RevokeOptions(serial=serial, crl=str(newer))
-    agreed = consent(found.shown, dry_run=True)
+    agreed = unattended_consent(found.shown, dry_run=True)
     assert KNOWN_THERE in revoke(found.session(), agreed, wanted).notes
     assert found.held.revocations.serials == {"abc"}, "a dry run takes nothing in"
-    assert not revoke(found.session(), consent(found.shown), wanted)
+    assert not revoke(found.session(), unattended_consent(found.shown), wanted)
     assert found.held.revocations.serials == {"abc", "def"}
     assert not deployed(found)
-    assert not revoke(found.session(), consent(found.shown), RevokeOptions(serial="def"))
+    assert not revoke(found.session(), unattended_consent(found.shown), RevokeOptions(serial="def"))
     assert ports == {2379}, "no list of peers holds it"
 
 
@@ -155,7 +134,7 @@ def test_without_a_list_what_nodes_refuse_already_is_saved_too(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An application's, that the older store knows: a new list is signed, and nobody is asked for a name."""
-    found = town(tmp_path)
+    found = new_deployment(tmp_path)
     serial = issue(found.cluster, IssueOptions("app"), datetime.now(UTC)).certificate.leaf.serial
     ship(found, "abc")
     root, kept = found.store.root, found.store.root.with_name("kept")
@@ -163,9 +142,9 @@ def test_without_a_list_what_nodes_refuse_already_is_saved_too(
     ship(found, serial)
     shutil.rmtree(root)
     kept.rename(root)
-    unchecked(monkeypatch)
-    refusing(monkeypatch, found)
-    assert set(revoke(found.session(), consent(found.shown), RevokeOptions("app")).hosts) == {
+    skip_host_checks(monkeypatch)
+    refuse_clients(monkeypatch, found)
+    assert set(revoke(found.session(), unattended_consent(found.shown), RevokeOptions("app")).hosts) == {
         "n1",
         "n2",
         "n3",
@@ -176,7 +155,7 @@ def test_without_a_list_what_nodes_refuse_already_is_saved_too(
 
 def test_what_an_older_store_does_not_know_leads_to_the_list_of_a_node(tmp_path: Path) -> None:
     """A `deploy` first would be refused for the same reason."""
-    found = town(tmp_path)
+    found = new_deployment(tmp_path)
     behind(found)
     with pytest.raises(Refused, match="would be accepted again") as caught:
         planned(found, "def")
@@ -185,7 +164,7 @@ def test_what_an_older_store_does_not_know_leads_to_the_list_of_a_node(tmp_path:
 
 def test_a_store_without_two_lists_takes_in_both(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """One alone would leave the other unknown, and be refused for it."""
-    found = town(tmp_path)
+    found = new_deployment(tmp_path)
     kept = found.store.root.with_name("kept")
     shutil.copytree(found.store.root, kept, symlinks=True)
     ship(found, "abc", "def")
@@ -198,13 +177,13 @@ def test_a_store_without_two_lists_takes_in_both(tmp_path: Path, monkeypatch: py
     with pytest.raises(Refused) as caught:
         deployed(found)
     assert "`certs.revoke --serial 77 --crl ca.crl,peer-ca.crl` to import" in caught.value.hint
-    ports = refusing(monkeypatch, found)
+    ports = refuse_clients(monkeypatch, found)
     one = RevokeOptions(serial="abc", crl=str(lists["ca.crl"]))
     with pytest.raises(Refused, match="older than a revocation") as caught:
-        revoke(found.session(), consent(found.shown), one)
+        revoke(found.session(), unattended_consent(found.shown), one)
     assert "`certs.revoke --serial 77 --crl ca.crl,peer-ca.crl` to import" in caught.value.hint
     both = RevokeOptions(serial="77", crl=",".join(map(str, lists.values())))
-    assert not revoke(found.session(), consent(found.shown), both)
+    assert not revoke(found.session(), unattended_consent(found.shown), both)
     assert {(entry.serial, entry.ports) for entry in found.held.revocations.entries} == {
         ("abc", ("client",)),
         ("def", ("client",)),
@@ -218,29 +197,33 @@ def test_a_serial_nobody_knows_takes_the_name_of_the_cluster(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It may be mistyped: --yes is not enough; once it is revoked it is known."""
-    found = town(tmp_path)
-    unchecked(monkeypatch)
-    refusing(monkeypatch, found)
+    found = new_deployment(tmp_path)
+    skip_host_checks(monkeypatch)
+    refuse_clients(monkeypatch, found)
     found.world.done.clear()
     for given, said in (
         ("", "there is nobody to ask"),
         ("other", "--confirm other is not the cluster's name"),
     ):
         with pytest.raises(UsageError, match=said):
-            revoke(found.session(), consent(found.shown, confirm=given), RevokeOptions(serial=UNHEARD))
+            revoke(
+                found.session(), unattended_consent(found.shown, confirm=given), RevokeOptions(serial=UNHEARD)
+            )
     assert found.world.done == []
     assert found.held.revocations.serials == frozenset()
     assert UNKNOWN in found.shown[-1].notes
-    assert revoke(found.session(), consent(found.shown, confirm="demo"), RevokeOptions(serial=UNHEARD))
+    assert revoke(
+        found.session(), unattended_consent(found.shown, confirm="demo"), RevokeOptions(serial=UNHEARD)
+    )
     assert found.held.revocations.serials == {UNHEARD.lower()}
-    assert not revoke(found.session(), consent(found.shown), RevokeOptions(serial=UNHEARD))
+    assert not revoke(found.session(), unattended_consent(found.shown), RevokeOptions(serial=UNHEARD))
 
 
 def test_a_list_that_nobody_can_read_is_put_right(tmp_path: Path) -> None:
     """It shuts everybody out: that is mended, not refused."""
-    found = town(tmp_path)
+    found = new_deployment(tmp_path)
     ship(found, "abc")
-    scribble(found.world, "n2", "ca.crl", sha256="0" * 64, content=b"garbage")
+    change_pki_file(found.world, "n2", "ca.crl", sha256="0" * 64, content=b"garbage")
     assert deployed(found).hosts == ("n2",)
 
 

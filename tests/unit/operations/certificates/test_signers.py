@@ -30,8 +30,8 @@ from etcdctl_remote.pki.keyring import Keyring
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.secret import Secret
+from tests.simulation.fake_hosts import cluster_spec
 from tests.unit.memory import in_memory
-from tests.unit.operations.here import cluster
 from tests.unit.pki import openssl, shaking
 from tests.unit.pki.stores import contents
 from tests.unit.pki.test_sealing import Person
@@ -48,7 +48,7 @@ def tmp_path(tmp_path: Path) -> Iterator[Path]:
 @pytest.fixture
 def plain(tmp_path: Path) -> ClusterSpec:
     """Three nodes, and no store."""
-    return replace(cluster(), source=tmp_path / "inventory.yaml")
+    return replace(cluster_spec(), source=tmp_path / "inventory.yaml")
 
 
 @pytest.fixture

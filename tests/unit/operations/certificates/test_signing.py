@@ -15,9 +15,15 @@ from etcdctl_remote.operations.certificates.rotate import rotate
 from etcdctl_remote.operations.consent import Consent, Declined
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.plan.step import Plan
-from tests.unit.operations.certificates.test_revoke_observed import refusing, unchecked
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.rotating import FORCED, Town, shown_in, spec, town
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import (
+    FORCED,
+    Deployment,
+    new_deployment,
+    parse_inventory,
+    simulated_handshake,
+)
+from tests.unit.operations.certificates.revocations import refuse_clients, skip_host_checks
 
 SAID = "the CA key is encrypted: it will be decrypted for signing when the plan runs"
 
@@ -36,19 +42,21 @@ class Asked:
 
 
 @pytest.fixture
-def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Town:
+def sealed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
     """A cluster whose CA key is sealed for an identity that is not at hand."""
     made = pyrage.x25519.Identity.generate()
     identity = tmp_path / "away.txt"
     identity.write_text(f"{made}\n")
     sealing = f"{{protect: age, recipients: [{made.to_public()}], identity: {identity}}}"
-    found = town(tmp_path, pki=f"ca_key: {sealing}")
+    found = new_deployment(tmp_path, pki=f"ca_key: {sealing}")
     identity.rename(tmp_path / "kept.txt")
-    monkeypatch.setattr("etcdctl_remote.operations.rollout.check_certificates.shown", shown_in(found.world))
+    monkeypatch.setattr(
+        "etcdctl_remote.operations.rollout.check_certificates.shown", simulated_handshake(found.world)
+    )
     return found
 
 
-def test_a_declined_plan_opens_no_key(sealed: Town) -> None:
+def test_a_declined_plan_opens_no_key(sealed: Deployment) -> None:
     """It is shown, with who will sign; only a yes needs the identity, and without it nothing changes."""
     before, seen = sealed.shows(), list[Plan]()
     with pytest.raises(Declined):
@@ -61,13 +69,13 @@ def test_a_declined_plan_opens_no_key(sealed: Town) -> None:
     assert sealed.world.done == []
 
 
-def test_a_dry_run_opens_no_key(sealed: Town) -> None:
+def test_a_dry_run_opens_no_key(sealed: Deployment) -> None:
     """Neither of leaves, nor of CAs."""
     assert SAID in sealed.rotate(FORCED, dry_run=True).notes
     assert sealed.replace_ca(dry_run=True)
 
 
-def test_a_plan_that_was_agreed_to_is_signed_and_carried_out(sealed: Town, tmp_path: Path) -> None:
+def test_a_plan_that_was_agreed_to_is_signed_and_carried_out(sealed: Deployment, tmp_path: Path) -> None:
     """With the key at hand everything is as without a seal."""
     (tmp_path / "kept.txt").rename(tmp_path / "away.txt")
     before = sealed.shows()
@@ -78,18 +86,18 @@ def test_a_plan_that_was_agreed_to_is_signed_and_carried_out(sealed: Town, tmp_p
 
 
 def test_a_list_is_signed_by_the_sealed_key_once_agreed_to(
-    sealed: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    sealed: Deployment, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The plan needs no key; what the nodes get is signed by the CA, not by its placeholder."""
-    unchecked(monkeypatch)
-    refusing(monkeypatch, sealed)
+    skip_host_checks(monkeypatch)
+    refuse_clients(monkeypatch, sealed)
     wanted = RevokeOptions(serial="abc")
-    assert revoke(sealed.session(), consent([], dry_run=True), wanted).notes.count(SAID) == 1
+    assert revoke(sealed.session(), unattended_consent([], dry_run=True), wanted).notes.count(SAID) == 1
     with pytest.raises(UsageError, match="identity"):
-        revoke(sealed.session(), consent([], confirm="demo"), wanted)
+        revoke(sealed.session(), unattended_consent([], confirm="demo"), wanted)
     assert (sealed.world.done, sealed.held.revocations.files) == ([], {})
     (tmp_path / "kept.txt").rename(tmp_path / "away.txt")
-    revoke(sealed.session(), consent([], confirm="demo"), wanted)
+    revoke(sealed.session(), unattended_consent([], confirm="demo"), wanted)
     shipped = x509.load_der_x509_crl(sealed.held.revocations.files["ca.crl"])
     assert shipped.is_signature_valid(sealed.held.authorities.client.parsed.public_key())
     assert not sealed.deploy()
@@ -99,11 +107,13 @@ def test_a_key_that_should_be_sealed_is_named_in_every_plan(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The inventory says so, and nobody ran `certs.init`: a deploy, a renewal and a replacement tell."""
-    found = town(tmp_path, pki="peer_ca: same")
-    monkeypatch.setattr("etcdctl_remote.operations.rollout.check_certificates.shown", shown_in(found.world))
-    found.cluster = spec(tmp_path, pki="peer_ca: same, ca_key: {protect: passphrase}")
+    found = new_deployment(tmp_path, pki="peer_ca: same")
+    monkeypatch.setattr(
+        "etcdctl_remote.operations.rollout.check_certificates.shown", simulated_handshake(found.world)
+    )
+    found.cluster = parse_inventory(tmp_path, pki="peer_ca: same, ca_key: {protect: passphrase}")
     plans = [
-        deploy(found.session(), consent([], dry_run=True)),
+        deploy(found.session(), unattended_consent([], dry_run=True)),
         found.rotate(),
         found.rotate(FORCED, dry_run=True),
         found.replace_ca(dry_run=True),

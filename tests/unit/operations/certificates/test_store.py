@@ -20,17 +20,18 @@ from etcdctl_remote.operations.ownership import refuse_other_store
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
-from tests.unit.operations.here import Canned, cluster, said, session
-from tests.unit.operations.rollout.test_planner import bare, deployed, wish
+from tests.simulation.builders import blank_world, deployed_world, desired_cluster
+from tests.simulation.consent import unattended_consent
+from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
 
 NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
-BLANK = {"observe": said("@@data\nabsent\n\n@@end\n")}
+BLANK = {"observe": command_result("@@data\nabsent\n\n@@end\n")}
 
 
 @pytest.fixture
 def spec(tmp_path: Path) -> ClusterSpec:
     """Three nodes, whose store holds certificates."""
-    spec = replace(cluster(), source=tmp_path / "inventory.yaml")
+    spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     store = Store.beside(spec)
     store.save(store.prepare(spec, NOW))
     return spec
@@ -47,20 +48,6 @@ def held(spec: ClusterSpec) -> Generation:
     return found
 
 
-class Nobody:
-    """There is no terminal."""
-
-    def confirm(self, question: str) -> bool:
-        raise UsageError("there is nobody to ask")
-
-    def typed(self, cluster: str, cost: str) -> bool:
-        raise UsageError("there is nobody to ask")
-
-
-def consent(shown: list[Plan], *, dry_run: bool = False, confirm: str = "") -> Consent:
-    return Consent(shown.append, Nobody(), yes=True, dry_run=dry_run, cluster="demo", confirm=confirm)
-
-
 def destroyed(opened: Any, consent: Consent) -> Plan:
     return destroy(opened, consent, confirm="demo", delete_data=True)
 
@@ -71,9 +58,9 @@ def test_certificates_of_other_nodes_say_nothing_about_these(
 ) -> None:
     """Neither is anything of theirs touched, nor does our token go when theirs is destroyed."""
     other, before = elsewhere(spec), held(spec).token
-    hosts = [Canned(node.name, BLANK) for node in other.nodes]
+    hosts = [CannedHost(node.name, BLANK) for node in other.nodes]
     with pytest.raises(Refused, match="belongs to a cluster on n1"):
-        task(session(*hosts, spec=other), consent([]))
+        task(fake_session(*hosts, spec=other), unattended_consent([]))
     assert held(spec).token == before
     assert {command.writes for host in hosts for command in host.asked} == {False}
 
@@ -90,31 +77,31 @@ def test_hosts_that_carry_our_token_are_ours_wherever_they_are(spec: ClusterSpec
 
 def test_destroy_of_what_is_gone_already_forgets_it(spec: ClusterSpec) -> None:
     """The hosts were reinstalled, or a destroy was cut off at its end: a new deploy then begins anew."""
-    blank = session(*(Canned(node.name, BLANK) for node in spec.nodes), spec=spec)
+    blank = fake_session(*(CannedHost(node.name, BLANK) for node in spec.nodes), spec=spec)
     before, shown = held(spec).token, list[Plan]()
-    assert not destroyed(blank, consent(shown, dry_run=True))
+    assert not destroyed(blank, unattended_consent(shown, dry_run=True))
     with pytest.raises(UsageError):
-        destroy(blank, consent(shown), confirm="", delete_data=False)
+        destroy(blank, unattended_consent(shown), confirm="", delete_data=False)
     assert held(spec).token == before
     shown.clear()
-    assert not destroyed(blank, consent(shown))
+    assert not destroyed(blank, unattended_consent(shown))
     assert "its record is removed from certs/demo" in shown[0].notes[0]
     assert held(spec).token != before
     shown.clear()
     after = held(spec).token
-    assert not destroyed(blank, consent(shown))
+    assert not destroyed(blank, unattended_consent(shown))
     assert (shown, held(spec).token) == ([], after), "twice is once"
 
 
 def test_only_a_cluster_that_serves_is_remembered(tmp_path: Path) -> None:
     """By its own answer: not while it is being installed, nor while nobody answers for it."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     spec = replace(want.cluster, source=tmp_path / "inventory.yaml")
     store = Store.beside(spec)
     store.save(store.prepare(spec, NOW))
-    opened, generation = session(spec=spec), held(spec)
-    opened.remember(generation, bare(want).observe())
-    world = deployed(want)
+    opened, generation = fake_session(spec=spec), held(spec)
+    opened.remember(generation, blank_world(want).observe())
+    world = deployed_world(want)
     now = world.observe()
     for name in world.machines:
         world.stop(name)

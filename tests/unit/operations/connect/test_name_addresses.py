@@ -12,7 +12,7 @@ from etcdctl_remote.operations.connect import name_addresses
 from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 from tests.shells import runs
-from tests.unit.operations.here import Canned, said
+from tests.simulation.fake_hosts import CannedHost, command_result
 from tests.unit.scripts.programs import Programs
 
 INVENTORY = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: etcd1, n2: 10.0.0.2}\n'
@@ -24,7 +24,9 @@ def chosen(here: str, there: str = "", before: str = "") -> str | Problem:
     answers = {"n1": OWN, "n2": ""}
     for host, found in (("n1", here), ("n2", there)):
         answers[host] += "".join(f"{address}   STREAM etcd1\n" for address in found.split())
-    fleet = Fleet({host: Canned(host, {"resolve etcd1": said(text)}) for host, text in answers.items()})
+    fleet = Fleet(
+        {host: CannedHost(host, {"resolve etcd1": command_result(text)}) for host, text in answers.items()}
+    )
     session = Session(reader.parse(INVENTORY, Path("inv.yaml")), fleet, None, UserInterface())
     found, problems = name_addresses.read(session, {"n1": before} if before else {})
     return {**found, **problems}["n1"]

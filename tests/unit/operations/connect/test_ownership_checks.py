@@ -12,20 +12,22 @@ from etcdctl_remote.desired.host.identity import Identity
 from etcdctl_remote.errors import NotOurs, TimedOut
 from etcdctl_remote.operations.connect.ownership_checks import refuse_others
 from etcdctl_remote.pki.store import Store
-from tests.unit.operations.here import Answer, Canned, cluster, said, session
+from tests.simulation.fake_hosts import Answer, CannedHost, cluster_spec, command_result, fake_session
 
 INSTALLED = (
     "@@foreign\nprocess=7\ndata=/srv/kv\nsize=20480\nunit=kv.service\nprogram=/usr/bin/etcd\nversion=3.5.30\n"
 )
-BLANK = said("@@data\nempty\n\n@@end\n")
+BLANK = command_result("@@data\nempty\n\n@@end\n")
 
 
 def member(of: str) -> Answer:
     """Answer as a host that once was a member of a cluster."""
-    return said(f"@@marker\n{Identity(of, '1f', '2f', 'n1').encode().decode()}\n@@data\nmember\n\n@@end\n")
+    return command_result(
+        f"@@marker\n{Identity(of, '1f', '2f', 'n1').encode().decode()}\n@@data\nmember\n\n@@end\n"
+    )
 
 
-FOREIGN = said(f"{INSTALLED}\n@@end\n")
+FOREIGN = command_result(f"{INSTALLED}\n@@end\n")
 
 
 @pytest.mark.parametrize("partial", [True, False])
@@ -43,7 +45,9 @@ FOREIGN = said(f"{INSTALLED}\n@@end\n")
 )
 def test_hosts_of_somebody_else_are_refused(answer: Answer, says: str, way: str, partial: bool) -> None:
     """Every task is, one that only looks, too."""
-    opened = session(Canned("n1", {"observe": answer}), Canned("n2", {"observe": TimedOut("n2: late")}))
+    opened = fake_session(
+        CannedHost("n1", {"observe": answer}), CannedHost("n2", {"observe": TimedOut("n2: late")})
+    )
     with pytest.raises(NotOurs) as caught:
         refuse_others(opened, partial=partial)
     assert says in caught.value.hosts["n1"]
@@ -54,44 +58,46 @@ def test_hosts_of_somebody_else_are_refused(answer: Answer, says: str, way: str,
 @pytest.mark.parametrize("other", [member("demo"), BLANK])
 def test_one_host_of_somebody_else_beside_others(other: Answer) -> None:
     """A task that goes on without lost hosts goes on without it, and says why; any other names it."""
-    mine, theirs = Canned("n1", {"observe": other}), Canned("n2", {"observe": FOREIGN})
-    opened = refuse_others(session(mine, theirs), partial=True)
+    mine, theirs = CannedHost("n1", {"observe": other}), CannedHost("n2", {"observe": FOREIGN})
+    opened = refuse_others(fake_session(mine, theirs), partial=True)
     assert set(opened.fleet.hosts) == {"n1"}
     assert "etcd 3.5.30 from another installation" in opened.unreachable["n2"].message
     with pytest.raises(NotOurs) as caught:
-        refuse_others(session(mine, theirs), partial=False)
+        refuse_others(fake_session(mine, theirs), partial=False)
     assert set(caught.value.hosts) == {"n2"}
 
 
 def test_in_an_emergency_nobody_is_refused() -> None:
     """No certificates here, a host that does not answer, a mark that cannot be read, a blank one."""
-    torn = said("@@marker\n{}\n@@end\n")
+    torn = command_result("@@marker\n{}\n@@end\n")
     sick = TimedOut("n2: late")
     hosts = [
-        Canned(f"n{number}", {"observe": answer})
+        CannedHost(f"n{number}", {"observe": answer})
         for number, answer in enumerate((member("demo"), sick, torn, BLANK), 1)
     ]
-    opened = session(*hosts, spec=cluster(4))
+    opened = fake_session(*hosts, spec=cluster_spec(4))
     assert refuse_others(opened, partial=False) is opened
 
 
 def test_an_etcd_that_has_nothing_of_what_ours_takes() -> None:
     """Its unit, places and ports are others: both may run there."""
-    beside = said(f"{INSTALLED}port=4001\nport=4002\n\n@@end\n")
-    opened = session(Canned("n1", {"observe": beside}))
+    beside = command_result(f"{INSTALLED}port=4001\nport=4002\n\n@@end\n")
+    opened = fake_session(CannedHost("n1", {"observe": beside}))
     assert refuse_others(opened, partial=False) is opened
 
 
 def test_certificates_of_another_cluster_of_the_name(tmp_path: Path) -> None:
     """Where all hosts say the same it is the folder that is wrong, not they: a CA made anew, say."""
     unit = "@@told\ndata=/var/lib/etcd\nconfig=/etc/etcd\netcdctl=/usr/local/bin/etcdctl\ntoken=another\n"
-    host = said(
+    host = command_result(
         f"@@marker\n{Identity('demo', '1f', '2f', 'n1').encode().decode()}\n{unit}@@data\nmember\n\n@@end\n"
     )
-    spec = replace(cluster(), source=tmp_path / "inventory.yaml")
+    spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     store = Store.beside(spec)
     store.save(store.prepare(spec, datetime.now(UTC)))
-    opened = session(Canned("n1", {"observe": host}), Canned("n2", {"observe": BLANK}), spec=spec)
+    opened = fake_session(
+        CannedHost("n1", {"observe": host}), CannedHost("n2", {"observe": BLANK}), spec=spec
+    )
     with pytest.raises(NotOurs, match="demo was not deployed with the certificates in certs/demo") as caught:
         refuse_others(opened, partial=True)
     first = caught.value.hint.split("`")[1]

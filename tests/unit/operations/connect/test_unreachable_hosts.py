@@ -5,20 +5,20 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from tests.unit.observed.test_replacement import BLANK, inventory, without
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import HostKeyRefused, Problem, Unreachable
 from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.connect import unreachable_hosts
 from etcdctl_remote.operations.rollout import lost_certificates
-from tests.unit.operations.here import Canned, session
+from tests.simulation.fake_hosts import CannedHost, fake_session
+from tests.unit.observed.test_vacancies import BLANK, inventory, without
 
 GONE = Unreachable("n3: no route to host", "see that the host is up")
 
 
 def told(spec: ClusterSpec, hosts: dict[str, HostState], problem: Problem = GONE) -> str:
-    opened: Any = session(*map(Canned, hosts), unreachable={"n3": problem}, spec=spec)
+    opened: Any = fake_session(*map(CannedHost, hosts), unreachable={"n3": problem}, spec=spec)
 
     class Seeing(type(opened)):  # type: ignore[misc]
         def observe(self, *_: object) -> ClusterState:

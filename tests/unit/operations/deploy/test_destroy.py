@@ -1,4 +1,4 @@
-"""The planner of destroy, against a world with physics."""
+"""The planner of destroy, against a simulated cluster."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.uninstall import installed
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import ForgetUnit, MoveAside, Remove, StopEtcd
-from tests.unit.operations.rollout.test_planner import bare, deployed, wish
-from tests.unit.operations.world import IDENTITY, MARKER, Crash, Machine, World, run
+from tests.simulation.builders import blank_world, deployed_world, desired_cluster, foreign_world
+from tests.simulation.cluster import IDENTITY, MARKER, ClusterWorld, Crash, Machine, run
 
 AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
 
 
-def planned(want: DesiredState, world: World, *, delete_data: bool = False) -> Plan:
+def planned(want: DesiredState, world: ClusterWorld, *, delete_data: bool = False) -> Plan:
     """Plan from what the operation itself asks for, and from nothing more."""
     return plan(
         want.cluster,
@@ -43,8 +43,8 @@ def gone(machine: Machine) -> bool:
 @pytest.mark.parametrize("size", [1, 3])
 def test_takes_everything_away_and_keeps_the_data(tmp_path: Path, size: int) -> None:
     """Stopped, removed, the data aside on every host; the second plan is empty."""
-    want = wish(tmp_path, size)
-    world = deployed(want)
+    want = desired_cluster(tmp_path, size)
+    world = deployed_world(want)
     todo = planned(want, world)
     assert "moved aside" in todo.notes[0]
     run(todo, world)
@@ -56,8 +56,8 @@ def test_takes_everything_away_and_keeps_the_data(tmp_path: Path, size: int) -> 
 
 def test_deletes_data_only_when_told(tmp_path: Path) -> None:
     """The note shouts."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     todo = planned(want, world, delete_data=True)
     assert todo.notes[0] == "data directories are DELETED"
     run(todo, world)
@@ -66,9 +66,9 @@ def test_deletes_data_only_when_told(tmp_path: Path) -> None:
 
 def test_the_log_stays_and_the_plan_says_so(tmp_path: Path) -> None:
     """Its file is named; where etcd logs to the journal there is nothing to say."""
-    assert len(planned(wish(tmp_path), deployed(wish(tmp_path))).notes) == 1
-    want = wish(tmp_path, settings="log-outputs: /var/log/etcd/etcd.log")
-    world = deployed(want)
+    assert len(planned(desired_cluster(tmp_path), deployed_world(desired_cluster(tmp_path))).notes) == 1
+    want = desired_cluster(tmp_path, settings="log-outputs: /var/log/etcd/etcd.log")
+    world = deployed_world(want)
     todo = planned(want, world)
     assert todo.notes[1] == "etcd's log files are kept: /var/log/etcd/etcd.log"
     run(todo, world)
@@ -77,7 +77,7 @@ def test_the_log_stays_and_the_plan_says_so(tmp_path: Path) -> None:
 
 def test_stops_everywhere_before_anything_is_taken(tmp_path: Path) -> None:
     """A stage of their own, the leader after the others; the world refuses to take data from under a running member."""
-    todo = planned(wish(tmp_path), deployed(wish(tmp_path)))
+    todo = planned(desired_cluster(tmp_path), deployed_world(desired_cluster(tmp_path)))
     stopping, taking = todo.stages
     others = (("10.0.0.2", 2380), ("10.0.0.3", 2380))
     assert stopping.steps == (StopEtcd("n1", after=others), StopEtcd("n2"), StopEtcd("n3"))
@@ -86,7 +86,7 @@ def test_stops_everywhere_before_anything_is_taken(tmp_path: Path) -> None:
 
 def test_what_says_whose_it_is_goes_last(tmp_path: Path) -> None:
     """Data first, the unit with the cluster's token at the very end."""
-    todo = planned(wish(tmp_path), deployed(wish(tmp_path)))
+    todo = planned(desired_cluster(tmp_path), deployed_world(desired_cluster(tmp_path)))
     mine = [step for step in todo.stages[-1].steps if step.host == "n2"]
     assert isinstance(mine[0], MoveAside)
     assert isinstance(mine[-1], ForgetUnit)
@@ -100,10 +100,10 @@ def test_interrupted_after_every_step_the_rest_is_planned(
     tmp_path: Path, delete_data: bool, torn: int
 ) -> None:
     """Killed at any step, in the middle of a removal too, the next run takes the rest away."""
-    want = wish(tmp_path)
-    total = planned(want, deployed(want), delete_data=delete_data).changes
+    want = desired_cluster(tmp_path)
+    total = planned(want, deployed_world(want), delete_data=delete_data).changes
     for cut in range(total):
-        world = deployed(want)
+        world = deployed_world(want)
         world.budget, world.torn = cut, torn
         with pytest.raises(Crash):
             run(planned(want, world, delete_data=delete_data), world)
@@ -117,9 +117,9 @@ def test_interrupted_after_every_step_the_rest_is_planned(
 
 def test_data_survives_every_interruption(tmp_path: Path) -> None:
     """Without consent to delete, what was acknowledged is on every host's disk at any moment."""
-    want = wish(tmp_path)
-    for cut in range(planned(want, deployed(want)).changes):
-        world = deployed(want)
+    want = desired_cluster(tmp_path)
+    for cut in range(planned(want, deployed_world(want)).changes):
+        world = deployed_world(want)
         world.budget = cut
         with pytest.raises(Crash):
             run(planned(want, world), world)
@@ -129,9 +129,9 @@ def test_data_survives_every_interruption(tmp_path: Path) -> None:
 
 def test_takes_down_a_deploy_that_was_cut_off(tmp_path: Path) -> None:
     """A host is ours from its identity file on, long before its member has its marker."""
-    want = wish(tmp_path)
-    for cut in range(planner.plan(want, bare(want).observe()).changes):
-        world = bare(want)
+    want = desired_cluster(tmp_path)
+    for cut in range(planner.plan(want, blank_world(want).observe()).changes):
+        world = blank_world(want)
         world.budget = cut
         with pytest.raises(Crash):
             run(planner.plan(want, world.observe()), world)
@@ -144,10 +144,10 @@ def test_takes_down_a_deploy_that_was_cut_off(tmp_path: Path) -> None:
 
 def test_deploys_again_afterwards(tmp_path: Path) -> None:
     """What is left does not stand in the way of a new cluster on the same hosts."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     run(planned(want, world), world)
-    again = World({name: replace(machine, aside=[]) for name, machine in world.machines.items()})
+    again = ClusterWorld({name: replace(machine, aside=[]) for name, machine in world.machines.items()})
     run(planner.plan(want, again.observe()), again)
     assert again.has_quorum()
     assert not planner.plan(want, again.observe())
@@ -156,26 +156,18 @@ def test_deploys_again_afterwards(tmp_path: Path) -> None:
 # -- whose it is -----------------------------------------------------------------------------
 
 
-def another(tmp_path: Path) -> World:
-    """Three hosts of another cluster, at the same addresses."""
-    (tmp_path / "other").mkdir()
-    theirs = wish(tmp_path / "other")
-    theirs = replace(theirs, cluster=replace(theirs.cluster, name="theirs"))
-    return deployed(theirs)
-
-
 def test_another_clusters_hosts_are_refused(tmp_path: Path) -> None:
     """All of them are named, and nothing is planned."""
     with pytest.raises(Refused) as caught:
-        planned(wish(tmp_path), another(tmp_path))
+        planned(desired_cluster(tmp_path), foreign_world(tmp_path))
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
 
 
 @pytest.mark.parametrize("running", [True, False])
 def test_one_stranger_stops_it_all(tmp_path: Path, running: bool) -> None:
     """An etcd somebody set up by hand, running or not, is not ours to stop."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.machines["n2"] = Machine("n2", world.machines["n2"].peer, log=["theirs"], running=running)
     with pytest.raises(Refused) as caught:
         planned(want, world)
@@ -184,8 +176,8 @@ def test_one_stranger_stops_it_all(tmp_path: Path, running: bool) -> None:
 
 def test_a_host_without_any_sign_is_left_alone(tmp_path: Path) -> None:
     """It was never deployed to: no step names it, whatever release directories it has."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.machines["n3"] = Machine("n3", world.machines["n3"].peer, releases={"3.6.14"})
     todo = planned(want, world)
     assert {step.host for stage in todo.stages for step in stage.steps} == {"n1", "n2"}
@@ -193,8 +185,8 @@ def test_a_host_without_any_sign_is_left_alone(tmp_path: Path) -> None:
 
 def test_another_cluster_of_the_same_name_is_a_stranger(tmp_path: Path) -> None:
     """Staging and production both called `etcd`: the token tells them apart, the name does not."""
-    want, other = wish(tmp_path), wish(tmp_path / "other")
-    world = deployed(want)
+    want, other = desired_cluster(tmp_path), desired_cluster(tmp_path / "other")
+    world = deployed_world(want)
     now = world.observe(installed(want.cluster))
     with pytest.raises(Refused) as caught:
         plan(want.cluster, now, AT, token=other.generation.token, delete_data=True)
@@ -203,8 +195,8 @@ def test_another_cluster_of_the_same_name_is_a_stranger(tmp_path: Path) -> None:
 
 def test_data_without_a_unit_is_nobodys(tmp_path: Path) -> None:
     """An identity file has a name and no token: that is too little to move data."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.stop("n1")
     del world.machines["n1"].paths[Layout.UNIT]
     now = world.observe(installed(want.cluster))
@@ -217,8 +209,8 @@ def test_data_without_a_unit_is_nobodys(tmp_path: Path) -> None:
 @pytest.mark.parametrize("data", [Data.OTHER, Data.UNKNOWN])
 def test_foreign_files_in_the_data_directory_stay(tmp_path: Path, delete_data: bool, data: Data) -> None:
     """Our host, but not our files: neither moved nor deleted, and said so."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.stop("n2")
     now = world.observe(installed(want.cluster))
     now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], data=data)})
@@ -231,8 +223,8 @@ def test_foreign_files_in_the_data_directory_stay(tmp_path: Path, delete_data: b
 
 def test_a_database_without_a_log_is_ours_only_under_our_unit(tmp_path: Path) -> None:
     """There it is moved aside; the cluster's name on the host is not enough."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.stop("n2")
     now = world.observe(installed(want.cluster))
     host = replace(now.hosts["n2"], data=Data.NO_LOG)
@@ -248,9 +240,9 @@ def test_a_database_without_a_log_is_ours_only_under_our_unit(tmp_path: Path) ->
 
 def test_a_wal_of_its_own_goes_with_the_data(tmp_path: Path) -> None:
     """Both or neither."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     cluster = replace(want.cluster, paths=replace(want.cluster.paths, wal="/wal"))
-    now = deployed(want).observe(installed(cluster))
+    now = deployed_world(want).observe(installed(cluster))
     hosts = {
         name: replace(host, wal=Data.MEMBER, installed=replace(host.installed, wal="/wal"))
         for name, host in now.hosts.items()
@@ -268,8 +260,8 @@ def test_a_wal_of_its_own_goes_with_the_data(tmp_path: Path) -> None:
 @pytest.mark.parametrize("change", ["data", "wal", "config", "bin"])
 def test_what_lies_elsewhere_is_not_left_behind(tmp_path: Path, change: str) -> None:
     """Private keys would stay where nobody looks for them, and it would be called gone."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     moved = replace(want.cluster, paths=replace(want.cluster.paths, **{change: "/elsewhere"}))
     with pytest.raises(Refused, match="nothing was changed") as caught:
         planned(replace(want, cluster=moved), world)
@@ -282,8 +274,8 @@ def test_what_lies_elsewhere_is_not_left_behind(tmp_path: Path, change: str) -> 
 
 def test_a_host_lost_on_the_way_ends_it(tmp_path: Path) -> None:
     """It is never counted as destroyed."""
-    want = wish(tmp_path)
-    now = deployed(want).observe(installed(want.cluster))
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe(installed(want.cluster))
     left = {name: host for name, host in now.hosts.items() if name != "n3"}
     with pytest.raises(Unreachable) as caught:
         plan(
@@ -298,8 +290,8 @@ def test_a_host_lost_on_the_way_ends_it(tmp_path: Path) -> None:
 
 def test_operators_files_beside_ours_stay(tmp_path: Path) -> None:
     """Drop-ins and notes are in no removal."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     kept = ("/etc/etcd/notes", "/etc/systemd/system/etcd.service.d/mine.conf")
     for path in kept:
         world.machines["n1"].paths[path] = PathState("file", 0o644, "joe", "joe")
@@ -309,8 +301,8 @@ def test_operators_files_beside_ours_stay(tmp_path: Path) -> None:
 
 def test_data_that_was_removed_already_is_said_to_be_lost(tmp_path: Path) -> None:
     """Its member still runs on it: whoever types the cluster's name knows that nothing of it is kept."""
-    want = wish(tmp_path)
-    now = deployed(want).observe(installed(want.cluster))
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe(installed(want.cluster))
     hollow = replace(now.hosts["n2"], data=Data.EMPTY)
     todo = plan(
         want.cluster,

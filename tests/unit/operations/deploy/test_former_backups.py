@@ -8,26 +8,26 @@ from pathlib import Path
 from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.operations.status.status import status
+from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
 from tests.unit.backups.stored import manifest, store
-from tests.unit.operations.here import Canned, cluster, said, session
 
 
 def test_blank_hosts_of_a_cluster_with_backups(tmp_path: Path) -> None:
     """`deploy` is not the first thing that is advised; no store elsewhere is asked, and a silent one is passed over."""
-    blank = Canned("n1", {"observe": said("\n@@data\nabsent\n@@end\n")})
+    blank = CannedHost("n1", {"observe": command_result("\n@@data\nabsent\n@@end\n")})
     places = ("s3://bucket/etcd", str(tmp_path / "not mounted/backups"), str(tmp_path / "backups"))
-    spec = replace(cluster(1), backup=BackupSpec(to=places))
-    assert not any("restore" in line for line in status(session(blank, spec=spec)).advice)
+    spec = replace(cluster_spec(1), backup=BackupSpec(to=places))
+    assert not any("restore" in line for line in status(fake_session(blank, spec=spec)).advice)
     store(Folder(tmp_path / "backups"), manifest())
-    first = status(session(blank, spec=spec)).advice[0]
+    first = status(fake_session(blank, spec=spec)).advice[0]
     assert f"{tmp_path}/backups has backups of demo, the newest from 2026-12-20 10:15 UTC: " in first
     assert "`restore --from latest`" in first
 
 
 def test_an_untested_backup_is_advised_by_its_name(tmp_path):
     """`restore --from latest` would refuse it."""
-    blank = Canned("n1", {"observe": said("\n@@data\nabsent\n@@end\n")})
-    spec = replace(cluster(1), backup=BackupSpec(to=(str(tmp_path / "backups"),)))
+    blank = CannedHost("n1", {"observe": command_result("\n@@data\nabsent\n@@end\n")})
+    spec = replace(cluster_spec(1), backup=BackupSpec(to=(str(tmp_path / "backups"),)))
     untested = manifest(drilled=None)
     store(Folder(tmp_path / "backups"), untested)
-    assert f"`restore --from {untested.name}`" in status(session(blank, spec=spec)).advice[0]
+    assert f"`restore --from {untested.name}`" in status(fake_session(blank, spec=spec)).advice[0]

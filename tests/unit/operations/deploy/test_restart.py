@@ -13,21 +13,22 @@ from etcdctl_remote.observed.state import ClusterState, Data, quorum
 from etcdctl_remote.operations.deploy.restart import plan
 from etcdctl_remote.plan.permit import risks
 from etcdctl_remote.plan.quorum_gate import Risk
-from tests.unit.operations.rollout.test_planner import deployed, restarts, wish
-from tests.unit.operations.world import Crash, run
+from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.cluster import Crash, run
+from tests.unit.operations.plan_steps import restart_order
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
 def test_everybody_restarts_the_leader_last(tmp_path: Path, size: int) -> None:
     """Each once, and of three or more never more than one is away."""
-    want = wish(tmp_path, size)
-    world = deployed(want)
+    want = desired_cluster(tmp_path, size)
+    world = deployed_world(want)
     world.forget()
     before = {name: machine.starts for name, machine in world.machines.items()}
     leader = world.leader
     todo = plan(want, world.observe(), ())
     run(todo, world)
-    assert restarts(todo)[-1] == leader
+    assert restart_order(todo)[-1] == leader
     assert {n: m.starts - before[n] for n, m in world.machines.items()} == dict.fromkeys(before, 1)
     assert world.lowest_alive == (size - 1 if size > 2 else 0)
     assert world.machines["n1"].log == world.acknowledged
@@ -35,8 +36,8 @@ def test_everybody_restarts_the_leader_last(tmp_path: Path, size: int) -> None:
 
 def test_a_leader_that_cannot_hand_over_is_not_restarted(tmp_path: Path) -> None:
     """The others have restarted by then; it leads and serves on, and what etcd said is told."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     before = {name: machine.starts for name, machine in world.machines.items()}
     world.clings = True
     with pytest.raises(CommandFailed, match="context deadline exceeded"):
@@ -47,8 +48,8 @@ def test_a_leader_that_cannot_hand_over_is_not_restarted(tmp_path: Path) -> None
 
 def test_only_those_that_are_named(tmp_path: Path) -> None:
     """In the order that does least harm, not in the one they are given in."""
-    want = wish(tmp_path, 5)
-    assert restarts(plan(want, deployed(want).observe(), ("n4", "n2"))) == ["n2", "n4"]
+    want = desired_cluster(tmp_path, 5)
+    assert restart_order(plan(want, deployed_world(want).observe(), ("n4", "n2"))) == ["n2", "n4"]
 
 
 @pytest.mark.parametrize(
@@ -56,8 +57,8 @@ def test_only_those_that_are_named(tmp_path: Path) -> None:
 )
 def test_what_it_may_cost(tmp_path: Path, size: int, found: tuple[Risk, ...]) -> None:
     """One or two members have none to spare, three just one."""
-    want = wish(tmp_path, size)
-    assert risks(plan(want, deployed(want).observe(), ())) == found
+    want = desired_cluster(tmp_path, size)
+    assert risks(plan(want, deployed_world(want).observe(), ())) == found
 
 
 def changed(now: ClusterState, node: str, **what: Any) -> ClusterState:
@@ -73,8 +74,8 @@ def changed(now: ClusterState, node: str, **what: Any) -> ClusterState:
 )
 def test_who_would_not_come_back_is_not_restarted(tmp_path: Path, what: dict[str, Any], said: str) -> None:
     """All of them are named, and nothing is planned."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     for node in ("n1", "n3"):
         now = changed(now, node, **what)
     with pytest.raises(Refused) as caught:
@@ -85,8 +86,8 @@ def test_who_would_not_come_back_is_not_restarted(tmp_path: Path, what: dict[str
 
 def test_who_is_down_is_for_start(tmp_path: Path) -> None:
     """It is said, and nothing is touched."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.machines["n2"].running = False
     with pytest.raises(Refused) as caught:
         plan(want, world.observe(), ())
@@ -95,23 +96,23 @@ def test_who_is_down_is_for_start(tmp_path: Path) -> None:
 
 def test_nobody_restarts_where_nobody_could_serve(tmp_path: Path) -> None:
     """It would be waited for in vain. One that hangs, where enough others run, is restarted: that may help."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.machines["n2"].running = world.machines["n3"].running = False
     world.settle()
     with pytest.raises(Refused, match="has no quorum while etcd is stopped on n2, n3") as caught:
         plan(want, world.observe(), ("n1",))
     assert "`start`" in (caught.value.hint or "")
-    now = deployed(want).observe()
+    now = deployed_world(want).observe()
     for name in now.hosts:
         now = changed(now, name, endpoint=None, members=None)
-    assert restarts(plan(want, now, ("n1",))) == ["n1"]
+    assert restart_order(plan(want, now, ("n1",))) == ["n1"]
 
 
 def test_the_gate_stops_it_when_another_goes_meanwhile(tmp_path: Path) -> None:
     """The plan was made of three members that serve; one is gone when its first turn comes."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     todo = plan(want, world.observe(), ())
     before = {name: machine.starts for name, machine in world.machines.items()}
     world.machines["n3"].running = False
@@ -125,9 +126,9 @@ def test_the_gate_stops_it_when_another_goes_meanwhile(tmp_path: Path) -> None:
 
 def test_killed_after_each_step_the_next_run_begins_again(tmp_path: Path) -> None:
     """It restarts every member once, whatever the killed run did, and never more than one is away."""
-    want = wish(tmp_path)
-    for cut in range(plan(want, deployed(want).observe(), ()).changes):
-        world = deployed(want)
+    want = desired_cluster(tmp_path)
+    for cut in range(plan(want, deployed_world(want).observe(), ()).changes):
+        world = deployed_world(want)
         world.forget(budget=cut)
         with pytest.raises(Crash):
             run(plan(want, world.observe(), ()), world)
@@ -140,6 +141,6 @@ def test_killed_after_each_step_the_next_run_begins_again(tmp_path: Path) -> Non
 
 def test_a_member_that_does_not_serve_restarts_first(tmp_path: Path) -> None:
     """The killed run may have restarted it a moment ago: no member that serves goes while it is away."""
-    want = wish(tmp_path)
-    now = changed(deployed(want).observe(), "n3", endpoint=None, members=None)
-    assert restarts(plan(want, now, ())) == ["n3", "n2", "n1"]
+    want = desired_cluster(tmp_path)
+    now = changed(deployed_world(want).observe(), "n3", endpoint=None, members=None)
+    assert restart_order(plan(want, now, ())) == ["n3", "n2", "n1"]

@@ -1,9 +1,8 @@
-"""The planners of start and stop, against a world with physics."""
+"""The planners of start and stop, against a simulated cluster."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -14,27 +13,25 @@ from etcdctl_remote.observed.state import ClusterState, Data, HostState, UnitSta
 from etcdctl_remote.operations.deploy.start_stop import plan_start, plan_stop, stop
 from etcdctl_remote.operations.rollout import planner as converge
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import StartEtcd
-from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.deploy.test_destroy import another
-from tests.unit.operations.members.test_add import grown
-from tests.unit.operations.rollout.test_planner import bare, deployed, wish
-from tests.unit.operations.world import Crash, Machine, World, run
+from tests.simulation.builders import blank_world, deployed_world, desired_cluster, foreign_world
+from tests.simulation.cluster import ClusterWorld, Crash, Machine, run
+from tests.simulation.consent import unattended_consent
+from tests.simulation.fake_hosts import replay_session
+from tests.simulation.membership import growing_cluster
 
 
-def seen(want: DesiredState, world: World) -> ClusterState:
+def seen(want: DesiredState, world: ClusterWorld) -> ClusterState:
     """What the operations ask for."""
     return world.observe(dict.fromkeys(world.machines, (want.cluster.paths.identity,)))
 
 
-def starting(want: DesiredState, world: World) -> Plan:
+def starting(want: DesiredState, world: ClusterWorld) -> Plan:
     return plan_start(want.cluster, seen(want, world))
 
 
-def stopping(want: DesiredState, world: World) -> Plan:
+def stopping(want: DesiredState, world: ClusterWorld) -> Plan:
     return plan_stop(want.cluster, seen(want, world))
 
 
@@ -45,8 +42,8 @@ def hosts(todo: Plan) -> list[str]:
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
 def test_stop_and_start(tmp_path: Path, size: int) -> None:
     """All down, all up, nothing lost; done twice each is nothing to do."""
-    want = wish(tmp_path, size)
-    world = deployed(want)
+    want = desired_cluster(tmp_path, size)
+    world = deployed_world(want)
     todo = stopping(want, world)
     assert "every client of demo stops working" in todo.notes[0]
     run(todo, world)
@@ -60,9 +57,9 @@ def test_stop_and_start(tmp_path: Path, size: int) -> None:
 
 def test_interrupted_anywhere_the_rest_is_planned(tmp_path: Path) -> None:
     """A kill after any step of either, then again."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     for cut in range(3):
-        world = deployed(want)
+        world = deployed_world(want)
         for planner in (stopping, starting):
             world.budget = cut
             with pytest.raises(Crash):
@@ -75,34 +72,15 @@ def test_interrupted_anywhere_the_rest_is_planned(tmp_path: Path) -> None:
 
 def hollowed(want: DesiredState, *names: str) -> ClusterState:
     """All serve, and the data of some was removed under them."""
-    now = seen(want, deployed(want))
+    now = seen(want, deployed_world(want))
     gone = {name: replace(now.hosts[name], data=Data.EMPTY) for name in names}
     return replace(now, hosts={**now.hosts, **gone})
-
-
-@dataclass(frozen=True, kw_only=True)
-class Seeing(Session):
-    """A session that sees one state after the other."""
-
-    states: Iterator[ClusterState]
-
-    def observe(
-        self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
-    ) -> ClusterState:
-        return next(self.states)
-
-    def certificates(self):
-        return {}
-
-
-def seeing(want: DesiredState, *states: ClusterState) -> Seeing:
-    return Seeing(want.cluster, Fleet({}), None, UserInterface(), states=iter(states))
 
 
 @pytest.mark.parametrize("answers", [True, False])
 def test_a_member_whose_data_was_removed_is_not_stopped_for_good(tmp_path: Path, answers: bool) -> None:
     """Silent or not, it runs on what it holds open, and never starts again: who, what and the ways out are said."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     now = hollowed(want, "n2")
     if not answers:
         silent = replace(now.hosts["n2"], endpoint=None, members=None, listed_by=None)
@@ -117,7 +95,7 @@ def test_a_member_whose_data_was_removed_is_not_stopped_for_good(tmp_path: Path,
 
 def test_nor_is_a_quorum(tmp_path: Path) -> None:
     """With two of three hollow, `start` could not bring the cluster back."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     with pytest.raises(
         Refused, match="n1, n2 would not start again after a stop, which leaves 1 of 3 members and no quorum"
     ):
@@ -126,16 +104,16 @@ def test_nor_is_a_quorum(tmp_path: Path) -> None:
 
 def test_data_that_goes_while_the_question_stands_ends_the_stop(tmp_path: Path) -> None:
     """An hour may pass before the answer: what is true then decides."""
-    want = wish(tmp_path)
-    opened = seeing(want, hollowed(want), hollowed(want, "n3"))
+    want = desired_cluster(tmp_path)
+    opened = replay_session(want, hollowed(want), hollowed(want, "n3"))
     with pytest.raises(Refused, match="n3 would not start again"):
-        stop(opened, consent([], confirm="demo"))
+        stop(opened, unattended_consent([], confirm="demo"))
 
 
 def test_only_what_is_down_is_started(tmp_path: Path) -> None:
     """A running member is left alone."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.stop("n2")
     todo = starting(want, world)
     assert hosts(todo) == ["n2"]
@@ -145,8 +123,8 @@ def test_only_what_is_down_is_started(tmp_path: Path) -> None:
 
 def test_all_are_started_together(tmp_path: Path) -> None:
     """One stage: a serial start would wait for a quorum that cannot come. But each lets those before it speak first."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     run(stopping(want, world), world)
     (stage,) = starting(want, world).stages
     peers = [(node.advertised, 2380) for node in want.cluster.nodes]
@@ -158,7 +136,7 @@ def test_who_is_to_join_is_no_reason_to_leave_the_others_down(
     tmp_path: Path, members: int, named: int
 ) -> None:
     """The inventory names new nodes before they join; of how many a majority is needed, the members' units say."""
-    want, world = grown(tmp_path, members, named)
+    want, world = growing_cluster(tmp_path, members, named)
     world.stop_all()
     now = seen(want, world)
     advice = status(want.cluster, now, {}).advice
@@ -174,7 +152,7 @@ def test_who_is_to_join_is_no_reason_to_leave_the_others_down(
 
 def test_where_a_quorum_answers_whoever_is_down_is_started(tmp_path: Path) -> None:
     """More members may be listed than the inventory has nodes: who serves proves that there are enough."""
-    want, world = grown(tmp_path, 5, 5)
+    want, world = growing_cluster(tmp_path, 5, 5)
     world.stop("n1")
     now = seen(want, world)
     few = replace(want.cluster, nodes=want.cluster.nodes[:3])
@@ -185,7 +163,7 @@ def test_where_a_quorum_answers_whoever_is_down_is_started(tmp_path: Path) -> No
 
 def test_a_host_of_somebody_else_is_no_lost_one(tmp_path: Path) -> None:
     """The others are started, and the run is not taken for a whole one."""
-    want, world = grown(tmp_path, 3, 3)
+    want, world = growing_cluster(tmp_path, 3, 3)
     world.stop("n1")
     now = seen(want, world)
     two = {name: now.hosts[name] for name in ("n1", "n2")}
@@ -197,8 +175,8 @@ def test_a_host_of_somebody_else_is_no_lost_one(tmp_path: Path) -> None:
 
 def test_a_member_without_its_data_is_not_started(tmp_path: Path) -> None:
     """It would have forgotten what it acknowledged; the others are, and the note says it."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     run(stopping(want, world), world)
     world.machines["n2"].log = None
     todo = starting(want, world)
@@ -217,8 +195,8 @@ def test_a_member_without_its_data_is_not_started(tmp_path: Path) -> None:
 
 def test_a_foreign_data_directory_is_not_started(tmp_path: Path) -> None:
     """Files that are not etcd's."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     run(stopping(want, world), world)
     world.machines["n3"].foreign, world.machines["n3"].log = True, None
     assert hosts(starting(want, world)) == ["n1", "n2"]
@@ -226,9 +204,9 @@ def test_a_foreign_data_directory_is_not_started(tmp_path: Path) -> None:
 
 def test_fresh_hosts_are_refused(tmp_path: Path) -> None:
     """There is nothing to start; the way out is deploy."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     with pytest.raises(Refused) as caught:
-        starting(want, bare(want))
+        starting(want, blank_world(want))
     assert caught.value.hint == "run `deploy`"
     assert set(caught.value.hosts) == {"n1", "n2", "n3"}
 
@@ -236,7 +214,7 @@ def test_fresh_hosts_are_refused(tmp_path: Path) -> None:
 @pytest.mark.parametrize("planner", [starting, stopping])
 def test_another_clusters_members_are_not_touched(tmp_path: Path, planner: object) -> None:
     """The same hosts in two inventories: only the owner's may start and stop them."""
-    want, world = wish(tmp_path), another(tmp_path)
+    want, world = desired_cluster(tmp_path), foreign_world(tmp_path)
     if planner is starting:
         world.stop_all()
     with pytest.raises(Refused) as caught:
@@ -247,8 +225,8 @@ def test_another_clusters_members_are_not_touched(tmp_path: Path, planner: objec
 
 def test_an_etcd_set_up_by_hand_is_not_touched(tmp_path: Path) -> None:
     """Running, it refuses the stop of all; stopped, it is left out of the start."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     theirs = Machine("n2", world.machines["n2"].peer, log=["theirs"], running=True)
     world.machines["n2"] = theirs
     with pytest.raises(Refused) as caught:
@@ -265,8 +243,8 @@ def test_an_etcd_set_up_by_hand_is_not_touched(tmp_path: Path) -> None:
 
 def test_a_first_start_that_waits_can_be_stopped(tmp_path: Path) -> None:
     """Ours before it has its marker: the identity file says so."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.machines["n1"].paths.pop("/etc/etcd/member")
     now = seen(want, world)
     waiting = replace(now.hosts["n1"], marker=None, endpoint=None, members=None)
@@ -276,8 +254,8 @@ def test_a_first_start_that_waits_can_be_stopped(tmp_path: Path) -> None:
 @pytest.mark.parametrize("planner", [plan_start, plan_stop])
 def test_a_host_lost_on_the_way_ends_it(tmp_path: Path, planner: object) -> None:
     """Nothing is known of it, so nothing is planned."""
-    want = wish(tmp_path)
-    now = seen(want, deployed(want))
+    want = desired_cluster(tmp_path)
+    now = seen(want, deployed_world(want))
     with pytest.raises(Unreachable) as caught:
         planner(want.cluster, replace(now, hosts={}, unreachable={"n1": "timed out"}))  # type: ignore[operator]
     assert caught.value.hosts == {"n1": "timed out"}
@@ -285,8 +263,8 @@ def test_a_host_lost_on_the_way_ends_it(tmp_path: Path, planner: object) -> None
 
 def test_an_unreachable_host_does_not_prevent_a_start(tmp_path: Path) -> None:
     """Two of three are a quorum: they are started, and the third is named."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.stop_all()
     now = seen(want, world)
     two = {name: host for name, host in now.hosts.items() if name != "n3"}
@@ -301,8 +279,8 @@ def test_an_unreachable_host_does_not_prevent_a_start(tmp_path: Path) -> None:
 
 def test_a_running_member_whose_data_was_removed_is_named(tmp_path: Path) -> None:
     """It runs, so nothing is left to start; whoever asks is told all the same."""
-    want = wish(tmp_path)
-    now = seen(want, deployed(want))
+    want = desired_cluster(tmp_path)
+    now = seen(want, deployed_world(want))
     hollow = replace(now.hosts["n1"], data=Data.ABSENT)
     todo = plan_start(want.cluster, replace(now, hosts={**now.hosts, "n1": hollow}))
     assert (bool(todo), todo.left_out, todo.incomplete) == (False, (), False)
@@ -314,8 +292,8 @@ def test_a_running_member_whose_data_was_removed_is_named(tmp_path: Path) -> Non
 
 def test_a_running_member_without_its_data_still_votes(tmp_path: Path) -> None:
     """With n2's data gone, n1's removed under it and n3 down, starting n3 brings the quorum back."""
-    want = wish(tmp_path)
-    now = seen(want, deployed(want))
+    want = desired_cluster(tmp_path)
+    now = seen(want, deployed_world(want))
     endpoint = now.hosts["n1"].endpoint
     assert endpoint
     alone = replace(
@@ -336,8 +314,8 @@ def test_a_running_member_without_its_data_still_votes(tmp_path: Path) -> None:
 
 def test_a_member_that_runs_and_does_not_serve_is_no_success(tmp_path: Path) -> None:
     """There is nobody to start: the way out is named, and the task has failed."""
-    want = wish(tmp_path)
-    now = seen(want, deployed(want))
+    want = desired_cluster(tmp_path)
+    now = seen(want, deployed_world(want))
     hangs = replace(now.hosts["n3"], endpoint=None, members=None, listed_by=None)
     todo = plan_start(want.cluster, replace(now, hosts={**now.hosts, "n3": hangs}))
     assert (bool(todo), todo.left_out, todo.incomplete) == (False, (), True)
@@ -347,8 +325,8 @@ def test_a_member_that_runs_and_does_not_serve_is_no_success(tmp_path: Path) -> 
 @pytest.mark.parametrize("wal", [Data.ABSENT, Data.EMPTY, Data.OTHER])
 def test_a_member_without_its_log_is_not_started(tmp_path: Path, wal: Data) -> None:
     """A log on a disk of its own is the member's data too."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.stop_all()
     now = seen(want, world)
     host = now.hosts["n2"]
@@ -362,8 +340,8 @@ def test_a_member_without_its_log_is_not_started(tmp_path: Path, wal: Data) -> N
 def test_who_never_had_etcd_or_does_not_tell_is_left_out(tmp_path: Path) -> None:
     """A blank host that the others know is to be replaced; an unknown one is nobody's to guess."""
     lost = "/var/lib/etcd does not exist, but it is in the member list: run `replace-node --name n2`"
-    want = wish(tmp_path)
-    now = seen(want, deployed(want))
+    want = desired_cluster(tmp_path)
+    now = seen(want, deployed_world(want))
     stopped = replace(now.hosts["n2"], unit=UnitState(), endpoint=None, members=None)
     for host, why in (
         (HostState("n2"), lost),
@@ -385,8 +363,8 @@ def test_who_never_had_etcd_or_does_not_tell_is_left_out(tmp_path: Path) -> None
 
 def test_too_few_to_elect_are_not_started(tmp_path: Path) -> None:
     """One of three cannot elect: saying so beats waiting for what cannot come."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.stop_all()
     now = seen(want, world)
     lost = {"n2": "no route to host", "n3": "no route to host"}

@@ -16,27 +16,20 @@ from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
-from tests.unit.operations.members.test_replace import planned as replacing
-from tests.unit.operations.rollout.test_planner import INVENTORY, wish
-from tests.unit.operations.roster import Entry, Peopled, founded
-from tests.unit.operations.world import Crash, run
+from tests.simulation.builders import INVENTORY, desired_cluster
+from tests.simulation.cluster import Crash, run
+from tests.simulation.membership import MemberEntry, MembershipWorld, growing_cluster, membership_world
+from tests.unit.operations.members.replacement_plans import plan_replacement
 
 
-def grown(tmp_path: Path, start: int, end: int) -> tuple[DesiredState, Peopled]:
-    """A cluster of `start` members, and a wish for `end` of them."""
-    few = wish(tmp_path, start)
-    many = wish(tmp_path, end)
-    return many, founded(few, [many])
-
-
-def add(want: DesiredState, world: Peopled) -> None:
+def add(want: DesiredState, world: MembershipWorld) -> None:
     """Add all that are missing, as one run does."""
     now = world.observe()
     refuse_unfit_hosts(want, now, missing(want, now))
     run(plan(want, now, missing(want, now)), world)
 
 
-def settled(want: DesiredState, world: Peopled) -> None:
+def settled(want: DesiredState, world: MembershipWorld) -> None:
     """Assert that nothing is left to do: all vote and serve, and a deploy finds everything as wanted."""
     now = world.observe()
     assert not plan(want, now, missing(want, now))
@@ -48,7 +41,7 @@ def settled(want: DesiredState, world: Peopled) -> None:
 @pytest.mark.parametrize(("start", "end"), [(1, 2), (1, 3), (3, 5), (2, 3)])
 def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, end: int) -> None:
     """Learners first, at most one at a time; no process of another member is touched."""
-    want, world = grown(tmp_path, start, end)
+    want, world = growing_cluster(tmp_path, start, end)
     before = {name: machine.starts for name, machine in world.machines.items() if machine.running}
     todo = plan(want, world.observe(), [f"n{i}" for i in range(start + 1, end + 1)])
     assert not any(isinstance(s, RestartEtcd | StopEtcd) for stage in todo.stages for s in stage.steps)
@@ -61,10 +54,10 @@ def test_nodes_become_members_one_after_the_other(tmp_path: Path, start: int, en
 @pytest.mark.parametrize(("start", "end"), [(1, 3), (3, 5)])
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int, end: int) -> None:
     """From what is seen alone: an added member that was never started is found and gone on with."""
-    want, world = grown(tmp_path, start, end)
+    want, world = growing_cluster(tmp_path, start, end)
     total = plan(want, world.observe(), missing(want, world.observe())).changes
     for cut in range(total):
-        world = founded(wish(tmp_path, start), [want])
+        world = membership_world(desired_cluster(tmp_path, start), [want])
         world.budget = cut
         with pytest.raises(Crash):
             add(want, world)
@@ -77,7 +70,7 @@ def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, start: int
 @pytest.mark.parametrize("running", [False, True], ids=["between two tries", "in a try"])
 def test_a_host_that_was_rebooted_before_it_was_listed(tmp_path: Path, running: bool) -> None:
     """Its unit is enabled, so systemd starts etcd again and again, and etcd ends as it is no member."""
-    want, world = grown(tmp_path, 3, 4)
+    want, world = growing_cluster(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
     run(replace(todo, stages=todo.stages[:1]), world)
     machine = world.machines["n4"]
@@ -88,8 +81,8 @@ def test_a_host_that_was_rebooted_before_it_was_listed(tmp_path: Path, running: 
 
 def test_a_voter_that_was_added_by_hand_is_started(tmp_path: Path) -> None:
     """Without `--learner` it votes from the first moment: there is nobody to promote."""
-    want, world = grown(tmp_path, 3, 4)
-    world.roster[0x77] = Entry(0x77, "", want.cluster.peer_url(want.cluster.node("n4")), started=False)
+    want, world = growing_cluster(tmp_path, 3, 4)
+    world.roster[0x77] = MemberEntry(0x77, "", want.cluster.peer_url(want.cluster.node("n4")), started=False)
     todo = plan(want, world.observe(), ["n4"])
     assert not any(stage.title.startswith(("Add", "Promote")) for stage in todo.stages)
     run(todo, world)
@@ -98,7 +91,7 @@ def test_a_voter_that_was_added_by_hand_is_started(tmp_path: Path) -> None:
 
 def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
     """It was a learner and had data once: what its leader counts on is gone, so it gets another id."""
-    want, world = grown(tmp_path, 3, 4)
+    want, world = growing_cluster(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
     run(
         replace(todo, stages=tuple(s for s in todo.stages if not s.title.startswith(("Promote", "Write")))),
@@ -110,7 +103,7 @@ def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
     with pytest.raises(Refused) as caught:
         add(want, world)
     assert "`replace-node --name n4`" in caught.value.hosts["n4"]
-    run(replacing(want, world.observe(), "n4", ""), world)
+    run(plan_replacement(want, world.observe(), "n4", ""), world)
     settled(want, world)
     assert former not in world.roster
     assert world.who["n4"] != former
@@ -118,7 +111,7 @@ def test_an_added_member_that_lost_its_data_is_replaced(tmp_path: Path) -> None:
 
 def test_who_is_no_member_is_named_by_deploy(tmp_path: Path) -> None:
     """With the task that resolves it; the order of the inventory alone is no change."""
-    want, world = grown(tmp_path, 3, 5)
+    want, world = growing_cluster(tmp_path, 3, 5)
     with pytest.raises(Refused) as caught:
         planner.plan(want, world.observe())
     assert "`add-node --name n4`" in caught.value.hosts["n4"]
@@ -129,7 +122,7 @@ def test_who_is_no_member_is_named_by_deploy(tmp_path: Path) -> None:
 
 def test_a_host_with_data_is_no_newcomer(tmp_path: Path) -> None:
     """Its data is of a member that was removed, or of nobody knows which cluster."""
-    want, world = grown(tmp_path, 3, 4)
+    want, world = growing_cluster(tmp_path, 3, 4)
     add(want, world)
     del world.roster[world.who["n4"]]
     world.stop("n4")
@@ -140,16 +133,16 @@ def test_a_host_with_data_is_no_newcomer(tmp_path: Path) -> None:
 
 def test_the_address_of_another_member_is_refused(tmp_path: Path) -> None:
     """A second member at it would be refused by etcd, after all was installed."""
-    want, world = grown(tmp_path, 3, 4)
+    want, world = growing_cluster(tmp_path, 3, 4)
     id = 0x77
-    world.roster[id] = Entry(id, "old", want.cluster.peer_url(want.cluster.node("n4")))
+    world.roster[id] = MemberEntry(id, "old", want.cluster.peer_url(want.cluster.node("n4")))
     with pytest.raises(Refused, match=r"is the address of member 77 \(old\)"):
         refuse_unfit_nodes(want, world.observe(), ["n4"])
 
 
 def test_data_that_comes_meanwhile_is_not_begun_beside(tmp_path: Path) -> None:
     """Nothing is added where the data directory is not proven empty right before."""
-    want, world = grown(tmp_path, 3, 4)
+    want, world = growing_cluster(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
     world.machines["n4"].log = ["somebody's"]
     with pytest.raises(Refused, match="its data directory must be empty"):
@@ -159,8 +152,8 @@ def test_data_that_comes_meanwhile_is_not_begun_beside(tmp_path: Path) -> None:
 
 def test_another_learner_comes_first(tmp_path: Path) -> None:
     """etcd has one at a time."""
-    want, world = grown(tmp_path, 3, 4)
-    world.roster[0x99] = Entry(0x99, "", "https://10.9.9.9:2380", learner=True, started=False)
+    want, world = growing_cluster(tmp_path, 3, 4)
+    world.roster[0x99] = MemberEntry(0x99, "", "https://10.9.9.9:2380", learner=True, started=False)
     with pytest.raises(Refused, match="99 is a learner: `promote` it, or run `remove-node --name 99`"):
         add(want, world)
     assert len(world.roster) == 4
@@ -176,7 +169,7 @@ def test_unknown_names_change_nothing(tmp_path: Path) -> None:
 
 def test_catching_up_is_told(tmp_path: Path) -> None:
     """How far, how fast, and how long yet."""
-    want, world = grown(tmp_path, 3, 4)
+    want, world = growing_cluster(tmp_path, 3, 4)
     todo = plan(want, world.observe(), ["n4"])
     run(
         replace(todo, stages=tuple(s for s in todo.stages if not s.title.startswith(("Promote", "Write")))),
@@ -217,7 +210,7 @@ def test_catching_up_is_told(tmp_path: Path) -> None:
 
 def test_nobody_is_added_while_etcd_would_not(tmp_path: Path) -> None:
     """One of three is down: with four all three are needed. Nothing is installed, and it is said what to do."""
-    want, world = grown(tmp_path, 3, 4)
+    want, world = growing_cluster(tmp_path, 3, 4)
     world.stop("n3")
     with pytest.raises(
         Refused, match=r"etcd adds a member only if 3 of 3 voters are healthy \(unhealthy: n3\)"
@@ -239,7 +232,7 @@ def test_nobody_is_added_while_etcd_would_not(tmp_path: Path) -> None:
 )
 def test_older_releases_want_every_voter(tmp_path: Path, version: str, refused: bool) -> None:
     """One of five is down: four are a majority of six, which is enough since 3.5.30 and 3.6.11."""
-    want, world = grown(tmp_path, 5, 6)
+    want, world = growing_cluster(tmp_path, 5, 6)
     world.stop("n5")
     now = world.observe()
     hosts = {
@@ -253,7 +246,7 @@ def test_older_releases_want_every_voter(tmp_path: Path, version: str, refused: 
 
 def test_who_is_to_be_added_and_out_of_reach_is_named(tmp_path: Path) -> None:
     """A host that is down is not passed over in silence; a member that is down is no matter of this task."""
-    want, world = grown(tmp_path, 3, 5)
+    want, world = growing_cluster(tmp_path, 3, 5)
     now = world.observe()
     gone = {"n3": "n3: timed out", "n5": "n5: no route to host"}
     lost = replace(now, hosts={n: h for n, h in now.hosts.items() if n not in gone}, unreachable=gone)
@@ -264,7 +257,7 @@ def test_who_is_to_be_added_and_out_of_reach_is_named(tmp_path: Path) -> None:
 
 def test_nobody_joins_beside_a_member_at_no_address(tmp_path: Path) -> None:
     """Who joins is told the addresses of all, and etcd compares them: that one has to go first."""
-    want, world = grown(tmp_path, 3, 4)
+    want, world = growing_cluster(tmp_path, 3, 4)
     now = world.observe()
     odd = replace(now.members[0], id=0xBAD, name="bad", peer_urls=(), odd=True)
     hosts = {

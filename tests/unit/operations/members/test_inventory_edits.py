@@ -22,23 +22,22 @@ from etcdctl_remote.operations.session import UserInterface
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.operations.carrying import Deleting
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.rollout.test_planner import wish
-from tests.unit.operations.roster import Entry, Peopled, founded
-from tests.unit.operations.rotating import Town, Worldly
+from tests.simulation.builders import desired_cluster
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import Deployment, SimulatedSession
+from tests.simulation.execution import FileDeletingHost
+from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
+from tests.unit.operations.members.inventories import HEAD, THREE_NODES
 
-HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes:\n'
 SHARED = (
     HEAD + "  n1: 10.0.0.1\n  n2: {address: 10.0.0.2, settings: &own {heartbeat-interval: 100}}\n"
     "  n3: {address: 10.0.0.3, settings: *own}\n"
 )
 FOLDED = HEAD + "  n1: 10.0.0.1\n  n2: >-\n    10.0.0.2\n  n3: 10.0.0.3\n"
-PLAIN = HEAD + "  n1: 10.0.0.1\n  n2: 10.0.0.2\n  n3: 10.0.0.3 # third\n"
 
 
 @dataclass(frozen=True, kw_only=True)
-class Held(Worldly):
+class Held(SimulatedSession):
     """A session that holds these certificates."""
 
     generation: Generation
@@ -71,8 +70,10 @@ class Answers:
         raise AssertionError(cost)
 
 
-def opened(want: DesiredState, world: Peopled, *lost: str) -> Held:
-    hosts: dict[str, Any] = {name: Deleting(name, world) for name in world.machines if name not in lost}
+def opened(want: DesiredState, world: MembershipWorld, *lost: str) -> Held:
+    hosts: dict[str, Any] = {
+        name: FileDeletingHost(name, world) for name in world.machines if name not in lost
+    }
     return Held(want.cluster, Fleet(hosts), None, UserInterface(), world=world, generation=want.generation)
 
 
@@ -85,54 +86,54 @@ TASKS: list[tuple[str, Callable[..., Plan], tuple[str, ...]]] = [
 
 @pytest.mark.parametrize(("text", "task", "words"), TASKS)
 def test_an_edit_that_cannot_be_made_is_refused_first(
-    found: Callable[..., Town], text: str, task: Callable[..., Plan], words: tuple[str, ...]
+    make_deployment: Callable[..., Deployment], text: str, task: Callable[..., Plan], words: tuple[str, ...]
 ) -> None:
     """Not once the member is gone."""
-    town = found()
-    town.cluster.source.write_text(text)
-    done = len(town.world.done)
+    deployment = make_deployment()
+    deployment.cluster.source.write_text(text)
+    done = len(deployment.world.done)
     with pytest.raises(Refused, match=r"at the end, and cannot; nothing was changed: .*inventory\.yaml:5"):
-        task(town.session(), consent([], confirm="demo"), *words)
-    assert len(town.world.done) == done
-    assert town.cluster.source.read_text() == text
+        task(deployment.session(), unattended_consent([], confirm="demo"), *words)
+    assert len(deployment.world.done) == done
+    assert deployment.cluster.source.read_text() == text
 
 
 def test_a_node_that_is_no_member_leaves_the_inventory_only_if_agreed_to(tmp_path: Path) -> None:
     """There is no step to agree to, but the edit."""
-    want = wish(tmp_path)
-    want.cluster.source.write_text(PLAIN)
-    world = founded(wish(tmp_path, 2), [want])
+    want = desired_cluster(tmp_path)
+    want.cluster.source.write_text(THREE_NODES)
+    world = membership_world(desired_cluster(tmp_path, 2), [want])
     asker = Answers()
     with pytest.raises(Declined):
         remove_node(opened(want, world), Consent(lambda plan: None, asker), "n3")
     assert asker.asked == ["Continue as the notes describe?"]
-    assert want.cluster.source.read_text() == PLAIN
-    remove_node(opened(want, world), consent([]), "n3")
+    assert want.cluster.source.read_text() == THREE_NODES
+    remove_node(opened(want, world), unattended_consent([]), "n3")
     assert [node.name for node in reader.load(want.cluster.source).nodes] == ["n1", "n2"]
 
 
 def test_a_member_that_is_gone_leaves_the_inventory(tmp_path: Path) -> None:
     """Once a majority says so; the comments of the others stay."""
-    want = wish(tmp_path)
-    want.cluster.source.write_text(PLAIN)
-    world = founded(want)
-    assert remove_node(opened(want, world), consent([], confirm="demo"), "n2")
-    assert want.cluster.source.read_text() == PLAIN.replace("  n2: 10.0.0.2\n", "")
+    want = desired_cluster(tmp_path)
+    want.cluster.source.write_text(THREE_NODES)
+    world = membership_world(want)
+    assert remove_node(opened(want, world), unattended_consent([], confirm="demo"), "n2")
+    assert want.cluster.source.read_text() == THREE_NODES.replace("  n2: 10.0.0.2\n", "")
     assert sorted(entry.name for entry in world.roster.values()) == ["n1", "n3"]
 
 
-def test_whose_member_is_gone_has_no_certificates_here(found: Callable[..., Town]) -> None:
+def test_whose_member_is_gone_has_no_certificates_here(make_deployment: Callable[..., Deployment]) -> None:
     """So that they can be revoked, and are not given to whoever joins under that name later."""
-    town = found()
-    town.cluster.source.write_text(PLAIN)
-    before, now = town.session().held(), town.session().observe()
+    deployment = make_deployment()
+    deployment.cluster.source.write_text(THREE_NODES)
+    before, now = deployment.session().held(), deployment.session().observe()
     stay = {name: host for name, host in now.hosts.items() if name != "n2"}
     left = {
         name: replace(host, members=tuple(m for m in host.members or () if m.name != "n2"))
         for name, host in stay.items()
     }
-    from_inventory(town.session(), replace(now, hosts=left), town.cluster.node("n2"))
-    after = town.session().held()
+    from_inventory(deployment.session(), replace(now, hosts=left), deployment.cluster.node("n2"))
+    after = deployment.session().held()
     assert before
     assert after
     assert {node for node, _ in before.credentials} == {"n1", "n2", "n3"}
@@ -141,20 +142,20 @@ def test_whose_member_is_gone_has_no_certificates_here(found: Callable[..., Town
 
 def test_links_are_looked_at_when_it_is_planned(tmp_path: Path) -> None:
     """What the gate will see, the plan can show."""
-    want = wish(tmp_path, 5)
-    want.cluster.source.write_text(PLAIN + "  n4: 10.0.0.4\n  n5: 10.0.0.5\n")
-    world = founded(want)
+    want = desired_cluster(tmp_path, 5)
+    want.cluster.source.write_text(THREE_NODES + "  n4: 10.0.0.4\n  n5: 10.0.0.5\n")
+    world = membership_world(want)
     session = opened(want, world)
-    remove_node(session, consent([], dry_run=True), "n5")
+    remove_node(session, unattended_consent([], dry_run=True), "n5")
     assert session.dialled == [("n1", "n2", "n3", "n4", "n5")]
 
 
 def test_a_node_stays_in_the_inventory_while_a_member_may_be_it(tmp_path: Path) -> None:
     """At another address, under the same name."""
-    want = wish(tmp_path)
-    want.cluster.source.write_text(PLAIN)
-    world = founded(wish(tmp_path, 2), [want])
-    world.roster[0x77] = Entry(0x77, "n3", "https://10.9.9.9:2380")
+    want = desired_cluster(tmp_path)
+    want.cluster.source.write_text(THREE_NODES)
+    world = membership_world(desired_cluster(tmp_path, 2), [want])
+    world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380")
     with pytest.raises(Failed, match=r"n3 stays in inventory\.yaml: .*member 77 at https://10\.9\.9\.9:2380"):
         from_inventory(opened(want, world), world.observe(), want.cluster.node("n3"))
-    assert want.cluster.source.read_text() == PLAIN
+    assert want.cluster.source.read_text() == THREE_NODES

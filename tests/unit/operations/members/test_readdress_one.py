@@ -10,19 +10,19 @@ from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.members import arguments
 from etcdctl_remote.operations.members.readdress_one import moved, refuse_non_voter
 from etcdctl_remote.operations.members.readdress_rolling import refuse_taken
-from tests.unit.operations.rollout.test_planner import wish
-from tests.unit.operations.roster import Entry, founded
+from tests.simulation.builders import desired_cluster
+from tests.simulation.membership import MemberEntry, membership_world
 
 NEW = "10.0.0.77"
 
 
 def test_learners_strangers_and_taken_addresses_stay(tmp_path: Path) -> None:
     """etcd once made a voter of a learner that was moved; a URL that another member has is refused."""
-    want = wish(tmp_path)
-    world, there = founded(want), moved(want.cluster, "n2", NEW)
+    want = desired_cluster(tmp_path)
+    world, there = membership_world(want), moved(want.cluster, "n2", NEW)
     refuse_non_voter(there, world.observe(), "n2")
     refuse_taken(there, world.observe(), ["n2"])
-    world.roster[0x77] = Entry(0x77, "old", f"https://{NEW}:2380")
+    world.roster[0x77] = MemberEntry(0x77, "old", f"https://{NEW}:2380")
     with pytest.raises(Refused, match=f"https://{NEW}:2380 is the address of member 77; nothing was changed"):
         refuse_taken(there, world.observe(), ["n2"])
     world.roster[world.who["n2"]].learner = True

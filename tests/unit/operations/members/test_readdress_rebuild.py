@@ -16,15 +16,15 @@ from etcdctl_remote.operations.recovery import recover
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import stamp_of
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.machine import DATA, Machine
-from tests.unit.operations.scattering import opened, readdress, scattered
-from tests.unit.operations.world import Crash
+from tests.simulation.addresses import moved_deployment, proven_session, readdress
+from tests.simulation.cluster import Crash
+from tests.simulation.consent import unattended_consent
+from tests.simulation.machine import DATA, Machine
 
 
 def test_all_that_was_acknowledged_goes_along(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """And all serve where the inventory has them."""
-    found = scattered(tmp_path, monkeypatch)
+    found = moved_deployment(tmp_path, monkeypatch)
     assert not found.world.has_quorum()
     readdress(found, tmp_path)
     assert found.world.holds() == [["first"]] * 3
@@ -43,7 +43,7 @@ def test_killed_after_any_step(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, blank: bool, every: int
 ) -> None:
     """The same words again end it; what was written in between is kept, and so is who has no data yet."""
-    found = scattered(tmp_path, monkeypatch)
+    found = moved_deployment(tmp_path, monkeypatch)
     if blank:
         found.world.stop("n3")
         found.world.machines["n3"] = Machine("n3", found.world.machines["n3"].peer)
@@ -69,7 +69,7 @@ def test_a_host_that_came_back_with_a_disk_from_before(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The cluster was made anew without it since, and began at a low term: the old log goes further, and has less."""
-    found = scattered(tmp_path, monkeypatch)
+    found = moved_deployment(tmp_path, monkeypatch)
     world = found.world
     world.machines["n3"].token, world.machines["n3"].log = "before", ["old"]
     world.terms = {"before": 7}
@@ -79,14 +79,14 @@ def test_a_host_that_came_back_with_a_disk_from_before(
     assert caught.value.hint.startswith(
         "choose a node of the cluster that was in use last: `recover --node n2 --confirm demo` uses the data of n2"
     )
-    recover.recover(opened(found), consent(found.shown, confirm="demo"), tmp_path, "n2")
+    recover.recover(proven_session(found), unattended_consent(found.shown, confirm="demo"), tmp_path, "n2")
     assert world.holds() == [["first", "second"]] * 3
     assert not any("to keep them" in note for note in found.shown[-1].notes)
 
 
 def test_a_unit_that_names_too_few(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It was out of reach while others joined: two of five are no majority."""
-    found = scattered(tmp_path, monkeypatch, 5)
+    found = moved_deployment(tmp_path, monkeypatch, 5)
     world = found.world
     for name in ("n3", "n4", "n5"):
         world.stop(name)
@@ -106,7 +106,7 @@ def test_one_that_was_cut_off_before_its_last_note(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, hours: int
 ) -> None:
     """All serve: the next run notes that it is done, however late; no member is stopped."""
-    found = scattered(tmp_path, monkeypatch)
+    found = moved_deployment(tmp_path, monkeypatch)
     readdress(found, tmp_path)
     began, path = datetime.now(UTC) - timedelta(hours=hours), found.cluster.paths.restore_note
     for machine in found.world.machines.values():
@@ -120,9 +120,9 @@ def test_one_that_was_cut_off_before_its_last_note(
 
 def test_members_that_are_only_stopped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Started where they were they keep their ids; once that was in vain, the move that makes them anew is named."""
-    found = scattered(tmp_path, monkeypatch)
+    found = moved_deployment(tmp_path, monkeypatch)
     found.world.stop_all()
-    want = DesiredState(found.cluster, opened(found).prepare(), {})
+    want = DesiredState(found.cluster, proven_session(found).prepare(), {})
     for way in ("run `start`, then `readdress` to move", "run `readdress --confirm demo`"):
         with pytest.raises(Refused) as caught:
             planner.plan(want, found.world.observe())

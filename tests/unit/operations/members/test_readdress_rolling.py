@@ -23,24 +23,23 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.operations.carrying import Name
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.members.test_inventory_edits import PLAIN
-from tests.unit.operations.members.test_replace import lose
-from tests.unit.operations.members.test_replace import planned as replacing
-from tests.unit.operations.rollout.test_peer_port import deeds
-from tests.unit.operations.rollout.test_planner import wish
-from tests.unit.operations.roster import Peopled, founded
-from tests.unit.operations.rotating import Worldly
-from tests.unit.operations.world import Crash, run
+from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import Crash, run
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import SimulatedSession
+from tests.simulation.execution import NamedHost
+from tests.simulation.membership import MembershipWorld, lose_data, membership_world
+from tests.unit.operations.members.inventories import THREE_NODES
+from tests.unit.operations.members.replacement_plans import plan_replacement
+from tests.unit.operations.plan_steps import moves_and_restarts
 
 NAMES = ("n1", "n2", "n3", "n4", "n5")
 
 
-def begun(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[DesiredState, Peopled]:
+def begun(tmp_path: Path, size: int = 3, **addresses: str) -> tuple[DesiredState, MembershipWorld]:
     """A cluster that serves, and the wish to have some of its members elsewhere."""
-    want = wish(tmp_path, size)
-    world = founded(want)
+    want = desired_cluster(tmp_path, size)
+    world = membership_world(want)
     world.lowest_alive = None
     return to(want, **addresses), world
 
@@ -60,9 +59,11 @@ def test_each_is_told_then_restarts(tmp_path: Path, moving: dict[str, str]) -> N
     """Only who moves restarts, the leader last, and there is a quorum all the time."""
     want, world = begun(tmp_path, **moving)
     todo = plan(want, world.observe())
-    turns = [host for what, host in deeds(todo) if what == "RestartEtcd"]
+    turns = [host for what, host in moves_and_restarts(todo) if what == "RestartEtcd"]
     assert set(turns) == set(moving)
-    assert deeds(todo) == [(what, host) for host in turns for what in ("MoveMember", "RestartEtcd")]
+    assert moves_and_restarts(todo) == [
+        (what, host) for host in turns for what in ("MoveMember", "RestartEtcd")
+    ]
     run(todo, world)
     assert not plan(want, world.observe())
     urls = {entry.name: entry.peer for entry in world.roster.values()}
@@ -74,7 +75,7 @@ def test_each_is_told_then_restarts(tmp_path: Path, moving: dict[str, str]) -> N
 def test_a_blank_machine_in_place_of_a_lost_one(tmp_path: Path, moving: dict[str, str]) -> None:
     """The others list its member where it was: it is replaced, and never started as that one; then all go on."""
     want, world = begun(tmp_path, **moving)
-    lose(world, "n3", all_of_it=True)
+    lose_data(world, "n3", all_of_it=True)
     world.machines["n3"].peer = want.cluster.peer_url(want.cluster.node("n3"))
     for asked in (want, replace(want, moving=frozenset())):
         with pytest.raises(Refused) as caught:
@@ -82,7 +83,7 @@ def test_a_blank_machine_in_place_of_a_lost_one(tmp_path: Path, moving: dict[str
         found = caught.value.hosts["n3"]
         assert found.startswith(f"was member {world.who['n3']:x}, but /var/lib/etcd does not exist")
         assert found.split("`")[1] == "replace-node --name n3"
-    run(replacing(want, world.observe(), "n3", ""), world)
+    run(plan_replacement(want, world.observe(), "n3", ""), world)
     run(plan(want, world.observe()), world)
     assert not plan(want, world.observe())
     assert all(machine.log == world.acknowledged for machine in world.machines.values())
@@ -129,7 +130,7 @@ def test_two_hosts_that_swapped_addresses(tmp_path: Path) -> None:
 def test_deploy_names_the_way_before_anything_else(tmp_path: Path) -> None:
     """Also of a trial on one machine that is to become three: who is to join is spoken of once it has moved."""
     want, world = begun(tmp_path, 1, n1="10.1.0.1")
-    three = wish(tmp_path, 3)
+    three = desired_cluster(tmp_path, 3)
     nodes = (*want.cluster.nodes, *three.cluster.nodes[1:])
     for node in nodes[1:]:
         world.machines[node.name] = type(world.machines["n1"])(node.name, want.cluster.peer_url(node))
@@ -192,11 +193,11 @@ def test_a_move_names_who_has_to_be_replaced(
     want, world = begun(tmp_path, **ALL)
     shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
     shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
-    lose(world, "n3", all_of_it=True)
-    fleet = Fleet({name: Name(name) for name in world.machines})  # type: ignore[misc]
-    session = Worldly(want.cluster, fleet, None, UserInterface(), proven=True, world=world)
+    lose_data(world, "n3", all_of_it=True)
+    fleet = Fleet({name: NamedHost(name) for name in world.machines})  # type: ignore[misc]
+    session = SimulatedSession(want.cluster, fleet, None, UserInterface(), proven=True, world=world)
     with pytest.raises(Refused) as caught:
-        readdress_rolling.readdress_rolling(session, consent([]), tmp_path, name)
+        readdress_rolling.readdress_rolling(session, unattended_consent([]), tmp_path, name)
     assert "`replace-node --name n3`" in str(caught.value), str(caught.value)
 
 
@@ -215,9 +216,9 @@ def test_certificates_name_the_old_address_until_all_is_done(
     shutil.copytree(tmp_path / "certs", tmp_path / "kept", symlinks=True)
     shutil.copytree(tmp_path / "kept", Store.beside(want.cluster).root, symlinks=True)
     shown: list[Plan] = []
-    fleet = Fleet({name: Name(name) for name in world.machines})  # type: ignore[misc]
-    session = Worldly(want.cluster, fleet, None, UserInterface(), proven=True, world=world)
-    todo = readdress_rolling.readdress_rolling(session, consent(shown), tmp_path, "")
+    fleet = Fleet({name: NamedHost(name) for name in world.machines})  # type: ignore[misc]
+    session = SimulatedSession(want.cluster, fleet, None, UserInterface(), proven=True, world=world)
+    todo = readdress_rolling.readdress_rolling(session, unattended_consent(shown), tmp_path, "")
     assert [todo.title] == [plan.title for plan in shown] == ["move n2 to 10.1.0.2"]
     assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
     held = session.held()
@@ -226,7 +227,7 @@ def test_certificates_name_the_old_address_until_all_is_done(
     assert "10.1.0.2" in names
     assert "10.0.0.2" not in names
     assert world.strangers == []
-    again = readdress_rolling.readdress_rolling(session, consent(shown), tmp_path, "")
+    again = readdress_rolling.readdress_rolling(session, unattended_consent(shown), tmp_path, "")
     assert not again
     assert "every member already has the address given in inventory.yaml" in again.notes
 
@@ -249,17 +250,17 @@ def test_a_new_address_is_in_the_inventory_before_the_first_step(
         (tmp_path / str(cut)).mkdir()
         session, world = deployed_on_disk(tmp_path / str(cut))
         source = session.cluster.source
-        todo = readdress_one.readdress_one(session, consent([], dry_run=True), "n2", "10.1.0.2")
-        assert source.read_text() == PLAIN
+        todo = readdress_one.readdress_one(session, unattended_consent([], dry_run=True), "n2", "10.1.0.2")
+        assert source.read_text() == THREE_NODES
         if cut == todo.changes:
             break
         world.budget = cut
         with pytest.raises(Crash):
-            readdress_one.readdress_one(session, consent([]), "n2", "10.1.0.2")
-        assert source.read_text() == PLAIN.replace("10.0.0.2", "10.1.0.2")
+            readdress_one.readdress_one(session, unattended_consent([]), "n2", "10.1.0.2")
+        assert source.read_text() == THREE_NODES.replace("10.0.0.2", "10.1.0.2")
         world.budget = None
         again = replace(session, cluster=reader.load(source))
-        readdress_rolling.readdress_rolling(again, consent([]), tmp_path, "")
+        readdress_rolling.readdress_rolling(again, unattended_consent([]), tmp_path, "")
         assert world.roster[world.who["n2"]].peer == "https://10.1.0.2:2380"
         assert not plan(DesiredState(again.cluster, again.prepare(), {}), world.observe()), cut
 
@@ -284,16 +285,16 @@ def test_the_inventory_stays_until_the_certificates_are_signed(
     monkeypatch.setattr(apply, "signed", refuse)
     session, _ = deployed_on_disk(tmp_path)
     with pytest.raises(Refused, match="no certificates"):
-        readdress_one.readdress_one(session, consent([]), "n2", "10.1.0.2")
-    assert session.cluster.source.read_text() == PLAIN
+        readdress_one.readdress_one(session, unattended_consent([]), "n2", "10.1.0.2")
+    assert session.cluster.source.read_text() == THREE_NODES
 
 
-def deployed_on_disk(folder: Path) -> tuple[Worldly, Peopled]:
+def deployed_on_disk(folder: Path) -> tuple[SimulatedSession, MembershipWorld]:
     """Three members, with their inventory and their certificates on disk."""
-    want = wish(folder)
-    want.cluster.source.write_text(PLAIN)
+    want = desired_cluster(folder)
+    want.cluster.source.write_text(THREE_NODES)
     shutil.copytree(folder / "certs", folder / "kept", symlinks=True)
     shutil.copytree(folder / "kept", Store.beside(want.cluster).root, symlinks=True)
-    world = founded(want)
-    fleet = Fleet({name: Name(name) for name in world.machines})
-    return Worldly(want.cluster, fleet, None, UserInterface(), proven=True, world=world), world
+    world = membership_world(want)
+    fleet = Fleet({name: NamedHost(name) for name in world.machines})
+    return SimulatedSession(want.cluster, fleet, None, UserInterface(), proven=True, world=world), world

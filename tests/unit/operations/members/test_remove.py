@@ -3,50 +3,32 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
 
 from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.observed.state import ClusterState, Served, Wire
 from etcdctl_remote.operations.members import move_leader, promote
-from etcdctl_remote.operations.members.leave import Leaver
-from etcdctl_remote.operations.members.remove import plan
-from etcdctl_remote.operations.members.target import find
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.status.members import _rows
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.permit import risks
 from etcdctl_remote.plan.quorum_gate import Risk
-from etcdctl_remote.plan.step import Fact, Plan, Transient
+from etcdctl_remote.plan.step import Fact, Transient
 from etcdctl_remote.plan.steps.leadership import MoveLeader
-from tests.unit.operations.rollout.test_planner import wish
-from tests.unit.operations.roster import Entry, Peopled, founded
-from tests.unit.operations.world import Crash, run
-
-AT = datetime(2026, 11, 22, tzinfo=UTC)
-
-
-def leaver(want: DesiredState, now: ClusterState, name: str) -> Leaver:
-    return Leaver(want.cluster, want.generation, find(want.cluster, now, name), AT)
+from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import Crash, run
+from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
+from tests.unit.operations.members.removal_plans import AT, plan_removal, without_node
 
 
-def planned(want: DesiredState, now: ClusterState, name: str) -> Plan:
-    return plan(leaver(want, now, name), now)
-
-
-def without(cluster: ClusterSpec, name: str) -> ClusterSpec:
-    return replace(cluster, nodes=tuple(node for node in cluster.nodes if node.name != name))
-
-
-def settled(want: DesiredState, world: Peopled, name: str) -> None:
+def settled(want: DesiredState, world: MembershipWorld, name: str) -> None:
     """Assert that it is gone from list, host and units, its data kept, and the others are as wanted."""
-    left = replace(want, cluster=without(want.cluster, name))
+    left = replace(want, cluster=without_node(want.cluster, name))
     machine = world.machines[name]
     assert sorted(e.peer for e in world.roster.values()) == sorted(
         map(left.cluster.peer_url, left.cluster.nodes)
@@ -65,54 +47,54 @@ def settled(want: DesiredState, world: Peopled, name: str) -> None:
 @pytest.mark.parametrize("leader", ["n1", "n2"])
 def test_any_member_goes(tmp_path: Path, size: int, name: str, leader: str) -> None:
     """Also the first of the inventory, also the leader; no process of another one is touched."""
-    want = wish(tmp_path, size)
-    world = founded(want)
+    want = desired_cluster(tmp_path, size)
+    world = membership_world(want)
     world.leader = leader
-    todo = planned(want, world.observe(), name)
+    todo = plan_removal(want, world.observe(), name)
     run(todo, world)
     settled(want, world, name)
     assert all(machine.starts == 1 for machine in world.machines.values())
-    assert not planned(want, world.observe(), name)
+    assert not plan_removal(want, world.observe(), name)
 
 
 @pytest.mark.parametrize("leader", ["n1", "n3"])
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, leader: str) -> None:
     """The host is touched only once a majority has confirmed that it is off the list."""
-    want = wish(tmp_path)
-    total = planned(want, founded(want).observe(), "n1").changes
+    want = desired_cluster(tmp_path)
+    total = plan_removal(want, membership_world(want).observe(), "n1").changes
     for cut in range(total):
-        world = founded(want)
+        world = membership_world(want)
         world.leader, world.budget = leader, cut
         with pytest.raises(Crash):
-            run(planned(want, world.observe(), "n1"), world)
+            run(plan_removal(want, world.observe(), "n1"), world)
         world.budget = None
         world.write("between")
-        run(planned(want, world.observe(), "n1"), world)
+        run(plan_removal(want, world.observe(), "n1"), world)
         settled(want, world, "n1")
 
 
 def test_who_is_dialled_by_another_name_now_goes_and_comes_back(tmp_path: Path) -> None:
     """`advertise` was edited: it moves (`test_readdress_rolling`), or goes as any other."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     node = replace(want.cluster.node("n3"), advertise="n3.example.net")
     edited = replace(want, cluster=replace(want.cluster, nodes=(*want.cluster.nodes[:2], node)))
     with pytest.raises(Refused) as caught:
         planner.plan(edited, world.observe())
     assert "`readdress`" in caught.value.hosts["n3"]
-    run(planned(edited, world.observe(), "n3"), world)
+    run(plan_removal(edited, world.observe(), "n3"), world)
     settled(want, world, "n3")
 
 
 def test_a_dead_one_goes_from_afar(tmp_path: Path) -> None:
     """Its host is out of reach: it leaves the list, and nothing is tried on it."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.stop("n3")
     now = world.observe()
     hosts = {name: host for name, host in now.hosts.items() if name != "n3"}
     lost = replace(now, hosts=hosts, unreachable={"n3": "no route to host"})
-    todo = planned(want, lost, "n3")
+    todo = plan_removal(want, lost, "n3")
     assert todo.hosts == ("n1", "n2")
     assert any("n3 is unreachable" in note for note in todo.notes)
     assert not any("n3 is the leader" in note for note in todo.notes)
@@ -126,7 +108,7 @@ def test_never_by_a_part_of_an_address(tmp_path: Path) -> None:
     text = (
         'cluster: demo\nversion: "3.6.14"\nnodes: {a: 10.0.0.21, b: 10.0.0.2, c: 10.0.0.22, d: 10.0.0.212}\n'
     )
-    base = wish(tmp_path, 1)
+    base = desired_cluster(tmp_path, 1)
     cluster = reader.parse(text, tmp_path / "inventory.yaml")
     other = tmp_path / "other"
     other.mkdir()
@@ -134,33 +116,33 @@ def test_never_by_a_part_of_an_address(tmp_path: Path) -> None:
     store.save(store.prepare(cluster, AT))
     want = DesiredState(cluster, store.prepare(cluster, AT), base.archives)
     for name in ("a", "b", "c"):
-        world = founded(want)
-        run(planned(want, world.observe(), name), world)
+        world = membership_world(want)
+        run(plan_removal(want, world.observe(), name), world)
         settled(want, world, name)
 
 
 def test_nobody_removes_the_last(tmp_path: Path) -> None:
     """A cluster cannot be without a member."""
-    want = wish(tmp_path, 1)
-    world = founded(want)
+    want = desired_cluster(tmp_path, 1)
+    world = membership_world(want)
     with pytest.raises(UsageError, match="n1 is the only voter"):
-        planned(want, world.observe(), "n1")
+        plan_removal(want, world.observe(), "n1")
 
 
 @pytest.mark.parametrize(("size", "named"), [(2, True), (3, True), (4, False), (5, False)])
 def test_what_leaves_just_a_quorum_is_agreed_to_by_name(tmp_path: Path, size: int, named: bool) -> None:
     """From two or three: then nobody more may fail; from four or five one more may."""
-    want = wish(tmp_path, size)
-    found = risks(planned(want, founded(want).observe(), "n2"))
+    want = desired_cluster(tmp_path, size)
+    found = risks(plan_removal(want, membership_world(want).observe(), "n2"))
     assert (Risk.THIN in found) == named
 
 
 def test_a_removal_that_costs_the_quorum_is_refused(tmp_path: Path) -> None:
     """One of three is dead: without a second one alone would be left of two."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.stop("n3")
-    todo = planned(want, world.observe(), "n2")
+    todo = plan_removal(want, world.observe(), "n2")
     with pytest.raises(Refused, match="without n2, only 1 of 2 voters would be available"):
         run(todo, world)
     assert len(world.roster) == 3
@@ -169,37 +151,37 @@ def test_a_removal_that_costs_the_quorum_is_refused(tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", ["old", "77"])
 def test_a_member_of_no_inventory_goes_by_name_or_id(tmp_path: Path, name: str) -> None:
     """Nobody knows its host; the list is all there is of it."""
-    want = wish(tmp_path)
-    world = founded(want)
-    world.roster[0x77] = Entry(0x77, "old", "https://10.9.9.9:2380")
-    run(planned(want, world.observe(), name), world)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
+    world.roster[0x77] = MemberEntry(0x77, "old", "https://10.9.9.9:2380")
+    run(plan_removal(want, world.observe(), name), world)
     assert 0x77 not in world.roster
     assert len(world.roster) == 3
 
 
 def test_two_of_one_name_are_told_apart_by_their_ids(tmp_path: Path) -> None:
     """Nor is a node's own member taken for a ghost."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     for id in (0x77, 0x78):
-        world.roster[id] = Entry(id, "old", f"https://10.9.9.{id}:2380")
+        world.roster[id] = MemberEntry(id, "old", f"https://10.9.9.{id}:2380")
     with pytest.raises(UsageError, match="2 members are named old"):
-        planned(want, world.observe(), "old")
+        plan_removal(want, world.observe(), "old")
     own = world.who["n2"]
     with pytest.raises(UsageError, match="is the node n2"):
-        planned(want, world.observe(), f"{own:x}")
+        plan_removal(want, world.observe(), f"{own:x}")
     with pytest.raises(UsageError, match="no node or member is named n9; nothing was changed"):
-        planned(want, world.observe(), "n9")
+        plan_removal(want, world.observe(), "n9")
 
 
 def test_without_a_quorum_nothing_is_planned(tmp_path: Path) -> None:
     """Nobody can be sure of the list."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.stop("n1")
     world.stop("n2")
     with pytest.raises(Refused, match="the member list is unknown"):
-        planned(want, world.observe(), "n3")
+        plan_removal(want, world.observe(), "n3")
 
 
 # -- promote, move-leader, members ---------------------------------------------------------------
@@ -207,8 +189,8 @@ def test_without_a_quorum_nothing_is_planned(tmp_path: Path) -> None:
 
 def test_the_leader_moves_where_it_is_told(tmp_path: Path) -> None:
     """To the one that is named, or to a follower; not to itself."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.leader = "n1"
     run(move_leader.plan(want.cluster, world.observe(), "n3"), world)
     assert world.leader == "n3"
@@ -229,8 +211,8 @@ def test_the_leader_moves_where_it_is_told(tmp_path: Path) -> None:
 @pytest.mark.parametrize("ill", [{"halting": "reboot at noon"}, {"packaging": "dpkg"}])
 def test_nobody_leads_who_is_about_to_go(tmp_path: Path, ill: dict[str, str]) -> None:
     """Neither by name nor by choice; nor where that is seen only once the gate is asked."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.leader = "n1"
     before = world.observe()
     now = replace(before, hosts={**before.hosts, "n3": replace(before.hosts["n3"], **ill)})  # type: ignore[arg-type]
@@ -248,8 +230,8 @@ def test_nobody_leads_who_is_about_to_go(tmp_path: Path, ill: dict[str, str]) ->
 
 def test_a_host_that_just_came_up_is_waited_for(tmp_path: Path) -> None:
     """As in every other task; but a follower that need not be waited for is chosen first."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.leader = "n1"
     later = world.observe()
 
@@ -269,8 +251,8 @@ def test_a_host_that_just_came_up_is_waited_for(tmp_path: Path) -> None:
 
 def test_only_learners_are_promoted(tmp_path: Path) -> None:
     """A voter is one already; a stranger has to be added first."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     assert "n2 is already a voter" in promote.plan(want.cluster, world.observe(), "n2").notes
     assert "there is no learner" in promote.plan(want.cluster, world.observe(), "").notes
     world.roster[world.who["n3"]].learner = True
@@ -284,8 +266,8 @@ def test_only_learners_are_promoted(tmp_path: Path) -> None:
 
 def test_who_is_out_of_reach_gets_the_new_list_later(tmp_path: Path) -> None:
     """The promotion goes on without it, and says so; the same task writes what was left out, once it is back."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.roster[world.who["n3"]].learner = True
     now = world.observe()
     away = replace(
@@ -307,12 +289,12 @@ def test_who_is_out_of_reach_gets_the_new_list_later(tmp_path: Path) -> None:
 
 def test_every_member_is_listed_with_what_to_do(tmp_path: Path) -> None:
     """Ghosts, learners, those that never started, those that moved, those whose data is gone, and no members."""
-    want = wish(tmp_path, 5)
-    world = founded(wish(tmp_path, 4), [want])
+    want = desired_cluster(tmp_path, 5)
+    world = membership_world(desired_cluster(tmp_path, 4), [want])
     world.leader = "n1"
     world.roster[world.who["n2"]].learner = True
     world.roster[world.who["n4"]].peer = world.machines["n4"].peer = "https://10.0.0.44:2380"
-    world.roster[0x77] = Entry(0x77, "", "https://10.9.9.9:2380", learner=True, started=False)
+    world.roster[0x77] = MemberEntry(0x77, "", "https://10.9.9.9:2380", learner=True, started=False)
     world.stop("n3")
     world.machines["n3"].log = None
     rows = {row.node or f"{row.id:x}": row for row in _rows(want.cluster, world.observe())}
@@ -336,28 +318,29 @@ def test_every_member_is_listed_with_what_to_do(tmp_path: Path) -> None:
 
 def test_a_leader_out_of_reach_cannot_hand_over(tmp_path: Path) -> None:
     """Its etcd is well, its sshd is not: that writes wait for an election is in the plan."""
-    want = wish(tmp_path)
-    now = founded(want).observe()
+    want = desired_cluster(tmp_path)
+    now = membership_world(want).observe()
     leader = now.leader or ""
     hosts = {name: host for name, host in now.hosts.items() if name != leader}
     lost = replace(now, hosts=hosts, unreachable={leader: "timed out"})
     assert any(
-        f"{leader} is the leader and cannot be asked" in note for note in planned(want, lost, leader).notes
+        f"{leader} is the leader and cannot be asked" in note
+        for note in plan_removal(want, lost, leader).notes
     )
 
 
 @pytest.mark.parametrize("linked", [True, False])
 def test_who_may_still_vote_is_told(tmp_path: Path, linked: bool) -> None:
     """Out of reach for us, and not for another member: the name is asked for, and the plan says why."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.leader = "n1"
     now = world.observe()
     ids = {name: host.member_id or 0 for name, host in now.hosts.items()}
     links = frozenset([ids["n2"], *([ids["n3"]] if linked else [])])
     hosts = {name: replace(host, wire=Wire(Served(), Served(), links)) for name, host in now.hosts.items()}
     lost = replace(now, hosts={"n1": hosts["n1"], "n2": now.hosts["n2"]}, unreachable={"n3": "timed out"})
-    todo = planned(want, lost, "n3")
+    todo = plan_removal(want, lost, "n3")
     assert (
         any("n3 may still be running and voting: n1 reported a link to it" in note for note in todo.notes)
         == linked
@@ -367,13 +350,15 @@ def test_who_may_still_vote_is_told(tmp_path: Path, linked: bool) -> None:
 
 def test_another_goes_while_the_leader_is_out_of_reach(tmp_path: Path) -> None:
     """Whoever answers says who leads: the leader itself need not."""
-    want = wish(tmp_path, 5)
-    world = founded(want)
+    want = desired_cluster(tmp_path, 5)
+    world = membership_world(want)
     world.leader = "n5"
     now = world.observe()
     hosts = {name: host for name, host in now.hosts.items() if name != "n5"}
     lost = replace(now, hosts=hosts, unreachable={"n5": "timed out"})
-    handing = next(stage for stage in planned(want, lost, "n4").stages if stage.title.startswith("Transfer"))
+    handing = next(
+        stage for stage in plan_removal(want, lost, "n4").stages if stage.title.startswith("Transfer")
+    )
     assert handing.until
     assert handing.until(lost) is None
     world.leader = "n4"

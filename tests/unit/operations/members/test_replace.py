@@ -12,46 +12,27 @@ import pytest
 from etcdctl_remote.desired.host.spec import FileSpec
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.members.add import plan as growth
-from etcdctl_remote.operations.members.replace import plan, refuse
-from etcdctl_remote.operations.members.replaced_member import identify
 from etcdctl_remote.operations.rollout import planner
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.plan.permit import risks
-from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, RemoveMember
-from tests.unit.operations.machine import Machine
-from tests.unit.operations.members.test_remove import leaver, without
-from tests.unit.operations.rollout.test_planner import wish
-from tests.unit.operations.roster import Peopled, founded
-from tests.unit.operations.world import Crash, World, run
+from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import ClusterWorld, Crash, run
+from tests.simulation.membership import MembershipWorld, lose_data, membership_world
+from tests.unit.operations.members.removal_plans import without_node
+from tests.unit.operations.members.replacement_plans import plan_replacement
 
 
-def planned(want: DesiredState, now: ClusterState, name: str, by: str) -> Plan:
-    change = identify(want, now, leaver(want, now, name), want.cluster.node(by or name))
-    refuse(want, now, change)
-    return plan(want, now, change)
-
-
-def verified(world: World) -> None:
+def verified(world: ClusterWorld) -> None:
     """The run has ended well, and deleted its note."""
     for machine in world.machines.values():
         machine.paths.pop(Layout.PENDING_CHANGE, None)
 
 
-def lose(world: Peopled, name: str, *, all_of_it: bool = False) -> None:
-    """Its disk is gone, or the whole host was reinstalled."""
-    world.stop(name)
-    world.machines[name].log = None
-    if all_of_it:
-        world.machines[name] = Machine(name, world.machines[name].peer)
-        world.settle()
-
-
-def settled(want: DesiredState, world: Peopled, gone: str = "") -> None:
+def settled(want: DesiredState, world: MembershipWorld, gone: str = "") -> None:
     """Assert that all who should be are voters that hold everything, and a deploy finds nothing to do."""
-    left = replace(want, cluster=without(want.cluster, gone))
+    left = replace(want, cluster=without_node(want.cluster, gone))
     now = world.observe()
     hosts = {name: host for name, host in now.hosts.items() if name != gone}
     assert not planner.plan(left, replace(now, hosts=hosts))
@@ -69,12 +50,12 @@ CASES = [
 ]
 
 
-def begun(tmp_path: Path, by: str, lost: str) -> tuple[DesiredState, Peopled]:
-    want = wish(tmp_path, 4) if by else wish(tmp_path)
-    world = founded(wish(tmp_path), [want])
+def begun(tmp_path: Path, by: str, lost: str) -> tuple[DesiredState, MembershipWorld]:
+    want = desired_cluster(tmp_path, 4) if by else desired_cluster(tmp_path)
+    world = membership_world(desired_cluster(tmp_path), [want])
     world.leader = "n3" if lost else "n1"
     if lost:
-        lose(world, lost[:2], all_of_it=lost.endswith("all"))
+        lose_data(world, lost[:2], all_of_it=lost.endswith("all"))
     return want, world
 
 
@@ -83,7 +64,7 @@ def test_a_member_is_replaced(tmp_path: Path, name: str, by: str, lost: str) -> 
     """By a new member with another id; what was there is moved aside; the others are not touched."""
     want, world = begun(tmp_path, by, lost)
     former, starts = world.who[name], {n: m.starts for n, m in world.machines.items()}
-    run(planned(want, world.observe(), name, by), world)
+    run(plan_replacement(want, world.observe(), name, by), world)
     settled(want, world, name if by else "")
     assert former not in world.roster
     assert all(world.machines[n].starts == count for n, count in starts.items() if n not in (name, by))
@@ -92,28 +73,28 @@ def test_a_member_is_replaced(tmp_path: Path, name: str, by: str, lost: str) -> 
 
 def test_a_host_that_came_up_a_moment_ago_costs_no_name(tmp_path: Path) -> None:
     """A run that a reboot cut off is gone on with by the same words: the gate waits until that host is counted on."""
-    want = wish(tmp_path, 4)
-    now = founded(wish(tmp_path), [want]).observe()
+    want = desired_cluster(tmp_path, 4)
+    now = membership_world(desired_cluster(tmp_path), [want]).observe()
     hosts = {**now.hosts, "n1": replace(now.hosts["n1"], booted=4.0)}
-    todo = planned(want, replace(now, hosts=hosts), "n3", "n4")
+    todo = plan_replacement(want, replace(now, hosts=hosts), "n3", "n4")
     assert [risk for risk in risks(todo) if risk.named] == []
 
 
 def test_nobody_is_removed_who_could_not_be_replaced(tmp_path: Path) -> None:
     """etcd takes one learner at a time: two voters would be left, and a refusal."""
-    want = wish(tmp_path, 4)
-    world = founded(wish(tmp_path), [want])
+    want = desired_cluster(tmp_path, 4)
+    world = membership_world(desired_cluster(tmp_path), [want])
     todo = growth(want, world.observe(), ["n4"])
     run(replace(todo, stages=tuple(s for s in todo.stages if not s.title.startswith("Promote"))), world)
     with pytest.raises(Refused) as caught:
-        planned(want, world.observe(), "n3", "")
+        plan_replacement(want, world.observe(), "n3", "")
     assert (
         "would not add n3 once the old member n3 is removed: n4 is a learner: `promote` it"
         in caught.value.message
     )
     assert len(world.roster) == 4
     run(growth(want, world.observe(), ["n4"]), world)
-    run(planned(want, world.observe(), "n3", ""), world)
+    run(plan_replacement(want, world.observe(), "n3", ""), world)
     settled(want, world)
 
 
@@ -121,53 +102,55 @@ def test_nobody_is_removed_who_could_not_be_replaced(tmp_path: Path) -> None:
 def test_killed_after_each_step_a_second_run_finishes(tmp_path: Path, name: str, by: str, lost: str) -> None:
     """By what is seen: the old one is not removed twice, nor the new one."""
     want, world = begun(tmp_path, by, lost)
-    total = planned(want, world.observe(), name, by).changes
+    total = plan_replacement(want, world.observe(), name, by).changes
     for cut in range(total):
         want, world = begun(tmp_path, by, lost)
         world.budget = cut
         with pytest.raises(Crash):
-            run(planned(want, world.observe(), name, by), world)
+            run(plan_replacement(want, world.observe(), name, by), world)
         world.budget = None
         world.write("between")
-        run(planned(want, world.observe(), name, by), world)
+        run(plan_replacement(want, world.observe(), name, by), world)
         settled(want, world, name if by else "")
         assert len(world.machines[name].aside) == (0 if lost else 1)
-        assert not planned(want, world.observe(), name, by), "killed once more, before it was verified"
+        assert not plan_replacement(want, world.observe(), name, by), (
+            "killed once more, before it was verified"
+        )
 
 
 def test_the_new_member_is_kept_while_the_note_is_there(tmp_path: Path) -> None:
     """Unless it has lost its data; once the run has ended well, the next one replaces it."""
     want, world = begun(tmp_path, "", "")
-    before = planned(want, world.observe(), "n2", "")
+    before = plan_replacement(want, world.observe(), "n2", "")
     run(before, world)
-    again = planned(want, world.observe(), "n2", "")
+    again = plan_replacement(want, world.observe(), "n2", "")
     assert not again
     assert "already added the new member, and it is kept" in " ".join(again.notes)
-    assert planned(want, world.observe(), "n3", "").changes == before.changes, "the note is about n2"
-    lose(world, "n2")
+    assert plan_replacement(want, world.observe(), "n3", "").changes == before.changes, "the note is about n2"
+    lose_data(world, "n2")
     second = world.who["n2"]
-    run(planned(want, world.observe(), "n2", ""), world)
+    run(plan_replacement(want, world.observe(), "n2", ""), world)
     assert second not in world.roster
-    assert not planned(want, world.observe(), "n2", "")
+    assert not plan_replacement(want, world.observe(), "n2", "")
     verified(world)
-    assert planned(want, world.observe(), "n2", "").changes == before.changes
+    assert plan_replacement(want, world.observe(), "n2", "").changes == before.changes
 
 
 def test_a_learner_that_lost_its_data_is_replaced_wherever_that_is_killed(tmp_path: Path) -> None:
     """It was the new member of an interrupted replacement; it never starts again under its id."""
     for cut in itertools.count():
         want, world = begun(tmp_path, "", "n2")
-        first = planned(want, world.observe(), "n2", "")
+        first = plan_replacement(want, world.observe(), "n2", "")
         run(replace(first, stages=first.stages[:-1]), world)
         learner = world.who["n2"]
         assert world.roster[learner].learner
-        lose(world, "n2")
+        lose_data(world, "n2")
         world.budget = cut
         with suppress(Crash):
-            run(planned(want, world.observe(), "n2", ""), world)
+            run(plan_replacement(want, world.observe(), "n2", ""), world)
             break
         world.budget = None
-        run(planned(want, world.observe(), "n2", ""), world)
+        run(plan_replacement(want, world.observe(), "n2", ""), world)
         settled(want, world)
         assert learner not in world.roster
     assert cut > 5
@@ -178,14 +161,14 @@ def test_killed_anywhere_by_another_host_in_clusters_of_any_size(tmp_path: Path,
     """Also where the new one votes already, and the old one is still to go."""
     new = f"n{size + 1}"
     for cut in itertools.count():
-        want = wish(tmp_path, size + 1)
-        world = founded(wish(tmp_path, size), [want])
+        want = desired_cluster(tmp_path, size + 1)
+        world = membership_world(desired_cluster(tmp_path, size), [want])
         world.budget = cut
         try:
-            run(planned(want, world.observe(), "n1", new), world)
+            run(plan_replacement(want, world.observe(), "n1", new), world)
         except Crash:
             world.budget = None
-            run(planned(want, world.observe(), "n1", new), world)
+            run(plan_replacement(want, world.observe(), "n1", new), world)
             settled(want, world, "n1")
         else:
             break
@@ -193,10 +176,10 @@ def test_killed_anywhere_by_another_host_in_clusters_of_any_size(tmp_path: Path,
 
 def test_who_votes_already_takes_nobodys_place(tmp_path: Path) -> None:
     """One would go, and nobody come: only a run that was cut off, and brought the new one, is gone on with."""
-    want = wish(tmp_path, 5)
-    world = founded(wish(tmp_path, 5), [want])
+    want = desired_cluster(tmp_path, 5)
+    world = membership_world(desired_cluster(tmp_path, 5), [want])
     with pytest.raises(Refused, match="n4 is already a voter, so n5 would be removed") as caught:
-        planned(want, world.observe(), "n5", "n4")
+        plan_replacement(want, world.observe(), "n5", "n4")
     assert "`remove-node --name n5`" in (caught.value.hint or "")
 
 
@@ -214,24 +197,24 @@ def test_only_the_note_of_this_replacement_lets_a_voter_take_the_place(
     tmp_path: Path, host: str, text: str, resumed: bool
 ) -> None:
     """It lies on the new node, and names the old node and the very member that is listed."""
-    want = wish(tmp_path, 5)
-    world = founded(want)
+    want = desired_cluster(tmp_path, 5)
+    world = membership_world(want)
     world.write_files(host, [FileSpec(Layout.PENDING_CHANGE, f"{text}\n".format(**world.who).encode())])
     if resumed:
-        run(planned(want, world.observe(), "n5", "n4"), world)
+        run(plan_replacement(want, world.observe(), "n5", "n4"), world)
         settled(want, world, "n5")
     else:
         with pytest.raises(Refused, match="n4 is already a voter"):
-            planned(want, world.observe(), "n5", "n4")
+            plan_replacement(want, world.observe(), "n5", "n4")
 
 
 @pytest.mark.parametrize("by", ["", "n2"])
 def test_the_only_voter_stays(tmp_path: Path, by: str) -> None:
     """Nobody could tell its removal, and nobody would have its data."""
-    want = wish(tmp_path, 2)
-    world = founded(wish(tmp_path, 1), [want])
+    want = desired_cluster(tmp_path, 2)
+    world = membership_world(desired_cluster(tmp_path, 1), [want])
     with pytest.raises(Refused, match="n1 is the only voter of demo; nothing was changed") as caught:
-        planned(want, world.observe(), "n1", by)
+        plan_replacement(want, world.observe(), "n1", by)
     assert "first add another node with `add-node`" in (caught.value.hint or "")
 
 
@@ -239,5 +222,7 @@ def test_the_only_voter_stays(tmp_path: Path, by: str) -> None:
 def test_the_order_keeps_the_most_voters(tmp_path: Path, lost: str, first: type) -> None:
     """All well: the new one joins first. One dead: etcd adds nobody in time, so the dead one goes first."""
     want, world = begun(tmp_path, "n4", lost)
-    steps = [step for stage in planned(want, world.observe(), "n2", "n4").stages for step in stage.steps]
+    steps = [
+        step for stage in plan_replacement(want, world.observe(), "n2", "n4").stages for step in stage.steps
+    ]
     assert isinstance(next(s for s in steps if isinstance(s, JoinAsLearner | RemoveMember)), first)

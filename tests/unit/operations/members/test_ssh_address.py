@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.operations.members import ssh_address
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.operations.here import Canned, said, session
+from tests.simulation.fake_hosts import CannedHost, command_result, fake_session
 
 OLD, NEW = "10.0.0.2", "10.0.0.77"
 
@@ -45,8 +45,8 @@ def test_a_host_that_is_written_stays(tmp_path: Path, node: str, follows: bool, 
     assert ("must not be removed" in note) == (not follows and cluster.node("n2").host == OLD)
 
 
-def booted(boot: str) -> Canned:
-    return Canned("n2", {"read the boot id": said(f"{boot}\n")})
+def booted(boot: str) -> CannedHost:
+    return CannedHost("n2", {"read the boot id": command_result(f"{boot}\n")})
 
 
 @pytest.mark.parametrize("boot", ["a", "b"])
@@ -58,7 +58,7 @@ def test_only_the_node_itself_answers_there(
     there = Fleet({"n2": booted(boot)}, [lambda: closed.append(True)])  # type: ignore[dict-item]
     monkeypatch.setattr(Fleet, "connect", lambda *_, **__: (there, {}))
     cluster = reached(tmp_path, OLD)
-    opened = session(booted("a"), spec=cluster)
+    opened = fake_session(booted("a"), spec=cluster)
     if boot == "a":
         ssh_address.refuse_out_of_reach(opened, cluster.node("n2"), OLD, NEW)
     else:
@@ -78,6 +78,6 @@ def test_where_ssh_gets_no_answer_nothing_is_begun(tmp_path: Path, monkeypatch: 
     monkeypatch.setattr(Fleet, "connect", nobody)
     cluster = reached(tmp_path, OLD)
     with pytest.raises(Refused, match=f"SSH will use {NEW} after the move, but cannot log in there"):
-        ssh_address.refuse_out_of_reach(session(booted("a"), spec=cluster), cluster.node("n2"), OLD, NEW)
+        ssh_address.refuse_out_of_reach(fake_session(booted("a"), spec=cluster), cluster.node("n2"), OLD, NEW)
     written = reached(tmp_path, f"{{host: {OLD}, address: {OLD}}}")
-    ssh_address.refuse_out_of_reach(session(booted("a"), spec=written), written.node("n2"), OLD, NEW)
+    ssh_address.refuse_out_of_reach(fake_session(booted("a"), spec=written), written.node("n2"), OLD, NEW)

@@ -1,4 +1,4 @@
-"""The planner of recover, against a world with physics; who is asked, and who is taken."""
+"""The planner of recover, against a simulated cluster; who is asked, and who is taken."""
 
 from __future__ import annotations
 
@@ -36,24 +36,36 @@ from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.plan.steps.snapshot import Incomplete
 from etcdctl_remote.remote.host import Command, Host
 from etcdctl_remote.tasks.flags import reported
+from tests.simulation.addresses import moved_deployment, proven_session
+from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.cluster import Crash, run
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import SimulatedSession, new_deployment
+from tests.simulation.fake_hosts import (
+    CannedHost,
+    LocalHost,
+    Take,
+    cluster_spec,
+    command_result,
+    fake_session,
+)
+from tests.simulation.snapshots import SnapshotWorld
 from tests.unit.observed.logs import Log
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.here import Canned, Local, Take, cluster, session
-from tests.unit.operations.here import said as ended
-from tests.unit.operations.recovery.test_restore import BACKUP
-from tests.unit.operations.restoring import Archive
-from tests.unit.operations.rollout.test_planner import deployed, wish
-from tests.unit.operations.rotating import Worldly, town
-from tests.unit.operations.scattering import opened, scattered
-from tests.unit.operations.undoing import job, left, logs, plan_restore, seen
-from tests.unit.operations.world import Crash, run
+from tests.unit.operations.recovery.restore_plans import (
+    BACKUP,
+    observe_for_restore,
+    plan_restore,
+    rebuild_job,
+    survivor,
+    survivor_logs,
+)
 
 AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
 
 
-def struck(want: DesiredState, gone: int = 2) -> Archive:
+def struck(want: DesiredState, gone: int = 2) -> SnapshotWorld:
     """A cluster of which so many lost their data and their programs, for good."""
-    world = Archive(**vars(deployed(want)))
+    world = SnapshotWorld(**vars(deployed_world(want)))
     for machine in list(world.machines.values())[len(world.machines) - gone :]:
         world.stop(machine.name)
         machine.paths, machine.log, machine.releases = {}, None, set()
@@ -67,21 +79,21 @@ def refuse_alive(want: DesiredState, now: ClusterState, node: str) -> None:
 
 def planned(want: DesiredState, now: ClusterState, found: Mapping[str, Survivor], at: datetime = AT) -> Plan:
     best = furthest(found)
-    recovery = job(want, now, Path("recovered.db"), at, "recover")
+    recovery = rebuild_job(want, now, Path("recovered.db"), at, "recover")
     return plan(recovery, found, best, loss_note(want.cluster, now, found, best))
 
 
-def recovering(want: DesiredState, world: Archive, at: datetime = AT) -> Plan:
-    now = seen(want, world)
+def recovering(want: DesiredState, world: SnapshotWorld, at: datetime = AT) -> Plan:
+    now = observe_for_restore(want, world)
     if note := resume.to_continue(want.cluster, now, {}, at):
         now = resume.with_old_data(now, note, moved_aside(want.cluster, note, world.observe))
     refuse_alive(want, now, "")
-    return planned(want, now, logs(world, now), at)
+    return planned(want, now, survivor_logs(world, now), at)
 
 
 def test_a_cluster_out_of_one_member(tmp_path: Path) -> None:
     """All serve what it had; it is stopped before its data is copied, and nobody else is touched until that is safe."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world = struck(want)
     todo = recovering(want, world)
     assert [stage.title for stage in todo.stages][:4] == [
@@ -99,7 +111,7 @@ def test_a_cluster_out_of_one_member(tmp_path: Path) -> None:
 
 def test_revisions_after_a_second_recovery(tmp_path: Path) -> None:
     """They are raised from where the first had raised them to: not by as much again, nor beyond what JSON numbers hold."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world, began = struck(want), []
     for at in (AT, AT + timedelta(days=1)):
         for machine in list(world.machines.values())[1:]:
@@ -114,7 +126,7 @@ def test_revisions_after_a_second_recovery(tmp_path: Path) -> None:
 
 def test_killed_after_any_step(tmp_path: Path) -> None:
     """The next run ends it, though there is data on many hosts by then; and an undo still gives back the survivor."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     for cut in range(recovering(want, struck(want)).changes):
         world = struck(want)
         world.budget = cut
@@ -128,17 +140,17 @@ def test_killed_after_any_step(tmp_path: Path) -> None:
         with pytest.raises(
             Refused, match="only n1 had data of demo: an undo would leave the cluster without a quorum"
         ):
-            undo_renames.plan(want.cluster, seen(want, world), world.observe, at)
+            undo_renames.plan(want.cluster, observe_for_restore(want, world), world.observe, at)
         world.stop_all()
-        run(undo_renames.plan(want.cluster, seen(want, world), world.observe, at), world)
+        run(undo_renames.plan(want.cluster, observe_for_restore(want, world), world.observe, at), world)
         assert world.holds() == [["first"], None, None], f"killed at step {cut}"
 
 
 def test_killed_while_two_of_five_are_left(tmp_path: Path) -> None:
     """What only one of them has is in the new cluster, whoever had his data replaced when the run was killed."""
-    want = wish(tmp_path, 5)
+    want = desired_cluster(tmp_path, 5)
 
-    def two() -> Archive:
+    def two() -> SnapshotWorld:
         world = struck(want, gone=3)
         world.stop("n2")
         world.machines["n1"].log = ["first", "second"]
@@ -157,7 +169,7 @@ def test_killed_while_two_of_five_are_left(tmp_path: Path) -> None:
 
 def test_a_quorum_is_not_recovered(tmp_path: Path) -> None:
     """Whether it serves, may serve, or could: each is another task; nothing at all is a restore."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     for name, world, said, way in (
         ("serves", struck(want, gone=1), "has a quorum, so there is nothing to recover", "replace-node"),
         ("could", struck(want, gone=0), "3 of 3 members of demo still have their data", "`start`"),
@@ -166,11 +178,11 @@ def test_a_quorum_is_not_recovered(tmp_path: Path) -> None:
         if name == "could":
             world.stop_all()
         with pytest.raises(Refused, match=said) as caught:
-            refuse_alive(want, seen(want, world), "")
+            refuse_alive(want, observe_for_restore(want, world), "")
         assert way in caught.value.hint
     stopped = struck(want, gone=0)
     stopped.stop_all()
-    refuse_alive(want, seen(want, stopped), "n1")
+    refuse_alive(want, observe_for_restore(want, stopped), "n1")
     now = struck(want).observe()
     silent = replace(now.hosts["n1"], endpoint=None, members=None)
     with pytest.raises(Refused, match="etcd runs on n1, but does not report whether demo has a quorum"):
@@ -179,25 +191,25 @@ def test_a_quorum_is_not_recovered(tmp_path: Path) -> None:
 
 def test_one_that_was_cut_off_while_its_members_started(tmp_path: Path) -> None:
     """It serves by then. The next run starts who is left, and notes that it is done; the one after has nothing to do."""
-    cluster = town(tmp_path)
+    cluster = new_deployment(tmp_path)
     path = cluster.cluster.paths.restore_note
     stamp = f"{datetime.now(UTC):%Y%m%dT%H%M%S}"
     for machine in cluster.world.machines.values():
         machine.paths[path] = PathState("file", text=f"{stamp} recover\n")
         machine.paths[f"/var/lib/etcd/moved-aside.{stamp}/whole"] = PathState("file")
     cluster.world.stop("n3")
-    module.recover(cluster.session(), consent([], confirm="demo"), tmp_path)
+    module.recover(cluster.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert all(machine.running for machine in cluster.world.machines.values())
     assert all(
         (machine.paths[path].text or "").endswith(" done\n") for machine in cluster.world.machines.values()
     )
     with pytest.raises(Refused, match="has a quorum, so there is nothing to recover"):
-        module.recover(cluster.session(), consent([], confirm="demo"), tmp_path)
+        module.recover(cluster.session(), unattended_consent([], confirm="demo"), tmp_path)
 
 
 def test_a_quorum_that_came_back(tmp_path: Path) -> None:
     """While somebody read the question: nobody is stopped."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     first = recovering(want, struck(want)).stages[0]
     assert first.gate
     assert first.gate(struck(want).observe()) is None
@@ -215,7 +227,7 @@ def test_a_way_back_is_told_once_there_is_one(
     end: type[BaseException],
 ) -> None:
     """Also at Ctrl-C. Before it is noted what is kept, an undo would be that of an older restore."""
-    cluster = town(tmp_path)
+    cluster = new_deployment(tmp_path)
     for name in ("n2", "n3"):
         cluster.world.stop(name)
         cluster.world.machines[name].log = None
@@ -226,11 +238,11 @@ def test_a_way_back_is_told_once_there_is_one(
             raise end("")
         done.append(todo)
 
-    monkeypatch.setattr(Worldly, "execute", execute)
-    monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": left("n1", 9)})
+    monkeypatch.setattr(SimulatedSession, "execute", execute)
+    monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": survivor("n1", 9)})
     monkeypatch.setattr(apply, "archives", lambda *given: {})
     with pytest.raises(Exit), reported("text", changes=True):
-        module.recover(cluster.session(), consent([], confirm="demo"), tmp_path)
+        module.recover(cluster.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert (
         "`restore --undo --confirm demo` to get the previous data back" in capsys.readouterr().err
     ) == told
@@ -238,30 +250,32 @@ def test_a_way_back_is_told_once_there_is_one(
 
 def test_a_survivor_that_fills_the_quota(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It is known before anybody is stopped: the new members would take no write. etcd's own quota is 2 GiB."""
-    cluster = town(tmp_path)
+    cluster = new_deployment(tmp_path)
     for name in ("n2", "n3"):
         cluster.world.stop(name)
         cluster.world.machines[name].log = None
-    large = replace(left("n1", 9), size=2 << 30)
+    large = replace(survivor("n1", 9), size=2 << 30)
     monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": large})
     with pytest.raises(
         Refused, match=r"the database of n1 is 2 GiB, .* of 2 GiB would reject all writes"
     ) as caught:
-        module.recover(cluster.session(), consent([], confirm="demo"), tmp_path)
+        module.recover(cluster.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert "more than 2149056512" in caught.value.hint
     assert cluster.world.machines["n1"].running
 
 
 def test_the_furthest_is_taken() -> None:
     """As raft elects: the later term, then the greater index; or who was named."""
-    found = {one.node: one for one in (left("n1", 900), left("n2", 20, term=3), left("n3", 19, term=3))}
+    found = {
+        one.node: one for one in (survivor("n1", 900), survivor("n2", 20, term=3), survivor("n3", 19, term=3))
+    }
     now = ClusterState({})
-    assert choose(cluster(), now, found, "").node == "n2"
-    assert choose(cluster(), now, found, "n1").node == "n1"
+    assert choose(cluster_spec(), now, found, "").node == "n2"
+    assert choose(cluster_spec(), now, found, "n1").node == "n1"
     with pytest.raises(Refused, match="n4 has no readable data"):
-        choose(cluster(), now, found, "n4")
+        choose(cluster_spec(), now, found, "n4")
     with pytest.raises(Refused, match="no member's log could be read") as caught:
-        choose(cluster(), now, {}, "")
+        choose(cluster_spec(), now, {}, "")
     assert "restore --from latest" in caught.value.hint
 
 
@@ -277,9 +291,9 @@ def test_the_furthest_is_taken() -> None:
 def test_a_survivor_whose_data_is_damaged(tmp_path: Path, why: str, kind: type[Failed]) -> None:
     """It is told as such, with etcd's reason; nothing else is taken for that."""
     places = ("/var/lib/etcd", "", "/opt/etcd/v3.6.14", "/etc/etcd/pki/current")
-    step = SnapshotFromData("n1", *places, "0.wal", left("n1", 9).tail, tmp_path / "recovered.db")
+    step = SnapshotFromData("n1", *places, "0.wal", survivor("n1", 9).tail, tmp_path / "recovered.db")
     with pytest.raises(Failed) as caught:
-        step.run(Canned("n1", {"copy": ended(stderr=why, exit=1)}), lambda done, total: None)  # type: ignore[arg-type]
+        step.run(CannedHost("n1", {"copy": command_result(stderr=why, exit=1)}), lambda done, total: None)  # type: ignore[arg-type]
     assert type(caught.value) is kind
     assert "C |" not in caught.value.message
     assert ("n1: its data is damaged" in caught.value.message) == (kind is Unreadable)
@@ -287,7 +301,10 @@ def test_a_survivor_whose_data_is_damaged(tmp_path: Path, why: str, kind: type[F
 
 def test_whose_data_to_take_instead(tmp_path: Path) -> None:
     """That of the survivor that goes furthest of the others, or a backup."""
-    cluster, found = wish(tmp_path).cluster, {one.node: one for one in (left("n1", 9), left("n2", 7))}
+    cluster, found = (
+        desired_cluster(tmp_path).cluster,
+        {one.node: one for one in (survivor("n1", 9), survivor("n2", 7))},
+    )
     with (
         pytest.raises(Unreadable) as caught,
         hint_next_best(cluster, found, found["n1"]),
@@ -305,14 +322,14 @@ def test_whose_data_to_take_instead(tmp_path: Path) -> None:
 
 def test_what_may_be_lost_is_said(tmp_path: Path) -> None:
     """What the others knew beyond the last entry of the one that is taken; and members that nobody names any more."""
-    want = wish(tmp_path)
-    now = seen(want, struck(want))
-    assert loss_note(want.cluster, now, {"n1": left("n1", 9)}, left("n1", 9)) == (
+    want = desired_cluster(tmp_path)
+    now = observe_for_restore(want, struck(want))
+    assert loss_note(want.cluster, now, {"n1": survivor("n1", 9)}, survivor("n1", 9)) == (
         "any writes that the other 2 members acknowledged after entry 9 of n1 (2026-11-21 05:00:00 UTC) will be lost"
     )
     fewer = replace(want, cluster=replace(want.cluster, nodes=want.cluster.nodes[:1]))
     alone = replace(now, hosts={"n1": now.hosts["n1"]})
-    found = {"n1": left("n1", 9)}
+    found = {"n1": survivor("n1", 9)}
     todo = planned(fewer, alone, found)
     assert any(
         "n2 (https://10.0.0.2:2380), n3 (https://10.0.0.3:2380). Keep each one off" in n for n in todo.notes
@@ -321,24 +338,26 @@ def test_what_may_be_lost_is_said(tmp_path: Path) -> None:
 
 def test_what_others_still_have_is_lost_for_certain(tmp_path: Path) -> None:
     """Somebody named a node that is behind: how far, who goes further, and how that is kept."""
-    want = wish(tmp_path)
-    now = seen(want, struck(want))
-    found = {one.node: one for one in (left("n1", 9), left("n2", 30), left("n3", 30))}
+    want = desired_cluster(tmp_path)
+    now = observe_for_restore(want, struck(want))
+    found = {one.node: one for one in (survivor("n1", 9), survivor("n2", 30), survivor("n3", 30))}
     assert loss_note(want.cluster, now, found, found["n1"]) == (
         "writes after entry 9 of n1 (2026-11-21 05:00:00 UTC) will be lost, although they are still on n2 and n3 "
         "(log entries: 21); to keep them, run `recover --node n3`"
     )
     assert "any writes that the other" in loss_note(want.cluster, now, found, found["n2"])
-    found["n3"] = left("n3", 8, term=3)
+    found["n3"] = survivor("n3", 8, term=3)
     assert " (log entries of the later term 3)" in loss_note(want.cluster, now, found, found["n1"])
 
 
 def test_the_plan_says_what_is_lost(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """For the node that was named, not for the furthest."""
-    cluster = town(tmp_path)
+    cluster = new_deployment(tmp_path)
     cluster.world.stop_all()
-    monkeypatch.setattr(module, "read_logs", lambda *given: {"n1": left("n1", 9), "n2": left("n2", 30)})
-    todo = module.recover(cluster.session(), consent([], dry_run=True), tmp_path, "n1")
+    monkeypatch.setattr(
+        module, "read_logs", lambda *given: {"n1": survivor("n1", 9), "n2": survivor("n2", 30)}
+    )
+    todo = module.recover(cluster.session(), unattended_consent([], dry_run=True), tmp_path, "n1")
     assert any(
         note.startswith("writes after entry 9 of n1") and "although they are still on n2 (" in note
         for note in todo.notes
@@ -347,12 +366,12 @@ def test_the_plan_says_what_is_lost(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
 def test_others_in_place_of_the_lost(tmp_path: Path) -> None:
     """As many nodes as before, and two of them new: the old ones may be alive where nobody sees them."""
-    want = wish(tmp_path)
-    now = seen(want, struck(want))
+    want = desired_cluster(tmp_path)
+    now = observe_for_restore(want, struck(want))
     first, *others = want.cluster.nodes
     new = tuple(replace(node, address=f"10.9.0.{at}") for at, node in enumerate(others))
     moved = replace(want, cluster=replace(want.cluster, nodes=(first, *new)))
-    found = {"n1": left("n1", 9)}
+    found = {"n1": survivor("n1", 9)}
     for todo in (
         planned(moved, now, found),
         plan_restore(moved, now, BACKUP),
@@ -362,7 +381,7 @@ def test_others_in_place_of_the_lost(tmp_path: Path) -> None:
 
 def test_who_serves_on_elsewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Asked from the survivor's host: another cluster's member there counts it not among its own."""
-    found = town(tmp_path)
+    found = new_deployment(tmp_path)
     alone = replace(found.cluster, nodes=found.cluster.nodes[:1])
     found.world.stop("n1")
     now = found.world.observe()
@@ -403,7 +422,9 @@ def test_logs_are_read_where_they_are(tmp_path: Path, apart: bool) -> None:
         }
     )
     said: list[str] = []
-    opened = replace(session(Local("n1"), Local("n2"), Local("n3")), ui=UserInterface(tell=said.append))
+    opened = replace(
+        fake_session(LocalHost("n1"), LocalHost("n2"), LocalHost("n3")), ui=UserInterface(tell=said.append)
+    )
     found = read_logs(opened, now)
     assert {name: (one.tail.index, one.last) for name, one in found.items()} == {"n1": (2, "1.wal")}
     assert len(said) == 1
@@ -415,7 +436,7 @@ def test_logs_are_read_where_they_are(tmp_path: Path, apart: bool) -> None:
 def test_a_host_whose_log_has_no_end(tmp_path: Path, answers: str) -> None:
     """It stops nobody, and is not held in memory."""
 
-    class Endless(Canned):
+    class Endless(CannedHost):
         def stream(self, command: Command, stdin: object, out: Take, err: Take) -> int:
             for _ in range(1000):
                 (out if answers == "out" else err)(b"x" * (1 << 20))
@@ -423,7 +444,7 @@ def test_a_host_whose_log_has_no_end(tmp_path: Path, answers: str) -> None:
 
     told = UnitConfig(str(tmp_path), "", "", "", "")
     said: list[str] = []
-    opened = replace(session(Endless("n1")), ui=UserInterface(tell=said.append))
+    opened = replace(fake_session(Endless("n1")), ui=UserInterface(tell=said.append))
     tracemalloc.start()
     assert not read_logs(opened, ClusterState({"n1": HostState("n1", installed=told, data=Data.MEMBER)}))
     most = tracemalloc.get_traced_memory()[1]
@@ -435,18 +456,18 @@ def test_a_host_whose_log_has_no_end(tmp_path: Path, answers: str) -> None:
 
 def test_a_log_that_cannot_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It may go furthest, so nobody else's is taken unasked; who is named is taken without it."""
-    cluster = town(tmp_path, 5)
+    cluster = new_deployment(tmp_path, 5)
     for name in ("n3", "n4", "n5"):
         cluster.world.stop(name)
         cluster.world.machines[name].log = None
-    monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": left("n1", 9)})
+    monkeypatch.setattr(module, "read_logs", lambda session, now: {"n1": survivor("n1", 9)})
     monkeypatch.setattr(apply, "archives", lambda *given: {})
     with pytest.raises(
         Refused, match=r"^the log of n2 could not be read, and it may have the newest"
     ) as caught:
-        module.recover(cluster.session(), consent([], dry_run=True), tmp_path)
+        module.recover(cluster.session(), unattended_consent([], dry_run=True), tmp_path)
     assert "`sudo chown -R --reference=/var/lib/etcd /var/lib/etcd/member`" in caught.value.hint
-    todo = module.recover(cluster.session(), consent([], dry_run=True), tmp_path, "n1")
+    todo = module.recover(cluster.session(), unattended_consent([], dry_run=True), tmp_path, "n1")
     assert "n2: its log could not be read" in todo.notes
 
 
@@ -457,7 +478,7 @@ def test_what_a_run_has_made_is_used_since(tmp_path: Path, monkeypatch: pytest.M
     note = RestoreNote("20261121T050000", ("n1", "n2"), done=False, task="recover")
     monkeypatch.setattr(resume, "interrupted_run", lambda *given: note)
     monkeypatch.setattr(resume, "moved_aside", lambda *given: {"n1": MovedAside(member=True, cluster_id=1)})
-    opened, log = session(Local("n1"), Local("n2")), tmp_path / "member/wal/0.wal"
+    opened, log = fake_session(LocalHost("n1"), LocalHost("n2")), tmp_path / "member/wal/0.wal"
     log.parent.mkdir(parents=True)
     log.write_bytes(Log().entry(1, 1).entry(1, 2).file)
     earlier, before = resume.data_to_recover(opened, now)
@@ -468,7 +489,7 @@ def test_what_a_run_has_made_is_used_since(tmp_path: Path, monkeypatch: pytest.M
 
 def test_two_recoveries_are_cut_off(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The first came up, took a write and lost its quorum; the second is cut after the swap. The third keeps the write."""
-    found = scattered(tmp_path, monkeypatch)
+    found = moved_deployment(tmp_path, monkeypatch)
     world = found.world
     minutes = iter(range(10))
 
@@ -481,15 +502,15 @@ def test_two_recoveries_are_cut_off(tmp_path: Path, monkeypatch: pytest.MonkeyPa
         for name in ("n2", "n3"):
             world.stop(name)
             world.machines[name].log = None
-        stages = module.recover(opened(found), consent([], dry_run=True), tmp_path).stages
+        stages = module.recover(proven_session(found), unattended_consent([], dry_run=True), tmp_path).stages
         world.budget = sum(len(each.steps) for each in takewhile(lambda each: each.title != title, stages))
         with pytest.raises(Crash):
-            module.recover(opened(found), consent([], confirm="demo"), tmp_path)
+            module.recover(proven_session(found), unattended_consent([], confirm="demo"), tmp_path)
         world.budget = None
 
     monkeypatch.setattr(module, "datetime", Clock)
     cut_before("Record that the task has finished")
     world.write("second")
     cut_before("Start all members together")
-    module.recover(opened(found), consent([], confirm="demo"), tmp_path)
+    module.recover(proven_session(found), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first", "second"]] * 3

@@ -1,10 +1,10 @@
-"""The planners of restore and its undo, against a world with physics."""
+"""The planners of restore and its undo, against a simulated cluster."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from datetime import UTC, datetime, timedelta
+from datetime import datetime, timedelta
 from pathlib import Path
 
 import pytest
@@ -35,30 +35,26 @@ from etcdctl_remote.operations.rollout.safety_checks import refuse_unrestorable
 from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.node import Remove
+from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import Crash, run
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import new_deployment
+from tests.simulation.fake_hosts import CannedHost, command_result, fake_session
+from tests.simulation.snapshots import SnapshotWorld, restored_revision
 from tests.unit.backups.stored import manifest
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.here import Canned, session
-from tests.unit.operations.here import said as ended
-from tests.unit.operations.restoring import Archive, begins
-from tests.unit.operations.rollout.test_planner import bare, deployed, wish
-from tests.unit.operations.rotating import town
-from tests.unit.operations.undoing import plan_restore, seen, undo, undoing
-from tests.unit.operations.world import Crash, run
-
-AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
-BACKUP = FetchedBackup(Path("demo.db"), "demo.db")
+from tests.unit.operations.recovery.restore_plans import (
+    AT,
+    BACKUP,
+    observe_for_restore,
+    plan_restore,
+    plan_undo,
+    run_undo,
+    world_with_backup,
+)
 
 
-def archive(want: DesiredState, *, live: bool = True) -> Archive:
-    """A cluster that has a backup of `first`, and went on; or blank hosts."""
-    world = Archive(**vars(deployed(want) if live else bare(want)), snapshots={BACKUP.path: ["first"]})
-    if live:
-        world.write("second")
-    return world
-
-
-def restoring(want: DesiredState, world: Archive, at: datetime = AT) -> Plan:
-    return plan_restore(want, seen(want, world), BACKUP, at)
+def restoring(want: DesiredState, world: SnapshotWorld, at: datetime = AT) -> Plan:
+    return plan_restore(want, observe_for_restore(want, world), BACKUP, at)
 
 
 either = pytest.mark.parametrize("live", [True, False], ids=["the same hosts", "blank ones"])
@@ -67,8 +63,8 @@ either = pytest.mark.parametrize("live", [True, False], ids=["the same hosts", "
 @either
 def test_a_restore_and_back(tmp_path: Path, live: bool) -> None:
     """All serve what the backup has, as another cluster; back again, all is there. Nobody goes back to nothing."""
-    want = wish(tmp_path)
-    world = archive(want, live=live)
+    want = desired_cluster(tmp_path)
+    world = world_with_backup(want, live=live)
     before = set(world.observe().cluster_ids)
     run(restoring(want, world), world)
     assert world.holds() == [["first"]] * 3
@@ -79,9 +75,9 @@ def test_a_restore_and_back(tmp_path: Path, live: bool) -> None:
         with pytest.raises(
             Refused, match="no host had data of demo: an undo would leave the cluster without a quorum"
         ):
-            undoing(want, world, AT + timedelta(hours=1))
+            plan_undo(want, world, AT + timedelta(hours=1))
         return
-    undo(want, world, AT + timedelta(hours=1))
+    run_undo(want, world, AT + timedelta(hours=1))
     assert world.holds() == [["first", "second"]] * 3
     assert world.has_quorum()
     assert ["first", "third"] in [log for _, log in world.kept.values()]
@@ -90,31 +86,31 @@ def test_a_restore_and_back(tmp_path: Path, live: bool) -> None:
 @either
 def test_killed_after_any_step(tmp_path: Path, live: bool) -> None:
     """The next run ends it, on whatever was left, and what was there first is put back by an undo."""
-    want = wish(tmp_path)
-    for cut in range(restoring(want, archive(want, live=live)).changes):
-        world = archive(want, live=live)
+    want = desired_cluster(tmp_path)
+    for cut in range(restoring(want, world_with_backup(want, live=live)).changes):
+        world = world_with_backup(want, live=live)
         world.budget = cut
         with pytest.raises(Crash):
             run(restoring(want, world), world)
         world.budget = None
-        past = read_note(want.cluster, seen(want, world))
+        past = read_note(want.cluster, observe_for_restore(want, world))
         if not (past and past.done):  # another one would keep what this one has brought
             run(restoring(want, world, AT + timedelta(minutes=1)), world)
         assert world.holds() == [["first"]] * 3, f"killed at step {cut}"
         if live:
-            undo(want, world, AT + timedelta(minutes=2))
+            run_undo(want, world, AT + timedelta(minutes=2))
             assert world.holds() == [["first", "second"]] * 3, f"killed at step {cut}"
 
 
-def restored(want: DesiredState) -> Archive:
+def restored(want: DesiredState) -> SnapshotWorld:
     """A cluster after a restore, in use since."""
-    world = archive(want)
+    world = world_with_backup(want)
     run(restoring(want, world), world)
     world.write("third")
     return world
 
 
-def cut(todo: Callable[[Archive], Plan], make: Callable[[], Archive]) -> Iterator[Archive]:
+def cut(todo: Callable[[SnapshotWorld], Plan], make: Callable[[], SnapshotWorld]) -> Iterator[SnapshotWorld]:
     """Give worlds in which the run of a plan was killed, after each number of steps."""
     for steps in range(todo(make()).changes):
         world = make()
@@ -130,13 +126,13 @@ LATER, LAST = (AT + timedelta(hours=hours) for hours in (2, 3))
 
 def test_an_undo_that_was_killed(tmp_path: Path) -> None:
     """After any step: the next undo ends it; and a restore that comes instead keeps what was there first."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
 
-    def killed() -> Iterator[Archive]:
-        return cut(lambda world: undoing(want, world, LATER), lambda: restored(want))
+    def killed() -> Iterator[SnapshotWorld]:
+        return cut(lambda world: plan_undo(want, world, LATER), lambda: restored(want))
 
     for world in killed():
-        undo(want, world, LAST)
+        run_undo(want, world, LAST)
         assert world.holds() == [["first", "second"]] * 3
         assert world.has_quorum()
     for world in killed():
@@ -144,51 +140,51 @@ def test_an_undo_that_was_killed(tmp_path: Path) -> None:
             continue
         run(restoring(want, world, LATER + timedelta(minutes=1)), world)
         assert world.holds() == [["first"]] * 3
-        undo(want, world, LAST)
+        run_undo(want, world, LAST)
         assert world.holds() == [["first", "second"]] * 3
 
 
 def test_a_second_restore_that_was_killed(tmp_path: Path) -> None:
     """From the moment anybody stops, an undo goes back to what was in use then, not to what was there before the first."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     for world in cut(lambda world: restoring(want, world, LATER), lambda: restored(want)):
         if all(machine.running for machine in world.machines.values()) and ["first"] not in world.holds():
             continue
-        undo(want, world, LAST)
+        run_undo(want, world, LAST)
         assert world.holds() == [["first", "third"]] * 3
         assert world.has_quorum()
 
 
 def test_a_restore_that_was_cut_off_and_serves(tmp_path: Path) -> None:
     """Applications use it, and nobody noted that it was done: the next restore keeps what they wrote."""
-    want = wish(tmp_path)
-    world = archive(want)
-    world.budget = restoring(want, archive(want)).changes - 1
+    want = desired_cluster(tmp_path)
+    world = world_with_backup(want)
+    world.budget = restoring(want, world_with_backup(want)).changes - 1
     with pytest.raises(Crash):
         run(restoring(want, world), world)
     world.budget = None
     world.write("third")
     run(restoring(want, world, LATER), world)
-    undo(want, world, LAST)
+    run_undo(want, world, LAST)
     assert world.holds() == [["first", "third"]] * 3
 
 
 def test_an_undo_raises_revisions(tmp_path: Path) -> None:
     """Above those of the restored cluster, or API servers go on serving from their caches; and it says what is lost."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world = restored(want)
     before = world.raised[world.machines["n1"].token]
-    notes = undoing(want, world, LATER).notes
+    notes = plan_undo(want, world, LATER).notes
     assert any(note.startswith("all data written to demo since the restore that started") for note in notes)
-    undo(want, world, LATER)
+    run_undo(want, world, LATER)
     assert world.raised[world.machines["n1"].token] >= before + JUMP
 
 
 def test_an_undo_where_revisions_cannot_be_raised(tmp_path: Path) -> None:
     """The directories themselves are put back, and the plan says who has to be restarted."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     old = replace(want, cluster=replace(want.cluster, version=Version.parse("3.4.26")))
-    now = seen(want, restored(want))
+    now = observe_for_restore(want, restored(want))
     past = read_note(want.cluster, now)
     assert past
     kept = {name: MovedAside(member=True, cluster_id=1) for name in now.hosts}
@@ -200,25 +196,25 @@ def test_an_undo_where_revisions_cannot_be_raised(tmp_path: Path) -> None:
 
 def test_an_undo_that_serves_already(tmp_path: Path) -> None:
     """It was cut off before it forgot the restore, and applications have written since: the next one loses nothing."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world = restored(want)
-    todo = undoing(want, world, LATER)
+    todo = plan_undo(want, world, LATER)
     run(replace(todo, stages=todo.stages[:-1]), world)
     world.write("fourth")
-    assert to_continue(want.cluster, seen(want, world), {}, AT) is None, (
+    assert to_continue(want.cluster, observe_for_restore(want, world), {}, AT) is None, (
         "another restore keeps what there is now"
     )
-    undo(want, world, LAST)
+    run_undo(want, world, LAST)
     assert world.holds() == [["first", "second", "fourth"]] * 3
     with pytest.raises(Refused, match="no host of demo has a record of a restore to undo"):
-        undoing(want, world, LAST)
+        plan_undo(want, world, LAST)
 
 
 def test_half_an_undo_is_told(tmp_path: Path) -> None:
     """As what it is, and the way on is to run it again."""
-    want, told = wish(tmp_path), 0
-    for world in cut(lambda world: undoing(want, world, LATER), lambda: restored(want)):
-        now = seen(want, world)
+    want, told = desired_cluster(tmp_path), 0
+    for world in cut(lambda world: plan_undo(want, world, LATER), lambda: restored(want)):
+        now = observe_for_restore(want, world)
         past = unfinished(want.cluster, now)
         if past and past.undone and not now.has_quorum:
             assert str(past).startswith("the undo of the restore that started on")
@@ -230,22 +226,22 @@ def test_half_an_undo_is_told(tmp_path: Path) -> None:
 
 def test_an_undo_onto_a_host_that_came_since(tmp_path: Path) -> None:
     """It keeps nothing from before, and gets what the others had, also where that is cut off after any step."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
 
-    def replaced() -> Archive:
+    def replaced() -> SnapshotWorld:
         return without(restored(want), "n3")
 
-    for world in cut(lambda world: undoing(want, world, LATER), replaced):
-        undo(want, world, LAST)
+    for world in cut(lambda world: plan_undo(want, world, LATER), replaced):
+        run_undo(want, world, LAST)
         assert world.holds() == [["first", "second"]] * 3
 
 
 def test_half_a_restore_is_not_started(tmp_path: Path) -> None:
     """Some hosts have the backup, others what is newer: whichever are more would go on, and nobody had asked for it."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     refused = 0
-    for world in cut(lambda world: restoring(want, world), lambda: archive(want)):
-        now = seen(want, world)
+    for world in cut(lambda world: restoring(want, world), lambda: world_with_backup(want)):
+        now = observe_for_restore(want, world)
         if now.has_quorum or all(held == world.holds()[0] for held in world.holds()):
             refuse_half_swapped(want.cluster, now)
             continue
@@ -254,10 +250,10 @@ def test_half_a_restore_is_not_started(tmp_path: Path) -> None:
         assert "restore --undo --confirm demo" in caught.value.hint
         refused += 1
     assert refused
-    refuse_half_swapped(want.cluster, seen(want, restored(want)))
+    refuse_half_swapped(want.cluster, observe_for_restore(want, restored(want)))
 
 
-def without(world: Archive, *names: str) -> Archive:
+def without(world: SnapshotWorld, *names: str) -> SnapshotWorld:
     """Have what these hosts kept removed: to make room, or with a member that was replaced."""
     for name in names:
         for path in [path for path in world.machines[name].paths if "moved-aside" in path]:
@@ -268,9 +264,9 @@ def without(world: Archive, *names: str) -> Archive:
 @pytest.mark.parametrize("noted", [True, False], ids=["done", "cut off before that was noted"])
 def test_who_cannot_go_back(tmp_path: Path, noted: bool) -> None:
     """Put back by renames, a host would stay behind alone, in the cluster that was restored: refused, with the way round."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
 
-    def used() -> Archive:
+    def used() -> SnapshotWorld:
         world = restored(want)
         for machine in world.machines.values():
             if not noted:
@@ -283,19 +279,19 @@ def test_who_cannot_go_back(tmp_path: Path, noted: bool) -> None:
     del world.machines["n3"].paths[want.cluster.paths.restore_note]
     for each in (world, without(used(), "n3")):
         with pytest.raises(Refused, match="no data from before the last restore of demo on n3") as caught:
-            undo_renames.plan(want.cluster, seen(want, each), each.observe, LATER)
+            undo_renames.plan(want.cluster, observe_for_restore(want, each), each.observe, LATER)
         assert "take n3 out of the inventory" in caught.value.hint
     with pytest.raises(Refused, match="last restore of demo on n2, n3") as caught:
-        undoing(want, without(used(), "n2", "n3"), LATER)
+        plan_undo(want, without(used(), "n2", "n3"), LATER)
     assert "backup.list" in caught.value.hint
     with pytest.raises(Refused, match="no host of demo has a record of a restore"):
-        undoing(want, archive(want), LATER)
+        plan_undo(want, world_with_backup(want), LATER)
 
 
 def test_who_serves_stops_last(tmp_path: Path) -> None:
     """All that takes its time is done while the members serve."""
-    want = wish(tmp_path)
-    stages = [stage.title for stage in restoring(want, archive(want)).stages]
+    want = desired_cluster(tmp_path)
+    stages = [stage.title for stage in restoring(want, world_with_backup(want)).stages]
     assert stages == [
         "Prepare the new data on all hosts, next to the current data",
         "Record where the current data will be kept",
@@ -308,8 +304,8 @@ def test_who_serves_stops_last(tmp_path: Path) -> None:
 
 def test_hosts_of_others_are_left_alone(tmp_path: Path) -> None:
     """By their mark, or by data that nobody knows; own data that is torn, or gone, is no reason."""
-    want = wish(tmp_path)
-    now = seen(want, archive(want))
+    want = desired_cluster(tmp_path)
+    now = observe_for_restore(want, world_with_backup(want))
     host = now.hosts["n2"]
     assert host.marker
     for strange, said in (
@@ -329,13 +325,13 @@ def raised(want: DesiredState, now: ClusterState, revision: int | None, at: date
     """Return the revision at which a restored cluster begins."""
     words = restore_command_with_bump(want.cluster, now, revision, at)
     assert words[-1] == "--mark-compacted"
-    return begins(words, revision or 0)
+    return restored_revision(words, revision or 0)
 
 
 def test_revisions_only_go_up(tmp_path: Path) -> None:
     """Above what members tell; and above those of the last restore, of the same backup say, where none is left to tell."""
-    want = wish(tmp_path)
-    now = archive(want).observe()
+    want = desired_cluster(tmp_path)
+    now = world_with_backup(want).observe()
     down = replace(now, hosts={name: replace(host, endpoint=None) for name, host in now.hosts.items()})
     first = raised(want, now, 1000, AT)
     written = first + 2 * 3600 * 1500
@@ -352,8 +348,8 @@ def test_revisions_only_go_up(tmp_path: Path) -> None:
 
 def test_one_claim_that_nobody_believes(tmp_path: Path) -> None:
     """etcd panics at the largest number: a member that names one near it moves nothing, and the plan says so."""
-    want = wish(tmp_path)
-    now = archive(want).observe()
+    want = desired_cluster(tmp_path)
+    now = world_with_backup(want).observe()
     host = now.hosts["n1"]
     assert host.endpoint
     odd = replace(host, endpoint=replace(host.endpoint, revision=(1 << 63) - 8))
@@ -379,12 +375,12 @@ def test_where_a_release_cannot_raise_them_it_is_said(
     tmp_path: Path, version: str, tool: str, can: bool
 ) -> None:
     """Then whatever watches has to be restarted."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     old = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
     words = restore_command_with_bump(old.cluster, ClusterState({}), 1, AT)
     assert words[0] == f"/opt/etcd/v{version}/{tool}"
     assert ("--mark-compacted" in words) == can
-    todo = plan_restore(old, archive(want).observe(), BACKUP)
+    todo = plan_restore(old, world_with_backup(want).observe(), BACKUP)
     assert (
         any("cannot raise revisions: restart every client that watches keys" in note for note in todo.notes)
         != can
@@ -393,7 +389,7 @@ def test_where_a_release_cannot_raise_them_it_is_said(
 
 def test_auth_that_came_along_denies_the_comparison(tmp_path: Path) -> None:
     """All serve, and none tells us what it holds: that is said, and is no failure."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     now = restored(want).observe()
     denied = {
         name: replace(host, endpoint=None, endpoint_error="etcdserver: permission denied")
@@ -401,14 +397,14 @@ def test_auth_that_came_along_denies_the_comparison(tmp_path: Path) -> None:
     }
     said: list[str] = []
     verify_members(
-        replace(session(), ui=UserInterface(tell=said.append)), replace(now, hosts=denied), None, ()
+        replace(fake_session(), ui=UserInterface(tell=said.append)), replace(now, hosts=denied), None, ()
     )
     assert said == ["the members' data was not compared: etcd auth denies access to it"]
 
 
 def test_what_a_later_etcd_has_saved(tmp_path: Path) -> None:
     """Is not given to an older line, which may take it without a word (3.5 does)."""
-    cluster = wish(tmp_path).cluster
+    cluster = desired_cluster(tmp_path).cluster
     for version in ("3.5.33", "3.6.0", "3.6.15"):
         refuse_newer(cluster, replace(BACKUP, manifest=replace(manifest(), version=version)))
     refuse_newer(cluster, BACKUP)
@@ -418,27 +414,27 @@ def test_what_a_later_etcd_has_saved(tmp_path: Path) -> None:
 
 def test_a_file_that_lists_strangers_only(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It is another cluster's, and no manifest has to say so; one member that is known is enough to take it."""
-    town_ = town(tmp_path)
+    town_ = new_deployment(tmp_path)
     strangers = {"a": "https://10.9.0.1:2380", "b": "https://10.9.0.2:2380"}
     monkeypatch.setattr(apply, "observe", lambda *given: pytest.fail("it goes on to the hosts"))
     with pytest.raises(Refused, match="is a backup of another cluster") as caught:
-        restore(town_.session(), consent([]), replace(BACKUP, members=strangers))
+        restore(town_.session(), unattended_consent([]), replace(BACKUP, members=strangers))
     assert caught.value.hosts == strangers
     assert "Add `--foreign`" in caught.value.hint
     with pytest.raises(pytest.fail.Exception, match="it goes on"):
-        restore(town_.session(), consent([]), replace(BACKUP, members=strangers, foreign=True))
+        restore(town_.session(), unattended_consent([]), replace(BACKUP, members=strangers, foreign=True))
     for known in (
         {**strangers, "n2": "https://10.9.0.3:2380"},
         {**strangers, "c": "http://10.9.0.3:2380,http://10.0.0.2:12380"},
         {},
     ):
-        refuse_other_cluster(wish(tmp_path).cluster, replace(BACKUP, members=known))
+        refuse_other_cluster(desired_cluster(tmp_path).cluster, replace(BACKUP, members=known))
 
 
 def test_the_plan_says_whose_backup_it_is(tmp_path: Path) -> None:
     """Where it is another cluster's: by its manifest, or by the members that it lists."""
-    want = wish(tmp_path)
-    now = seen(want, archive(want))
+    want = desired_cluster(tmp_path)
+    now = observe_for_restore(want, world_with_backup(want))
 
     def notes(source: FetchedBackup) -> str:
         return "\n".join(plan_restore(want, now, source).notes)
@@ -460,51 +456,51 @@ def test_one_host_that_has_no_room(monkeypatch: pytest.MonkeyPatch) -> None:
     """The others are ready, and nothing comes of it: what they prepared would fill the disks of members that serve."""
     done: list[Plan] = []
     monkeypatch.setattr(Session, "execute", lambda self, todo: done.append(todo))
-    with pytest.raises(Refused, match="no room"), cleanup_on_failure(session()):
+    with pytest.raises(Refused, match="no room"), cleanup_on_failure(fake_session()):
         raise Refused("n2: no room")
     ((stage,),) = (todo.stages for todo in done)
     assert stage.hosts == ("n1", "n2", "n3")
     assert {path for step in stage.steps if isinstance(step, Remove) for path in step.paths} == {
         "/var/lib/etcd/restored"
     }
-    with cleanup_on_failure(session()):
+    with cleanup_on_failure(fake_session()):
         pass
     assert len(done) == 1
 
 
 def test_clients_that_compact_at_once(tmp_path: Path) -> None:
     """By then nobody has the revision that was restored: said, and no failure of a restore that is good."""
-    now = restored(wish(tmp_path)).observe()
-    gone = ended(stderr="Error: etcdserver: mvcc: required revision has been compacted", exit=1)
-    hosts = [Canned(name, {"count the keys": gone}) for name in now.hosts]
+    now = restored(desired_cluster(tmp_path)).observe()
+    gone = command_result(stderr="Error: etcdserver: mvcc: required revision has been compacted", exit=1)
+    hosts = [CannedHost(name, {"count the keys": gone}) for name in now.hosts]
     said: list[str] = []
-    verify_members(replace(session(*hosts), ui=UserInterface(tell=said.append)), now, None, ())
+    verify_members(replace(fake_session(*hosts), ui=UserInterface(tell=said.append)), now, None, ())
     assert said == ["the members' data was not compared: revision 1 is already compacted"]
     for host in hosts:
-        host.answers = {"count the keys": ended(stderr="context deadline exceeded", exit=1)}
+        host.answers = {"count the keys": command_result(stderr="context deadline exceeded", exit=1)}
     with pytest.raises(Failed, match="count the keys"):
-        verify_members(session(*hosts), now, None, ())
+        verify_members(fake_session(*hosts), now, None, ())
 
 
 def test_a_restore_that_was_cut_off_and_a_node_that_came_since(tmp_path: Path) -> None:
     """It has no note of that restore, and the cluster was in use all the same: the next one keeps what was written."""
-    want = wish(tmp_path)
-    world = archive(want)
-    world.budget = restoring(want, archive(want)).changes - 3
+    want = desired_cluster(tmp_path)
+    world = world_with_backup(want)
+    world.budget = restoring(want, world_with_backup(want)).changes - 3
     with pytest.raises(Crash):
         run(restoring(want, world), world)
     world.budget = None
     world.write("third")
     del world.machines["n3"].paths[want.cluster.paths.restore_note]
     run(restoring(want, world, LATER), world)
-    undo(want, world, LAST)
+    run_undo(want, world, LAST)
     assert world.holds() == [["first", "third"]] * 3
 
 
 def test_whoever_made_it(tmp_path: Path) -> None:
     """Where nothing proves that, the plan says so, and what is agreed to; a member that nobody can be is nobody of ours."""
-    want = wish(tmp_path)
-    now = archive(want).observe()
+    want = desired_cluster(tmp_path)
+    now = world_with_backup(want).observe()
     said = "the origin of demo.db is not verified (it is not signed)"
     for doubt, times in (("it is not signed", 1), ("", 0)):
         source = replace(BACKUP, manifest=manifest(), doubt=doubt)
@@ -517,8 +513,8 @@ def test_whoever_made_it(tmp_path: Path) -> None:
 
 def test_a_new_cluster_inherits_no_unfinished_member_change(tmp_path: Path) -> None:
     """Its members have new ids: `replace-node` would take the one on that host for its own work, and do nothing."""
-    want = wish(tmp_path)
-    world = archive(want)
+    want = desired_cluster(tmp_path)
+    world = world_with_backup(want)
     world.machines["n2"].paths[Layout.PENDING_CHANGE] = PathState("file", text="replace-node n2 77\n")
     run(restoring(want, world), world)
     assert list(pending_change.read(world.observe())) == []

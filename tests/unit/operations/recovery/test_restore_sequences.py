@@ -20,15 +20,22 @@ from etcdctl_remote.operations.recovery.surviving_logs import RESTORED, Survivor
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.restore_state import ended_by, refuse_half_swapped
 from etcdctl_remote.plan.step import Plan
-from tests.unit.operations.recovery.test_restore import AT, BACKUP, archive
-from tests.unit.operations.restoring import Archive
-from tests.unit.operations.rollout.test_planner import wish
-from tests.unit.operations.undoing import job, opened, seen, undoing
-from tests.unit.operations.world import Crash, run
+from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import Crash, run
+from tests.simulation.snapshots import SnapshotWorld
+from tests.unit.operations.recovery.restore_plans import (
+    AT,
+    BACKUP,
+    observe_for_restore,
+    plan_undo,
+    rebuild_job,
+    simulated_session,
+    world_with_backup,
+)
 
 
 @dataclass
-class Ageing(Archive):
+class Ageing(SnapshotWorld):
     """Hosts whose logs say when somebody led them last."""
 
     at: datetime = AT
@@ -73,9 +80,9 @@ class Story:
         return True
 
     def restore(self, cut: int | None) -> None:
-        now, at = seen(self.want, self.world), self.world.at
+        now, at = observe_for_restore(self.want, self.world), self.world.at
         earlier = to_continue(self.want.cluster, now, self.world.logs(), at)
-        todo = plan(replace(job(self.want, now, BACKUP.path, at), earlier=earlier), BACKUP, None)
+        todo = plan(replace(rebuild_job(self.want, now, BACKUP.path, at), earlier=earlier), BACKUP, None)
         before = list(self.world.acknowledged) if now.has_quorum else None
         goes_on = any("was interrupted" in note for note in todo.notes)
         ended = self.ends(todo, cut)
@@ -83,11 +90,11 @@ class Story:
 
     def undo(self, cut: int | None) -> None:
         cluster = self.want.cluster
-        todo = undoing(self.want, self.world, self.world.at)
+        todo = plan_undo(self.want, self.world, self.world.at)
         *back, forget = todo.stages
         if not self.ends(replace(todo, stages=tuple(back)), cut):
             return
-        run(plan_start(cluster, seen(self.want, self.world), self.want.generation), self.world)
+        run(plan_start(cluster, observe_for_restore(self.want, self.world), self.want.generation), self.world)
         run(replace(todo, stages=(forget,)), self.world)
         assert len({machine.token for machine in self.world.machines.values()}) == 1
         if self.promised and back:
@@ -95,9 +102,11 @@ class Story:
         self.promised = None
 
     def start(self, cut: int | None) -> None:
-        cluster, now = self.want.cluster, seen(self.want, self.world)
+        cluster, now = self.want.cluster, observe_for_restore(self.want, self.world)
         refuse_half_swapped(cluster, now)
-        todo = ended_by(opened(self.want, self.world), now, plan_start(cluster, now, self.want.generation))
+        todo = ended_by(
+            simulated_session(self.want, self.world), now, plan_start(cluster, now, self.want.generation)
+        )
         before = {name for name, machine in self.world.machines.items() if machine.running}
         self.ends(todo, cut)
         machines = self.world.machines.values()
@@ -125,7 +134,7 @@ MINUTES = st.sampled_from((1, 50, 90, 3000))
 @pytest.fixture(scope="module")
 def want(tmp_path_factory: pytest.TempPathFactory) -> DesiredState:
     folder: Path = tmp_path_factory.mktemp("wish")
-    return wish(folder)
+    return desired_cluster(folder)
 
 
 @pytest.mark.long
@@ -136,7 +145,7 @@ def want(tmp_path_factory: pytest.TempPathFactory) -> DesiredState:
 @given(deeds=st.lists(st.tuples(DEEDS, MINUTES, st.none() | st.integers(0, 24)), min_size=3, max_size=10))
 def test_any_order(want: DesiredState, deeds: list[tuple[str, int, int | None]]) -> None:
     """Every write lies somewhere; one cluster runs; an undo gives back what served when it was promised."""
-    story = Story(want, Ageing(**vars(archive(want))))
+    story = Story(want, Ageing(**vars(world_with_backup(want))))
     written = {"first", "second"}
     for deed, minutes, cut in deeds:
         story.world.at += timedelta(minutes=minutes)

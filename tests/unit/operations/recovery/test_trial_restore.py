@@ -15,9 +15,9 @@ from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.backups.drill import DrillSite
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.recovery.trial_restore import trial_restore
+from tests.simulation.builders import blank_world, deployed_world, desired_cluster
+from tests.simulation.fake_hosts import fake_session
 from tests.unit.backups.stored import manifest
-from tests.unit.operations.here import session
-from tests.unit.operations.rollout.test_planner import bare, deployed, wish
 
 Try = Callable[..., Restored | None]
 
@@ -25,9 +25,9 @@ Try = Callable[..., Restored | None]
 @pytest.fixture
 def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Try:
     """Try a backup whose drill ends so."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     (tmp_path / "x.db").touch()
-    blank, live = bare(want).observe(), deployed(want).observe()
+    blank, live = blank_world(want).observe(), deployed_world(want).observe()
 
     def run(
         ends: Manifest | Problem,
@@ -44,7 +44,7 @@ def trial(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Try:
 
         monkeypatch.setattr(DrillSite, "restore", restore)
         now: ClusterState = live if running else blank
-        site = DrillSite(session(), now, want.cluster.version)
+        site = DrillSite(fake_session(), now, want.cluster.version)
         return trial_restore(site, FetchedBackup(tmp_path / "x.db", "x.db", known), dry_run=dry_run)
 
     return run

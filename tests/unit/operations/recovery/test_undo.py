@@ -19,16 +19,15 @@ from etcdctl_remote.plan.step import Plan, Step
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.plan.steps.restore import PrepareData, SwapData
 from etcdctl_remote.plan.steps.snapshot import Incomplete
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.recovery.test_restore import BACKUP
-from tests.unit.operations.restoring import Archive
-from tests.unit.operations.rotating import Town, town
-from tests.unit.operations.undoing import left, logs, plan_restore
-from tests.unit.operations.world import Crash, run
+from tests.simulation.cluster import Crash, run
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import Deployment, new_deployment
+from tests.simulation.snapshots import SnapshotWorld
+from tests.unit.operations.recovery.restore_plans import BACKUP, plan_restore, survivor, survivor_logs
 
 
 @dataclass
-class Damaged(Archive):
+class Damaged(SnapshotWorld):
     """Hosts of which some keep data that etcd cannot start with."""
 
     damaged: set[str] = field(default_factory=set)
@@ -49,9 +48,9 @@ class Damaged(Archive):
 
 def restored(
     folder: Path, monkeypatch: pytest.MonkeyPatch, *damaged: str, size: int = 3, empty: Collection[str] = ()
-) -> tuple[Town, Damaged]:
+) -> tuple[Deployment, Damaged]:
     """A cluster that was restored from a backup of nothing, and written to since; some had no data before."""
-    found = town(folder, size)
+    found = new_deployment(folder, size)
     world = Damaged(**vars(found.world), snapshots={BACKUP.path: []}, damaged=set(damaged))
     found.world = world
     for name in empty:
@@ -59,7 +58,7 @@ def restored(
         world.machines[name].log = None
 
     def read(session: Session, now: ClusterState) -> Mapping[str, Survivor]:
-        return logs(world, now)
+        return survivor_logs(world, now)
 
     monkeypatch.setattr(module, "read_logs", read)
     monkeypatch.setattr(module, "verify_members", lambda *given: None)
@@ -72,7 +71,7 @@ def restored(
 def test_data_that_is_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It may be why somebody restored: that of the others is taken, as long as they are a majority."""
     found, world = restored(tmp_path, monkeypatch, "n3")
-    module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+    module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first"]] * 3
     assert any("n3: its data is damaged; using the data of n2 instead" in line for line in found.told)
 
@@ -81,7 +80,7 @@ def test_too_much_is_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
     """Nobody is stopped: what was restored serves on."""
     found, world = restored(tmp_path, monkeypatch, "n2", "n3")
     with pytest.raises(Unreadable) as caught:
-        module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+        module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert "backup.list" in caught.value.hint
     assert world.holds() == [["since"]] * 3
     assert world.has_quorum()
@@ -90,9 +89,9 @@ def test_too_much_is_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
 def test_twice(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The second does not take away what the first has brought; it says where the rest lies."""
     found, world = restored(tmp_path, monkeypatch)
-    module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+    module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     with pytest.raises(Refused, match="no host of demo has a record of a restore") as caught:
-        module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+        module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert "moved-aside.*-undone/member/snap/db" in caught.value.hint
     assert world.holds() == [["first"]] * 3
 
@@ -107,17 +106,17 @@ def test_a_bare_majority_with_a_log_that_cannot_be_read(
         module, "read_logs", lambda *given: {n: one for n, one in read(*given).items() if n != "n3"}
     )
     with pytest.raises(Refused, match="could not be read on a majority") as caught:
-        module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+        module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert list(caught.value.hosts) == ["n3"]
     assert world.holds() == [["since"]] * 5
 
 
-def torn(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Town, Damaged]:
+def torn(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Deployment, Damaged]:
     """An undo that was killed when the last host was marked, and had no data yet."""
     found, world = restored(folder, monkeypatch)
     world.torn = "n3"
     with pytest.raises(Crash):
-        module.undo(found.session(), consent([], confirm="demo"), folder)
+        module.undo(found.session(), unattended_consent([], confirm="demo"), folder)
     assert world.holds() == [["first"], ["first"], None]
     return found, world
 
@@ -125,7 +124,7 @@ def torn(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Town, Damaged]:
 def test_killed_in_a_swap(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """All are marked by then, and one has no data: the next run does not take that for the end."""
     found, world = torn(tmp_path, monkeypatch)
-    module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+    module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first"]] * 3
     assert world.has_quorum()
 
@@ -141,8 +140,8 @@ def test_killed_in_a_swap_and_used_since(
     world.write("fourth")
     if not serves:
         world.stop_all()
-        monkeypatch.setattr(module, "read_logs", lambda *given: {"n1": left("n1", 9)})
-    module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+        monkeypatch.setattr(module, "read_logs", lambda *given: {"n1": survivor("n1", 9)})
+    module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first", "fourth"], ["first", "fourth"], None]
     assert world.has_quorum()
 
@@ -152,7 +151,7 @@ def test_killed_before_anything_was_swapped(tmp_path: Path, monkeypatch: pytest.
     found, world = restored(tmp_path, monkeypatch)
     world.budget = 1 + 3 * 3  # take out; prepare, note and stop on each host
     with pytest.raises(Crash):
-        module.undo(found.session(), consent([], confirm="demo"), tmp_path)
+        module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     world.budget = None
     assert world.holds() == [["since"]] * 3
     session, path = found.session(), found.cluster.paths.restore_note
@@ -186,7 +185,7 @@ def test_what_cannot_be_made_anew(
     found, world = restored(tmp_path, monkeypatch)
     world.fails[step] = problem
     shown: list[Plan] = []
-    module.undo(found.session(), consent(shown, confirm="demo"), tmp_path)
+    module.undo(found.session(), unattended_consent(shown, confirm="demo"), tmp_path)
     assert world.holds() == [["first"]] * 3
     assert world.has_quorum()
     first, second = ("\n".join(todo.notes) for todo in shown)

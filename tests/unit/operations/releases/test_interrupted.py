@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import replace
 
 import pytest
@@ -16,36 +15,28 @@ from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts
 from etcdctl_remote.operations.status.versions import looked_up
 from etcdctl_remote.plan.steps.node import InstallRelease, RestartEtcd
 from etcdctl_remote.plan.steps.release import EnableDowngrade
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.lineage import reloaded
-from tests.unit.operations.releases.test_upgrade import NEWEST, Found, downgrade, steps, upgrade, whole, world
-from tests.unit.operations.rotating import Town, restarts
-from tests.unit.operations.world import Crash
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import Deployment, DeploymentFactory, restarts_since
+from tests.simulation.releases import reload_inventory
+from tests.unit.operations.releases.upgrades import (
+    NEW,
+    NEWEST,
+    OLD,
+    assert_runs_release,
+    downgrade,
+    hosts_with_step,
+    kill_after_step,
+    release_world,
+    upgrade,
+)
 
-OLD, NEW = Version(3, 5, 37), Version(3, 6, 18)
 EARLY = Version(3, 7, 3)
 """Needs a checkpoint."""
 
 
-def cut_off(town: Town, node: str, run: Callable[[], object], kind: type = RestartEtcd) -> None:
-    """Kill a run as soon as it has restarted this node, or taken another kind of step there."""
-    there = world(town)
-    original = there._do
-
-    def do(step: object) -> None:
-        original(step)  # type: ignore[arg-type]
-        if isinstance(step, kind) and step.host == node:  # type: ignore[attr-defined]
-            raise Crash
-
-    there._do = do  # type: ignore[method-assign]
-    with pytest.raises(Crash):
-        run()
-    there._do = original  # type: ignore[method-assign]
-
-
-def dies_after(town: Town, node: str, other: str) -> None:
+def dies_after(deployment: Deployment, node: str, other: str) -> None:
     """One node's etcd falls for good once another has restarted."""
-    there = world(town)
+    there = release_world(deployment)
     original = there._do
 
     def do(step: object) -> None:
@@ -57,146 +48,154 @@ def dies_after(town: Town, node: str, other: str) -> None:
 
 
 @pytest.mark.parametrize("node", ["n2", "n3"])
-def test_a_member_that_a_killed_run_left_down_is_to_be_replaced(at: Found, node: str) -> None:
+def test_a_member_that_a_killed_run_left_down_is_to_be_replaced(
+    deploy_release: DeploymentFactory, node: str
+) -> None:
     """Later runs touch nothing and name the task; a member that is mended on its host needs none."""
-    town = at("3.5.37")
-    there = world(town)
+    deployment = deploy_release("3.5.37")
+    there = release_world(deployment)
     there.broken = {(node, "3.6.18")}
-    cut_off(town, node, lambda: upgrade(town, NEW))
+    kill_after_step(deployment, node, lambda: upgrade(deployment, NEW))
     there.done.clear()
-    for run in (lambda: upgrade(town, NEW), lambda: downgrade(town, "3.5")):
+    for run in (lambda: upgrade(deployment, NEW), lambda: downgrade(deployment, "3.5")):
         with pytest.raises(Refused, match="not every member of demo is healthy") as error:
             run()
         assert f"`replace-node --name {node}`" in error.value.hint
     assert there.done == []
     there.broken = set()
     there.start(node)
-    upgrade(town, NEW)
-    whole(town, NEW)
+    upgrade(deployment, NEW)
+    assert_runs_release(deployment, NEW)
 
 
-def test_the_last_member_is_put_back_and_not_replaced(at: Found) -> None:
+def test_the_last_member_is_put_back_and_not_replaced(deploy_release: DeploymentFactory) -> None:
     """Its removal would raise the cluster version for good, and its host would get the failing release again."""
-    town = at("3.5.37")
-    there = world(town)
+    deployment = deploy_release("3.5.37")
+    there = release_world(deployment)
     there.broken = {("n1", "3.6.18")}
-    cut_off(town, "n1", lambda: upgrade(town, NEW))
+    kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
     with pytest.raises(Failed, match=r"n1 was rolled back to 3\.5\.37 and is healthy\. It did not come back"):
-        upgrade(town, NEW)
-    downgrade(town, "3.5")
-    whole(town, OLD)
+        upgrade(deployment, NEW)
+    downgrade(deployment, "3.5")
+    assert_runs_release(deployment, OLD)
 
 
 @pytest.mark.parametrize("risen", [False, True])
-def test_the_last_member_is_replaced_if_the_old_release_cannot_help(at: Found, risen: bool) -> None:
+def test_the_last_member_is_replaced_if_the_old_release_cannot_help(
+    deploy_release: DeploymentFactory, risen: bool
+) -> None:
     """It fails with that one too, or the cluster has agreed on the new line."""
-    town = at("3.5.37")
-    there = world(town)
+    deployment = deploy_release("3.5.37")
+    there = release_world(deployment)
     there.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
-    cut_off(town, "n1", lambda: upgrade(town, NEW))
+    kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
     there.agreed = NEW.line if risen else OLD.line
     with pytest.raises(Refused if risen else Failed) as error:
-        upgrade(town, NEW)
+        upgrade(deployment, NEW)
     assert "`replace-node --name n1`" in error.value.hint
 
 
-def test_a_release_that_has_cost_the_quorum_is_taken_back(at: Found) -> None:
+def test_a_release_that_has_cost_the_quorum_is_taken_back(deploy_release: DeploymentFactory) -> None:
     """It fails on two of three members after their turns: `replace-node` could only refuse."""
-    town = at("3.5.37")
-    there = world(town)
+    deployment = deploy_release("3.5.37")
+    there = release_world(deployment)
     for _ in range(2):
-        upgrade(town, NEW, pause=True)
+        upgrade(deployment, NEW, pause=True)
     for name in ("n2", "n3"):
         there.broken.add((name, str(NEW)))
         there.stop(name)
         there.start(name)
     assert not there.has_quorum()
     with pytest.raises(Failed, match=r"n2 was rolled back to 3\.5\.37 and is healthy\. It did not come back"):
-        upgrade(town, NEW)
+        upgrade(deployment, NEW)
     assert there.has_quorum()
 
 
 @pytest.mark.parametrize(("size", "node"), [(2, "n2"), (2, "n1"), (1, "n1")])
-def test_without_a_quorum_to_replace_it_a_later_run_puts_it_back(at: Found, size: int, node: str) -> None:
+def test_without_a_quorum_to_replace_it_a_later_run_puts_it_back(
+    deploy_release: DeploymentFactory, size: int, node: str
+) -> None:
     """By the same command; `n1` leads, and so is the last."""
-    town = at("3.5.37", size=size)
-    there = world(town)
+    deployment = deploy_release("3.5.37", size=size)
+    there = release_world(deployment)
     there.broken = {(node, "3.6.18")}
-    cut_off(town, node, lambda: upgrade(town, NEW))
+    kill_after_step(deployment, node, lambda: upgrade(deployment, NEW))
     assert not there.machines[node].ready
-    assert [str(step) for stage in upgrade(town, NEW, dry_run=True).stages for step in stage.steps]
+    assert [str(step) for stage in upgrade(deployment, NEW, dry_run=True).stages for step in stage.steps]
     with pytest.raises(
         Failed, match=rf"{node} was rolled back to 3\.5\.37 and is healthy\. It did not come back"
     ):
-        upgrade(town, NEW)
+        upgrade(deployment, NEW)
     assert all(machine.ready for machine in there.machines.values())
     there.broken = set()
-    upgrade(town, NEW)
+    upgrade(deployment, NEW)
     assert set(there.runs.values()) == {NEW}
 
 
 @pytest.mark.parametrize("size", [1, 3])
-def test_who_was_only_stopped_is_not_put_back(at: Found, size: int) -> None:
+def test_who_was_only_stopped_is_not_put_back(deploy_release: DeploymentFactory, size: int) -> None:
     """The cluster may have agreed on the new line since, and nobody is there to tell."""
-    town = at("3.5.37", size=size)
-    there = world(town)
-    cut_off(town, "n1", lambda: upgrade(town, NEW))
+    deployment = deploy_release("3.5.37", size=size)
+    there = release_world(deployment)
+    kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
     for name in there.machines:
         there.stop(name)
     with pytest.raises(Refused, match="not every member of demo is healthy") as error:
-        upgrade(town, NEW)
+        upgrade(deployment, NEW)
     assert "run `start` to start stopped members" in error.value.hint
     assert "v3.6.18/" in (there.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
     for name in there.machines:
         there.start(name)
-    upgrade(town, NEW)
+    upgrade(deployment, NEW)
     assert set(there.runs.values()) == {NEW}
 
 
-def test_who_comes_up_with_neither_release_keeps_the_new_one(at: Found) -> None:
+def test_who_comes_up_with_neither_release_keeps_the_new_one(deploy_release: DeploymentFactory) -> None:
     """A member alone whose disk is full, say: etcd of the old line would refuse its data for ever."""
-    town = at("3.5.37", size=1)
-    there = world(town)
+    deployment = deploy_release("3.5.37", size=1)
+    there = release_world(deployment)
     there.broken = {("n1", "3.6.18"), ("n1", "3.5.37")}
-    cut_off(town, "n1", lambda: upgrade(town, NEW))
+    kill_after_step(deployment, "n1", lambda: upgrade(deployment, NEW))
     with pytest.raises(
         Failed, match=r"n1 did not come back with etcd 3\.6\.18: .*; the rollback to 3\.5\.37 failed too: "
     ):
-        upgrade(town, NEW)
+        upgrade(deployment, NEW)
     assert "v3.6.18/" in (there.machines["n1"].paths["/usr/local/bin/etcd"].target or "")
     there.broken = set()
     there.start("n1")
-    upgrade(town, NEW)
+    upgrade(deployment, NEW)
     assert set(there.runs.values()) == {NEW}
 
 
 @pytest.mark.parametrize(("size", "node"), [(2, "n2"), (3, "n2"), (3, "n1")])
 @pytest.mark.parametrize(("start", "older"), [("3.7.5", NEW), ("3.6.18", OLD)])
 def test_after_a_killed_downgrade_a_later_run_puts_it_back(
-    at: Found, size: int, node: str, start: str, older: Version
+    deploy_release: DeploymentFactory, size: int, node: str, start: str, older: Version
 ) -> None:
     """etcd takes no new member then, so none can be replaced; `n1` is the last, and members of 3.5 tell nothing."""
-    town = at(start, size=size)
-    there = world(town)
+    deployment = deploy_release(start, size=size)
+    there = release_world(deployment)
     there.broken = {(node, str(older))}
-    cut_off(town, node, lambda: downgrade(town, older.line))
+    kill_after_step(deployment, node, lambda: downgrade(deployment, older.line))
     with pytest.raises(
         Failed, match=rf"{node} was rolled back to {start} and is healthy\. It did not come back"
     ):
-        downgrade(town, older.line)
+        downgrade(deployment, older.line)
     there.broken = set()
-    downgrade(town, older.line)
+    downgrade(deployment, older.line)
     assert (set(there.runs.values()), there.downgrade) == ({older}, "")
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
-def test_who_dies_between_two_turns_is_told_with_who_runs_what(at: Found, task: str) -> None:
+def test_who_dies_between_two_turns_is_told_with_who_runs_what(
+    deploy_release: DeploymentFactory, task: str
+) -> None:
     """It gets no other release out of its turn; something was changed, so exit 1; `start` leads on."""
-    town = at("3.5.37" if task == "upgrade" else "3.7.5")
-    dies_after(town, "n3", "n2")
+    deployment = deploy_release("3.5.37" if task == "upgrade" else "3.7.5")
+    dies_after(deployment, "n3", "n2")
     with pytest.raises(Failed) as error:
-        upgrade(town, NEW) if task == "upgrade" else downgrade(town, "3.6")
-    there = world(town)
+        upgrade(deployment, NEW) if task == "upgrade" else downgrade(deployment, "3.6")
+    there = release_world(deployment)
     old = str(there.runs["n3"])
     assert not isinstance(error.value, Refused)
     assert "etcd 3.6.18 on n2" in error.value.message
@@ -206,15 +205,15 @@ def test_who_dies_between_two_turns_is_told_with_who_runs_what(at: Found, task: 
     assert f"v{old}/" in (there.machines["n3"].paths["/usr/local/bin/etcd"].target or "")
     del there._do
     there.start("n3")
-    upgrade(town, NEW) if task == "upgrade" else downgrade(town, "3.6")
-    whole(town, NEW)
+    upgrade(deployment, NEW) if task == "upgrade" else downgrade(deployment, "3.6")
+    assert_runs_release(deployment, NEW)
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
-def test_what_does_not_last_ends_the_run(at: Found, task: str) -> None:
+def test_what_does_not_last_ends_the_run(deploy_release: DeploymentFactory, task: str) -> None:
     """Somebody changes a directory back each time: no run goes on for ever, holding the lock."""
-    town = at("3.5.37" if task == "upgrade" else "3.7.5")
-    there = world(town)
+    deployment = deploy_release("3.5.37" if task == "upgrade" else "3.7.5")
+    there = release_world(deployment)
     original = there.settle
 
     def settle() -> None:
@@ -225,96 +224,98 @@ def test_what_does_not_last_ends_the_run(at: Found, task: str) -> None:
     there.settle = settle  # type: ignore[method-assign]
     there.forget(150)
     with pytest.raises(Failed, match="were reverted right after they were made") as error:
-        upgrade(town, NEW) if task == "upgrade" else downgrade(town, "3.6")
+        upgrade(deployment, NEW) if task == "upgrade" else downgrade(deployment, "3.6")
     assert set(error.value.hosts) == {"n1", "n2", "n3"}
-    assert len(steps(town, "restart etcd")) == 3
+    assert len(hosts_with_step(deployment, "restart etcd")) == 3
 
 
 @pytest.mark.parametrize(("start", "target"), [("3.7.5", "3.7.5"), ("3.6.18", "3.6.18")])
-def test_a_downgrade_that_restarted_nobody_is_given_up(at: Found, start: str, target: str) -> None:
+def test_a_downgrade_that_restarted_nobody_is_given_up(
+    deploy_release: DeploymentFactory, start: str, target: str
+) -> None:
     """One that was announced, or the checkpoint before 3.7: all run what is asked for, and yet something is to be done."""
-    town = at(start)
-    run = (lambda: downgrade(town, "3.6")) if start == "3.7.5" else (lambda: upgrade(town, EARLY))
-    cut_off(town, "n1", run, EnableDowngrade)
-    assert world(town).downgrade
-    (way,) = [line for line in looked_up(town.session()).way if "in progress" in line]
+    deployment = deploy_release(start)
+    run = (lambda: downgrade(deployment, "3.6")) if start == "3.7.5" else (lambda: upgrade(deployment, EARLY))
+    kill_after_step(deployment, "n1", run, EnableDowngrade)
+    assert release_world(deployment).downgrade
+    (way,) = [line for line in looked_up(deployment.session()).way if "in progress" in line]
     assert f"`upgrade --to {target}`" in way
-    todo = reloaded(town).deploy()
+    todo = reload_inventory(deployment).deploy()
     assert (bool(todo), todo.notes[-1]) == (False, way)
-    upgrade(town, Version.parse(target))
-    assert steps(town, "restart etcd") == []
-    whole(town, Version.parse(target))
+    upgrade(deployment, Version.parse(target))
+    assert hosts_with_step(deployment, "restart etcd") == []
+    assert_runs_release(deployment, Version.parse(target))
 
 
 @pytest.mark.parametrize(
     ("start", "target"), [("3.5.37", NEW), ("3.4.45", OLD), ("3.6.12", NEWEST), ("3.6.20", NEWEST)]
 )
 def test_an_upgrade_is_given_up_while_the_cluster_is_of_the_old_line(
-    at: Found, start: str, target: Version
+    deploy_release: DeploymentFactory, start: str, target: Version
 ) -> None:
     """By what `deploy` names: nothing has to be announced, and who was not touched stays as it is."""
-    town = at(start)
-    upgrade(town, target, pause=True)
+    deployment = deploy_release(start)
+    upgrade(deployment, target, pause=True)
     with pytest.raises(Refused) as error:
-        town.deploy()
+        deployment.deploy()
     assert f"`downgrade --to {start[:3]}`" in str(error.value)
-    before = town.starts()
-    downgrade(town, start[:3])
-    assert not steps(town, "enable the downgrade")
-    assert sum(restarts(town, before).values()) == 1
-    whole(town, Version.parse(start))
+    before = deployment.starts()
+    downgrade(deployment, start[:3])
+    assert not hosts_with_step(deployment, "enable the downgrade")
+    assert sum(restarts_since(deployment, before).values()) == 1
+    assert_runs_release(deployment, Version.parse(start))
 
 
-def test_a_deploy_amid_a_checkpoint_does_its_work_and_tells_of_it(at: Found) -> None:
+def test_a_deploy_amid_a_checkpoint_does_its_work_and_tells_of_it(deploy_release: DeploymentFactory) -> None:
     """All run one release: it may have to mend the very member for which `upgrade` would not go on."""
-    town = at("3.6.18")
-    cut_off(town, "n1", lambda: upgrade(town, EARLY), EnableDowngrade)
-    source = town.cluster.source
+    deployment = deploy_release("3.6.18")
+    kill_after_step(deployment, "n1", lambda: upgrade(deployment, EARLY), EnableDowngrade)
+    source = deployment.cluster.source
     source.write_text(source.read_text().replace("settings: {}", "settings: {snapshot-count: 5000}"))
-    world(town).stop("n2")
-    before = town.starts()
-    todo = reloaded(town).deploy()
+    release_world(deployment).stop("n2")
+    before = deployment.starts()
+    todo = reload_inventory(deployment).deploy()
     assert any("a downgrade to 3.5 is in progress" in note for note in todo.notes)
-    assert set(restarts(town, before).values()) == {1}
-    upgrade(town)
-    whole(town, NEWEST)
+    assert set(restarts_since(deployment, before).values()) == {1}
+    upgrade(deployment)
+    assert_runs_release(deployment, NEWEST)
 
 
-def test_no_member_is_replaced_during_a_downgrade(at: Found) -> None:
+def test_no_member_is_replaced_during_a_downgrade(deploy_release: DeploymentFactory) -> None:
     """etcd would let the old member go and reject the new one; after the cancellation nothing is refused."""
-    town = at("3.7.5")
-    cut_off(town, "n1", lambda: downgrade(town, "3.6"), EnableDowngrade)
-    want = DesiredState(town.cluster, town.held, {})
+    deployment = deploy_release("3.7.5")
+    kill_after_step(deployment, "n1", lambda: downgrade(deployment, "3.6"), EnableDowngrade)
+    want = DesiredState(deployment.cluster, deployment.held, {})
     with pytest.raises(Refused) as error:
-        refuse_unfit_hosts(want, town.world.observe(), ["n2"])
+        refuse_unfit_hosts(want, deployment.world.observe(), ["n2"])
     assert "cancel it with `upgrade --to 3.7.5`" in error.value.hosts["n2"]
-    upgrade(town)
-    refuse_unfit_hosts(want, town.world.observe(), ["n2"])
+    upgrade(deployment)
+    refuse_unfit_hosts(want, deployment.world.observe(), ["n2"])
 
 
-def test_a_bad_patch_is_taken_back(at: Found) -> None:
+def test_a_bad_patch_is_taken_back(deploy_release: DeploymentFactory) -> None:
     """By what `deploy`, `versions` and `upgrade` name."""
-    town, good = at("3.6.18"), Version(3, 6, 13)
-    source = town.cluster.source
+    deployment, good = deploy_release("3.6.18"), Version(3, 6, 13)
+    source = deployment.cluster.source
     source.write_text(source.read_text().replace("3.6.18", "3.6.13"))
-    reloaded(town)
+    reload_inventory(deployment)
     with pytest.raises(Refused) as refused:
-        town.deploy()
+        deployment.deploy()
     with pytest.raises(Refused) as older:
-        upgrade(town, good)
-    for said in (str(refused.value), str(older.value), looked_up(town.session()).way[0]):
+        upgrade(deployment, good)
+    for said in (str(refused.value), str(older.value), looked_up(deployment.session()).way[0]):
         assert "`downgrade --to 3.6.13`" in said
-    agreed = consent(town.shown, confirm="demo")
-    todo = up.upgrade(town.session(), agreed, up.Request(good, older_patch=True))
+    agreed = unattended_consent(deployment.shown, confirm="demo")
+    todo = up.upgrade(deployment.session(), agreed, up.Request(good, older_patch=True))
     assert todo.title == "downgrade demo: 3.6.18 → 3.6.13"
-    whole(town, good)
+    assert_runs_release(deployment, good)
     with pytest.raises(Refused, match="is an upgrade"):
-        up.upgrade(town.session(), agreed, up.Request(NEW, older_patch=True))
+        up.upgrade(deployment.session(), agreed, up.Request(NEW, older_patch=True))
 
 
-def fails_at(town: Town, node: str, kind: type, problem: Problem) -> None:
+def fails_at(deployment: Deployment, node: str, kind: type, problem: Problem) -> None:
     """One kind of step fails on one node."""
-    there = world(town)
+    there = release_world(deployment)
     original = there._do
 
     def do(step: object) -> None:
@@ -325,13 +326,15 @@ def fails_at(town: Town, node: str, kind: type, problem: Problem) -> None:
     there._do = do  # type: ignore[method-assign]
 
 
-def test_a_command_that_fails_in_the_middle_says_who_runs_what_and_how_to_go_on(at: Found) -> None:
+def test_a_command_that_fails_in_the_middle_says_who_runs_what_and_how_to_go_on(
+    deploy_release: DeploymentFactory,
+) -> None:
     """systemd refuses a restart: the host is about to reboot."""
-    town = at("3.5.37")
+    deployment = deploy_release("3.5.37")
     refused = CommandFailed("n3", "restart etcd.service", 4, "Transaction is destructive.")
-    fails_at(town, "n3", RestartEtcd, refused)
+    fails_at(deployment, "n3", RestartEtcd, refused)
     with pytest.raises(Failed) as caught:
-        upgrade(town, NEW)
+        upgrade(deployment, NEW)
     assert str(caught.value) == (
         "n3: restart etcd.service: exit 4: Transaction is destructive.; "
         "current state: etcd 3.5.37 on n1 n3, etcd 3.6.18 on n2\n"
@@ -339,52 +342,56 @@ def test_a_command_that_fails_in_the_middle_says_who_runs_what_and_how_to_go_on(
     )
 
 
-def test_a_host_lost_between_two_restarts_is_not_told_as_no_change(at: Found) -> None:
+def test_a_host_lost_between_two_restarts_is_not_told_as_no_change(deploy_release: DeploymentFactory) -> None:
     """One member runs the new release by then."""
-    town = at("3.5.37")
-    there = world(town)
+    deployment = deploy_release("3.5.37")
+    there = release_world(deployment)
     original = there._do
 
     def do(step: object) -> None:
         original(step)  # type: ignore[arg-type]
         if isinstance(step, RestartEtcd):
-            town.lose("n3")
+            deployment.lose("n3")
 
     there._do = do  # type: ignore[method-assign]
     with pytest.raises(Unreachable) as caught:
-        upgrade(town, NEW)
+        upgrade(deployment, NEW)
     assert caught.value.message == (
         "not every host could be checked; current state: etcd 3.5.37 on n1, etcd 3.6.18 on n2, n3 is unreachable"
     )
 
 
-def test_a_downgrade_that_was_announced_is_named_though_all_run_what_they_ran(at: Found) -> None:
+def test_a_downgrade_that_was_announced_is_named_though_all_run_what_they_ran(
+    deploy_release: DeploymentFactory,
+) -> None:
     """The members take no newer release until it is over, or given up."""
-    town = at("3.7.5")
-    fails_at(town, "n2", RestartEtcd, CommandFailed("n2", "restart etcd.service", 1, "no"))
+    deployment = deploy_release("3.7.5")
+    fails_at(deployment, "n2", RestartEtcd, CommandFailed("n2", "restart etcd.service", 1, "no"))
     with pytest.raises(
         Failed, match=r"current state: etcd 3.7.5 on n1 n2 n3, and a downgrade to 3.6\S* is in progress"
     ):
-        downgrade(town, "3.6")
+        downgrade(deployment, "3.6")
 
 
-def test_what_ends_before_anything_was_changed_is_told_as_it_is(at: Found) -> None:
+def test_what_ends_before_anything_was_changed_is_told_as_it_is(deploy_release: DeploymentFactory) -> None:
     """A gate that closes at the first stage: exit 4, nothing to go on from."""
-    town = at("3.5.37")
+    deployment = deploy_release("3.5.37")
     refused = Refused("n1: no", "mend it")
-    fails_at(town, "n1", InstallRelease, refused)
+    fails_at(deployment, "n1", InstallRelease, refused)
     with pytest.raises(Refused) as caught:
-        upgrade(town, NEW)
+        upgrade(deployment, NEW)
     assert caught.value.message == "n1: no"
 
 
-def test_taking_a_downgrade_back_restarts_nobody(at: Found, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_taking_a_downgrade_back_restarts_nobody(
+    deploy_release: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """So nobody is refused for links that a restart would cut."""
     asked: list[frozenset[str]] = []
     monkeypatch.setattr(road, "refuse_unreachable_peers", lambda *given: asked.append(frozenset(given[-1])))
-    town = at("3.6.18")
-    cut_off(town, "n1", lambda: upgrade(town, EARLY), EnableDowngrade)
-    upgrade(town, NEW)
-    assert world(town).downgrade == ""
-    upgrade(town)
+    deployment = deploy_release("3.6.18")
+    kill_after_step(deployment, "n1", lambda: upgrade(deployment, EARLY), EnableDowngrade)
+    upgrade(deployment, NEW)
+    assert release_world(deployment).downgrade == ""
+    upgrade(deployment)
     assert asked == [{"n1", "n2", "n3"}, set(), {"n1", "n2", "n3"}]

@@ -12,95 +12,105 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.plan.steps.node import RestartEtcd
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.lineage import reloaded
-from tests.unit.operations.releases.test_interrupted import NEW, OLD, cut_off
-from tests.unit.operations.releases.test_upgrade import Found, downgrade, steps, upgrade, whole, world
-from tests.unit.operations.rotating import Town
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import Deployment, DeploymentFactory
+from tests.simulation.releases import reload_inventory
+from tests.unit.operations.releases.upgrades import (
+    NEW,
+    OLD,
+    assert_runs_release,
+    downgrade,
+    hosts_with_step,
+    kill_after_step,
+    release_world,
+    upgrade,
+)
 
 HEAVY = "max-concurrent-streams: 7"
 """A setting that was never deployed, and with which no etcd comes up."""
 
 
-def edit(town: Town, old: str, new: str) -> None:
+def edit(deployment: Deployment, old: str, new: str) -> None:
     """Somebody edits the inventory, and deploys nothing."""
-    source = town.cluster.source
+    source = deployment.cluster.source
     text = source.read_text()
     assert old in text
     source.write_text(text.replace(old, new))
 
 
-def heavy(town: Town, node: str) -> None:
+def heavy(deployment: Deployment, node: str) -> None:
     """One node gets a setting with which its etcd ends at once."""
     address = f"{node}: 10.0.0.{node[1:]}"
-    edit(town, address, f"{node}: {{address: 10.0.0.{node[1:]}, settings: {{{HEAVY}}}}}")
-    world(town).poison = f"--{HEAVY.replace(': ', '=')}"
+    edit(deployment, address, f"{node}: {{address: 10.0.0.{node[1:]}, settings: {{{HEAVY}}}}}")
+    release_world(deployment).poison = f"--{HEAVY.replace(': ', '=')}"
 
 
 @pytest.mark.parametrize("node", ["n2", "n3", "n1"])
-def test_what_was_never_deployed_is_not_put_back(at: Found, node: str) -> None:
+def test_what_was_never_deployed_is_not_put_back(deploy_release: DeploymentFactory, node: str) -> None:
     """The member serves again with the files it had; the mended inventory comes with its next turn."""
-    town = at("3.5.37")
-    heavy(town, node)
+    deployment = deploy_release("3.5.37")
+    heavy(deployment, node)
     with pytest.raises(
         Failed, match=rf"{node} was rolled back to 3\.5\.37 and is healthy\. It did not come back"
     ):
-        upgrade(town, NEW)
-    assert all(machine.ready for machine in town.world.machines.values())
-    edit(town, HEAVY, "max-concurrent-streams: 900")
-    upgrade(town, NEW)
-    whole(town, NEW)
+        upgrade(deployment, NEW)
+    assert all(machine.ready for machine in deployment.world.machines.values())
+    edit(deployment, HEAVY, "max-concurrent-streams: 900")
+    upgrade(deployment, NEW)
+    assert_runs_release(deployment, NEW)
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
-def test_a_mended_inventory_reaches_a_member_of_two(at: Found, task: str) -> None:
+def test_a_mended_inventory_reaches_a_member_of_two(deploy_release: DeploymentFactory, task: str) -> None:
     """A killed run has overwritten its files: it stays down until the inventory is mended."""
-    town = at("3.5.37", size=2)
-    heavy(town, "n2")
-    cut_off(town, "n2", lambda: upgrade(town, NEW))
+    deployment = deploy_release("3.5.37", size=2)
+    heavy(deployment, "n2")
+    kill_after_step(deployment, "n2", lambda: upgrade(deployment, NEW))
     with pytest.raises(Failed, match=r"the rollback to 3\.5\.37 failed too") as first:
-        upgrade(town, NEW)
+        upgrade(deployment, NEW)
     assert "fix the inventory. Then run the same command again" in first.value.hint
-    edit(town, HEAVY, "max-concurrent-streams: 900")
-    run = (lambda: upgrade(town, NEW)) if task == "upgrade" else (lambda: downgrade(town, "3.5"))
+    edit(deployment, HEAVY, "max-concurrent-streams: 900")
+    run = (lambda: upgrade(deployment, NEW)) if task == "upgrade" else (lambda: downgrade(deployment, "3.5"))
     with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37 and is healthy"):
         run()
     run()
-    assert set(world(town).runs.values()) == {NEW if task == "upgrade" else OLD}
+    assert set(release_world(deployment).runs.values()) == {NEW if task == "upgrade" else OLD}
 
 
 @pytest.mark.parametrize("target", [OLD, NEW], ids=str)
-def test_a_release_written_in_advance_is_not_gone_to_by_putting_back(at: Found, target: Version) -> None:
+def test_a_release_written_in_advance_is_not_gone_to_by_putting_back(
+    deploy_release: DeploymentFactory, target: Version
+) -> None:
     """It would start without the stop-over, the checks and the snapshot that come before it."""
-    town = at("3.5.16", size=1)
-    there = world(town)
+    deployment = deploy_release("3.5.16", size=1)
+    there = release_world(deployment)
     there.machines["n1"].releases.add(str(NEW))
-    edit(town, "3.5.16", str(NEW))
+    edit(deployment, "3.5.16", str(NEW))
     there.broken = {("n1", "3.5.16")}
     there.stop("n1")
     there.start("n1")
     with pytest.raises(Refused, match="not every member"):
-        upgrade(town, target)
+        upgrade(deployment, target)
     assert there.done == []
 
 
-def test_who_was_stopped_gets_nothing_new(at: Found) -> None:
+def test_who_was_stopped_gets_nothing_new(deploy_release: DeploymentFactory) -> None:
     """`start` starts it with what it served with; what was edited since comes with its turn."""
-    town = at("3.5.37")
-    edit(town, "settings: {}", "settings: {max-concurrent-streams: 900}")
-    town.world.stop("n2")
+    deployment = deploy_release("3.5.37")
+    edit(deployment, "settings: {}", "settings: {max-concurrent-streams: 900}")
+    deployment.world.stop("n2")
     with pytest.raises(Refused, match="not every member") as error:
-        upgrade(town, NEW)
+        upgrade(deployment, NEW)
     assert "run `start` to start stopped members" in error.value.hint
-    assert not steps(town, "write")
-    town.world.start("n2")
-    upgrade(town, NEW)
-    whole(town, NEW)
+    assert not hosts_with_step(deployment, "write")
+    deployment.world.start("n2")
+    upgrade(deployment, NEW)
+    assert_runs_release(deployment, NEW)
 
 
-def raised(town: Town) -> None:
+def raised(deployment: Deployment) -> None:
     """The member alone comes up with the new line, agrees with itself on it, and falls before anybody looks."""
-    there = world(town)
+    there = release_world(deployment)
     original = there.start
 
     def start(name: str) -> None:
@@ -114,77 +124,81 @@ def raised(town: Town) -> None:
     there.start = start  # type: ignore[method-assign]
 
 
-def test_a_member_alone_keeps_a_line_it_has_agreed_on(at: Found) -> None:
+def test_a_member_alone_keeps_a_line_it_has_agreed_on(deploy_release: DeploymentFactory) -> None:
     """With the old one it never comes up again: it gets the new one back, and says who serves truthfully."""
-    town = at("3.5.37", size=1)
-    raised(town)
+    deployment = deploy_release("3.5.37", size=1)
+    raised(deployment)
     with pytest.raises(
         Failed, match=r"n1 did not come back with etcd 3\.6\.18: .*; the rollback to 3\.5\.37 failed too: "
     ) as error:
-        upgrade(town, NEW)
+        upgrade(deployment, NEW)
     assert "`logs --node n1`" in error.value.hint
-    assert "v3.6.18/" in (world(town).machines["n1"].paths["/usr/local/bin/etcd"].target or "")
-    world(town).broken = set()
+    assert "v3.6.18/" in (release_world(deployment).machines["n1"].paths["/usr/local/bin/etcd"].target or "")
+    release_world(deployment).broken = set()
     with pytest.raises(Failed, match=r"it is now healthy on 3\.6\.18"):
-        upgrade(town, NEW)
-    upgrade(town, NEW)
-    assert set(world(town).runs.values()) == {NEW}
+        upgrade(deployment, NEW)
+    upgrade(deployment, NEW)
+    assert set(release_world(deployment).runs.values()) == {NEW}
 
 
-def patch(town: Town, version: Version) -> None:
+def patch(deployment: Deployment, version: Version) -> None:
     """`downgrade --to` an older patch."""
     up.upgrade(
-        reloaded(town).session(), consent(town.shown, confirm="demo"), up.Request(version, older_patch=True)
+        reload_inventory(deployment).session(),
+        unattended_consent(deployment.shown, confirm="demo"),
+        up.Request(version, older_patch=True),
     )
 
 
 @pytest.mark.parametrize("size", [1, 2])
 @pytest.mark.parametrize("ahead", [False, True])
-def test_a_killed_step_to_an_older_patch_is_taken_back(at: Found, size: int, ahead: bool) -> None:
+def test_a_killed_step_to_an_older_patch_is_taken_back(
+    deploy_release: DeploymentFactory, size: int, ahead: bool
+) -> None:
     """To the inventory's release; if that was changed meanwhile, the refusal says what belongs there."""
-    town, older = at("3.6.18", size=size), Version(3, 6, 13)
-    there = world(town)
+    deployment, older = deploy_release("3.6.18", size=size), Version(3, 6, 13)
+    there = release_world(deployment)
     there.broken = {("n1", "3.6.13")}
-    cut_off(town, "n1", lambda: patch(town, older))
+    kill_after_step(deployment, "n1", lambda: patch(deployment, older))
     if ahead:
-        edit(town, "3.6.18", "3.6.13")
+        edit(deployment, "3.6.18", "3.6.13")
         with pytest.raises(Refused) as error:
-            patch(town, older)
+            patch(deployment, older)
         assert "must be the last version that all members ran" in error.value.hint
-        edit(town, "3.6.13", "3.6.18")
+        edit(deployment, "3.6.13", "3.6.18")
     with pytest.raises(
         Failed, match=r"n1 was rolled back to 3\.6\.18 .* did not come back with etcd 3\.6\.13"
     ):
-        patch(town, older)
+        patch(deployment, older)
     assert there.machines["n1"].ready
     there.broken = set()
-    patch(town, older)
+    patch(deployment, older)
     assert set(there.runs.values()) == {older}
 
 
-def test_who_falls_after_an_upgrade_has_ended_keeps_its_release(at: Found) -> None:
+def test_who_falls_after_an_upgrade_has_ended_keeps_its_release(deploy_release: DeploymentFactory) -> None:
     """What was before is no way on: members are not mixed again, and the next upgrade has a snapshot of its own."""
-    town = at("3.5.32")
-    upgrade(town, OLD)
-    there = world(town)
+    deployment = deploy_release("3.5.32")
+    upgrade(deployment, OLD)
+    there = release_world(deployment)
     there.broken = {("n2", str(OLD))}
     there.stop("n2")
     there.start("n2")
     with pytest.raises(Refused, match="not every member"):
-        upgrade(town, NEW)
+        upgrade(deployment, NEW)
     assert there.runs["n2"] == OLD
     there.broken = set()
     there.start("n2")
     saved = len(there.snapshots)
-    upgrade(town, NEW)
+    upgrade(deployment, NEW)
     assert len(there.snapshots) == saved + 1
-    whole(town, NEW)
+    assert_runs_release(deployment, NEW)
 
 
-def test_a_unit_that_no_etcd_was_started_with_is_not_put_back(at: Found) -> None:
+def test_a_unit_that_no_etcd_was_started_with_is_not_put_back(deploy_release: DeploymentFactory) -> None:
     """Somebody edited it and restarted nobody: it has our digest, and a flag that was never tried."""
-    town = at("3.5.37")
-    there = world(town)
+    deployment = deploy_release("3.5.37")
+    there = release_world(deployment)
     unit = there.machines["n2"].paths[Layout.UNIT]
     edited = (unit.text or "").replace("  --name=n2", "  --name=n2 \\\n  --max-concurrent-streams=7")
     assert edited != unit.text
@@ -193,15 +207,15 @@ def test_a_unit_that_no_etcd_was_started_with_is_not_put_back(at: Found) -> None
     )
     there.broken, there.poison = {("n2", str(NEW))}, "--max-concurrent-streams=7"
     with pytest.raises(Failed, match=r"n2 was rolled back to 3\.5\.37 and is healthy\. It did not come back"):
-        upgrade(town, NEW)
+        upgrade(deployment, NEW)
     assert there.machines["n2"].ready
 
 
 @pytest.mark.parametrize("halting", ["reboot", ""], ids=["announced", "unannounced"])
-def test_a_host_that_goes_down_in_its_restart(at: Found, halting: str) -> None:
+def test_a_host_that_goes_down_in_its_restart(deploy_release: DeploymentFactory, halting: str) -> None:
     """It is seen once more, without its etcd, and then no more: the run ends with a message, and the next goes on."""
-    town = at("3.5.37")
-    there = world(town)
+    deployment = deploy_release("3.5.37")
+    there = release_world(deployment)
     do, observe, looks = there._do, there.observe, []
 
     def going_down(*asked):
@@ -221,9 +235,9 @@ def test_a_host_that_goes_down_in_its_restart(at: Found, halting: str) -> None:
 
     there._do = refused
     with pytest.raises(Failed, match="the transaction is destructive"):
-        upgrade(town, NEW)
-    assert any("rolling it back" in line for line in town.told) != bool(halting)
+        upgrade(deployment, NEW)
+    assert any("rolling it back" in line for line in deployment.told) != bool(halting)
     there._do, there.observe = do, observe
     there.start("n2")
-    upgrade(town, NEW)
-    whole(town, NEW)
+    upgrade(deployment, NEW)
+    assert_runs_release(deployment, NEW)

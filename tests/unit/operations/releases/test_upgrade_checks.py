@@ -16,141 +16,155 @@ from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.releases.steps import snapshot
 from etcdctl_remote.operations.rollout.data_checks import refuse_list_mismatch
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.releases.test_interrupted import cut_off
-from tests.unit.operations.releases.test_upgrade import NEWEST, Found, downgrade, upgrade, whole, world
-from tests.unit.operations.rotating import Town
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import Deployment, DeploymentFactory
+from tests.unit.operations.releases.upgrades import (
+    NEWEST,
+    assert_runs_release,
+    downgrade,
+    kill_after_step,
+    release_world,
+    upgrade,
+)
 
 
 @pytest.mark.parametrize("target", ["3.5.0", "3.5.2", "3.6.0"])
-def test_a_release_to_be_avoided_takes_the_name_of_the_cluster(at: Found, target: str) -> None:
+def test_a_release_to_be_avoided_takes_the_name_of_the_cluster(
+    deploy_release: DeploymentFactory, target: str
+) -> None:
     """And the plan says what breaks; nothing is done for a `--yes`."""
-    town = at("3.5.37" if target == "3.6.0" else "3.4.45")
+    deployment = deploy_release("3.5.37" if target == "3.6.0" else "3.4.45")
     wanted = up.Request(Version.parse(target))
     with pytest.raises(UsageError, match="nobody to ask"):
-        up.upgrade(town.session(), consent(town.shown), wanted)
-    assert town.world.done == []
-    (note,) = [line for line in town.shown[0].notes if "should be avoided" in line]
+        up.upgrade(deployment.session(), unattended_consent(deployment.shown), wanted)
+    assert deployment.world.done == []
+    (note,) = [line for line in deployment.shown[0].notes if "should be avoided" in line]
     assert "a snapshot applied during a defragmentation corrupts data (#20650)" in note
-    assert up.upgrade(town.session(), consent([], dry_run=True), wanted)
-    up.upgrade(town.session(), consent([], confirm="demo"), wanted)
-    assert set(world(town).runs.values()) == {Version.parse(target)}
+    assert up.upgrade(deployment.session(), unattended_consent([], dry_run=True), wanted)
+    up.upgrade(deployment.session(), unattended_consent([], confirm="demo"), wanted)
+    assert set(release_world(deployment).runs.values()) == {Version.parse(target)}
 
 
-def test_what_is_known_of_the_target_is_told(at: Found) -> None:
+def test_what_is_known_of_the_target_is_told(deploy_release: DeploymentFactory) -> None:
     """Where there is nothing to avoid, too; going back brings back what was mended."""
-    notes = upgrade(at("3.5.37"), Version(3, 6, 13), dry_run=True).notes
+    notes = upgrade(deploy_release("3.5.37"), Version(3, 6, 13), dry_run=True).notes
     assert any("known issue in etcd 3.6.13: " in note and "CVE-2026-73500" in note for note in notes)
     assert any("(#18667, fixed in 3.7.0)" in note for note in notes)
-    assert any("(#18667, fixed in 3.7.0)" in note for note in downgrade(at("3.7.5"), "3.6").notes)
+    assert any("(#18667, fixed in 3.7.0)" in note for note in downgrade(deploy_release("3.7.5"), "3.6").notes)
 
 
 @pytest.mark.parametrize("task", ["upgrade", "downgrade"])
-def test_an_inventory_that_could_not_follow_is_refused_before_anything(at: Found, task: str) -> None:
+def test_an_inventory_that_could_not_follow_is_refused_before_anything(
+    deploy_release: DeploymentFactory, task: str
+) -> None:
     """With its line: the cluster is as it was, and the file."""
-    town = at("3.6.18")
-    source = town.cluster.source
+    deployment = deploy_release("3.6.18")
+    source = deployment.cluster.source
     source.write_text(source.read_text().replace('version: "3.6.18"', "version: >-\n  3.6.18"))
     before = source.read_bytes()
     with pytest.raises(
         UsageError, match=rf"{source}:3: cannot edit this line.*nothing was changed on any host"
     ):
-        upgrade(town) if task == "upgrade" else downgrade(town, "3.5")
-    assert (town.world.done, source.read_bytes(), town.shown) == ([], before, [])
+        upgrade(deployment) if task == "upgrade" else downgrade(deployment, "3.5")
+    assert (deployment.world.done, source.read_bytes(), deployment.shown) == ([], before, [])
 
 
-def test_gates_go_down_and_up_again(at: Found) -> None:
+def test_gates_go_down_and_up_again(deploy_release: DeploymentFactory) -> None:
     """The units follow, and `deploy` has nothing to do."""
-    town = at("3.6.18", settings="feature-gates: {LeaseCheckpoint: true}")
-    downgrade(town, "3.5")
-    assert "--experimental-enable-lease-checkpoint=true" in town.world.machines["n1"].unit
-    whole(town, Version(3, 5, 37))
-    upgrade(town)
-    assert "LeaseCheckpoint=true" in town.world.machines["n1"].unit
-    whole(town, NEWEST)
+    deployment = deploy_release("3.6.18", settings="feature-gates: {LeaseCheckpoint: true}")
+    downgrade(deployment, "3.5")
+    assert "--experimental-enable-lease-checkpoint=true" in deployment.world.machines["n1"].unit
+    assert_runs_release(deployment, Version(3, 5, 37))
+    upgrade(deployment)
+    assert "LeaseCheckpoint=true" in deployment.world.machines["n1"].unit
+    assert_runs_release(deployment, NEWEST)
 
 
-def test_a_log_that_is_rotated_is_rehearsed_with_a_file(at: Found) -> None:
+def test_a_log_that_is_rotated_is_rehearsed_with_a_file(deploy_release: DeploymentFactory) -> None:
     """etcd rotates nothing else; its own log is not written to."""
     log = "log-outputs: /var/log/etcd/etcd.log, enable-log-rotation: true"
-    whole(town := at("3.6.18", settings=log), Version(3, 6, 18))
-    upgrade(town)
-    whole(town, NEWEST)
+    assert_runs_release(deployment := deploy_release("3.6.18", settings=log), Version(3, 6, 18))
+    upgrade(deployment)
+    assert_runs_release(deployment, NEWEST)
 
 
-def by_hand(town: Town, node: str, version: str) -> None:
+def by_hand(deployment: Deployment, node: str, version: str) -> None:
     """Somebody put another release on a node."""
-    for machine in town.world.machines.values():
+    for machine in deployment.world.machines.values():
         machine.releases.add(version)
-    world(town).runs[node] = Version.parse(version)
-    link = town.world.machines[node].paths["/usr/local/bin/etcd"]
-    town.world.machines[node].paths["/usr/local/bin/etcd"] = replace(
+    release_world(deployment).runs[node] = Version.parse(version)
+    link = deployment.world.machines[node].paths["/usr/local/bin/etcd"]
+    deployment.world.machines[node].paths["/usr/local/bin/etcd"] = replace(
         link, target=f"/opt/etcd/v{version}/etcd"
     )
 
 
-def test_members_on_two_patches_are_saved_too(at: Found) -> None:
+def test_members_on_two_patches_are_saved_too(deploy_release: DeploymentFactory) -> None:
     """Somebody patched one of them by hand: no snapshot was ever made."""
-    town = at("3.5.16")
-    by_hand(town, "n2", "3.5.17")
-    upgrade(town, Version(3, 5, 37))
-    assert len(world(town).snapshots) == 1
-    done = [step for _, step in town.world.done]
-    assert done.index(f"save a snapshot to {world(town).snapshots[0]}") < done.index("restart etcd")
+    deployment = deploy_release("3.5.16")
+    by_hand(deployment, "n2", "3.5.17")
+    upgrade(deployment, Version(3, 5, 37))
+    assert len(release_world(deployment).snapshots) == 1
+    done = [step for _, step in deployment.world.done]
+    assert done.index(f"save a snapshot to {release_world(deployment).snapshots[0]}") < done.index(
+        "restart etcd"
+    )
 
 
-def test_a_course_that_goes_on_keeps_its_snapshot_and_says_so(at: Found) -> None:
+def test_a_course_that_goes_on_keeps_its_snapshot_and_says_so(deploy_release: DeploymentFactory) -> None:
     """One a release of the way and no more, however often it pauses; a day later it is an old one."""
-    town = at("3.5.37")
-    upgrade(town, Version(3, 6, 18), pause=True)
-    todo = upgrade(town, Version(3, 6, 18), pause=True)
-    (path,) = world(town).snapshots
+    deployment = deploy_release("3.5.37")
+    upgrade(deployment, Version(3, 6, 18), pause=True)
+    todo = upgrade(deployment, Version(3, 6, 18), pause=True)
+    (path,) = release_world(deployment).snapshots
     assert any(f"keeping the snapshot taken at its start ({path})" in note for note in todo.notes)
     old = Path(path).name.replace(Path(path).name[:8], "20200102")
     Path(path).rename(Path(path).with_name(old))
-    todo = upgrade(town, Version(3, 6, 18))
-    assert len(world(town).snapshots) == 2
+    todo = upgrade(deployment, Version(3, 6, 18))
+    assert len(release_world(deployment).snapshots) == 2
     assert not any("snapshot taken at its start" in note for note in todo.notes)
 
 
-def test_a_downgrade_that_goes_on_keeps_its_snapshot_without_the_journal(at: Found) -> None:
+def test_a_downgrade_that_goes_on_keeps_its_snapshot_without_the_journal(
+    deploy_release: DeploymentFactory,
+) -> None:
     """The members and the folder of snapshots say all that is needed."""
-    town = at("3.7.5")
-    cut_off(town, "n2", lambda: downgrade(town, "3.6"))
-    town.cluster.source.with_suffix(".journal.jsonl").unlink(missing_ok=True)
-    downgrade(town, "3.6")
-    assert len(world(town).snapshots) == 1
+    deployment = deploy_release("3.7.5")
+    kill_after_step(deployment, "n2", lambda: downgrade(deployment, "3.6"))
+    deployment.cluster.source.with_suffix(".journal.jsonl").unlink(missing_ok=True)
+    downgrade(deployment, "3.6")
+    assert len(release_world(deployment).snapshots) == 1
 
 
-def test_members_that_disagree_on_who_is_one_end_an_upgrade(at: Found) -> None:
+def test_members_that_disagree_on_who_is_one_end_an_upgrade(deploy_release: DeploymentFactory) -> None:
     """Whom an older patch removed is back, or a learner again: named before the next one restarts, with the way out."""
-    town = at("3.6.13")
-    now = town.world.observe()
+    deployment = deploy_release("3.6.13")
+    now = deployment.world.observe()
     listed = now.hosts["n1"].members
     assert listed
     again = (replace(listed[0], learner=True), *listed[1:])
     odd = replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], members=again)})
     assert odd.members == listed, "what most say, whoever is asked first"
-    refuse_list_mismatch(town.cluster, now)
+    refuse_list_mismatch(deployment.cluster, now)
     with pytest.raises(Refused, match="have different member lists") as caught:
-        refuse_list_mismatch(town.cluster, odd)
+        refuse_list_mismatch(deployment.cluster, odd)
     assert (
         "`replace-node --name n1 --confirm demo` to copy the data from the other members" in caught.value.hint
     )
     assert {name for name, why in caught.value.hosts.items() if "(learner)" in why} == {"n1"}
 
 
-def test_without_a_leader_in_sight_somebody_else_is_asked(at: Found) -> None:
+def test_without_a_leader_in_sight_somebody_else_is_asked(deploy_release: DeploymentFactory) -> None:
     """Whoever has applied most; where nobody can be asked it is refused."""
-    town = at("3.5.37")
-    now = town.world.observe()
+    deployment = deploy_release("3.5.37")
+    now = deployment.world.observe()
     blind = {name: _seen(host, leader=1, raft_index=999) for name, host in now.hosts.items()}
     blind["n2"] = _seen(blind["n2"], raft_applied=999)
     assert replace(now, hosts=blind).leader is None
-    assert snapshot(town.cluster, replace(now, hosts=blind), datetime.now(UTC)).host == "n2"
+    assert snapshot(deployment.cluster, replace(now, hosts=blind), datetime.now(UTC)).host == "n2"
     mute = {name: replace(host, installed=None) for name, host in blind.items()}
     with pytest.raises(Refused, match="can provide a snapshot"):
-        snapshot(town.cluster, replace(now, hosts=mute), datetime.now(UTC))
+        snapshot(deployment.cluster, replace(now, hosts=mute), datetime.now(UTC))
 
 
 def _seen(host: HostState, **what: Any) -> HostState:
@@ -158,76 +172,76 @@ def _seen(host: HostState, **what: Any) -> HostState:
     return replace(host, endpoint=replace(host.endpoint, **what))
 
 
-def test_what_was_edited_and_never_deployed_is_told(at: Found) -> None:
+def test_what_was_edited_and_never_deployed_is_told(deploy_release: DeploymentFactory) -> None:
     """It comes with the restarts; where nothing was edited, nothing is said."""
-    town = at("3.6.18")
+    deployment = deploy_release("3.6.18")
     told = "also apply the inventory changes made since the last `deploy` (n1, n2, n3)"
-    assert not [note for note in upgrade(town, dry_run=True).notes if told in note]
-    source = town.cluster.source
+    assert not [note for note in upgrade(deployment, dry_run=True).notes if told in note]
+    source = deployment.cluster.source
     source.write_text(source.read_text() + "service: {Nice: -5}\n")
-    assert [note for note in upgrade(town, dry_run=True).notes if told in note]
+    assert [note for note in upgrade(deployment, dry_run=True).notes if told in note]
 
 
-def seen_as(town: Town, change: Callable[[HostState], HostState]) -> None:
+def seen_as(deployment: Deployment, change: Callable[[HostState], HostState]) -> None:
     """Every observation of a host is changed so."""
-    there = town.world
+    there = deployment.world
     original = there._host
     there._host = lambda machine, dialled: change(original(machine, dialled))  # type: ignore[method-assign]
 
 
-def test_nothing_begins_while_an_alarm_is_raised(at: Found) -> None:
+def test_nothing_begins_while_an_alarm_is_raised(deploy_release: DeploymentFactory) -> None:
     """But what has begun goes on."""
-    town = at("3.5.37")
-    upgrade(town, Version(3, 6, 18), pause=True)
+    deployment = deploy_release("3.5.37")
+    upgrade(deployment, Version(3, 6, 18), pause=True)
     alarm = ("memberID:77 alarm:NOSPACE ",)
-    seen_as(town, lambda host: _seen(host, errors=alarm) if host.endpoint else host)
-    upgrade(town, Version(3, 6, 18))
-    assert set(world(town).runs.values()) == {Version(3, 6, 18)}
+    seen_as(deployment, lambda host: _seen(host, errors=alarm) if host.endpoint else host)
+    upgrade(deployment, Version(3, 6, 18))
+    assert set(release_world(deployment).runs.values()) == {Version(3, 6, 18)}
     with pytest.raises(Refused, match="the alarm NOSPACE is active; nothing was changed") as error:
-        upgrade(town, NEWEST)
+        upgrade(deployment, NEWEST)
     assert error.value.hosts == {"4d": "NOSPACE"}
 
 
-def test_members_that_have_parted_are_refused(at: Found) -> None:
+def test_members_that_have_parted_are_refused(deploy_release: DeploymentFactory) -> None:
     """Before anything is stopped or told to etcd; what has begun goes on."""
-    town = at("3.5.37")
-    town.parted["n3"] = "a stray key"
+    deployment = deploy_release("3.5.37")
+    deployment.parted["n3"] = "a stray key"
     with pytest.raises(Refused, match="the members hold different data at revision") as error:
-        upgrade(town, Version(3, 6, 18))
+        upgrade(deployment, Version(3, 6, 18))
     assert (
         "`replace-node --name n3 --confirm demo` to copy the data from the other members" in error.value.hint
     )
     assert set(error.value.hosts) == {"n1", "n2", "n3"}
-    assert set(world(town).runs.values()) == {Version(3, 5, 37)}
-    town.parted["n2"] = "another"
+    assert set(release_world(deployment).runs.values()) == {Version(3, 5, 37)}
+    deployment.parted["n2"] = "another"
     with pytest.raises(Refused) as error:
-        upgrade(town, Version(3, 6, 18))
+        upgrade(deployment, Version(3, 6, 18))
     assert "no majority agrees" in error.value.hint
 
 
-def test_the_data_of_a_big_database_is_not_compared(at: Found) -> None:
+def test_the_data_of_a_big_database_is_not_compared(deploy_release: DeploymentFactory) -> None:
     """No member takes a write while it hashes; the plan says so, and what does it by hand."""
-    town = at("3.5.37")
-    town.parted["n3"] = "a stray key"
-    seen_as(town, lambda host: _seen(host, db_size=3 << 30) if host.endpoint else host)
-    todo = upgrade(town, Version(3, 6, 18))
+    deployment = deploy_release("3.5.37")
+    deployment.parted["n3"] = "a stray key"
+    seen_as(deployment, lambda host: _seen(host, db_size=3 << 30) if host.endpoint else host)
+    todo = upgrade(deployment, Version(3, 6, 18))
     assert any(
         "the members' data is not compared: the database is large (3 GiB)" in note for note in todo.notes
     )
 
 
-def test_a_release_that_would_hide_its_members_is_refused(at: Found) -> None:
+def test_a_release_that_would_hide_its_members_is_refused(deploy_release: DeploymentFactory) -> None:
     """With etcd's auth on, before anybody stops, a dry run too; who is to be made a root user is said."""
-    town = at("3.5.37")
-    town.rootless = {"n2", "n3"}
+    deployment = deploy_release("3.5.37")
+    deployment.rootless = {"n2", "n3"}
     for dry_run in (True, False):
         with pytest.raises(Refused, match=r"etcd 3\.6\.5 denies `endpoint status`") as error:
-            upgrade(town, Version(3, 6, 5), dry_run=dry_run)
+            upgrade(deployment, Version(3, 6, 5), dry_run=dry_run)
         assert error.value.hosts == {
             name: f"etcdctl-{name} does not have the root role (user name not found)" for name in ("n2", "n3")
         }
         assert "user grant-role etcdctl-n2 root`. Do the same for etcdctl-n3" in error.value.hint
         assert error.value.hint.endswith("; or choose etcd 3.6.18, which does not have this problem")
-    assert town.world.done == []
-    upgrade(town, Version(3, 6, 18))
-    assert set(world(town).runs.values()) == {Version(3, 6, 18)}
+    assert deployment.world.done == []
+    upgrade(deployment, Version(3, 6, 18))
+    assert set(release_world(deployment).runs.values()) == {Version(3, 6, 18)}

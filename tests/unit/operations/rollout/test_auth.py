@@ -15,7 +15,7 @@ from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.plan import conditions
 from etcdctl_remote.plan.permit import permit
 from etcdctl_remote.plan.quorum_gate import Act, Intent
-from tests.unit.operations.rollout.test_planner import deployed, wish
+from tests.simulation.builders import deployed_world, desired_cluster
 
 ALL = ("n1", "n2", "n3")
 DENIAL = "etcd's auth is enabled and denies `endpoint status` to the certificate etcdctl-"
@@ -37,14 +37,14 @@ def denied(now: ClusterState, nodes: Collection[str] = ALL) -> ClusterState:
 
 def test_nothing_to_do_is_nothing_to_do(tmp_path: Path) -> None:
     """Every file is as wanted, and every member answers a read: the status adds nothing to that."""
-    want = wish(tmp_path)
-    assert not plan(want, denied(deployed(want).observe()))
+    want = desired_cluster(tmp_path)
+    assert not plan(want, denied(deployed_world(want).observe()))
 
 
 def test_the_ids_are_those_of_the_list(tmp_path: Path) -> None:
     """A member that was replaced by hand is recorded under its new id, though its status is denied."""
-    want = wish(tmp_path)
-    now = denied(deployed(want).observe())
+    want = desired_cluster(tmp_path)
+    now = denied(deployed_world(want).observe())
     host = now.hosts["n2"]
     assert host.marker
     hosts = {**now.hosts, "n2": replace(host, listed_by=(host.marker.cluster_id, 0xBEEF))}
@@ -59,8 +59,8 @@ def test_the_ids_are_those_of_the_list(tmp_path: Path) -> None:
 @pytest.mark.parametrize("nodes", [ALL, ("n2",)])
 def test_a_restart_is_refused(tmp_path: Path, nodes: tuple[str, ...]) -> None:
     """Nobody would see who has caught up; the users that help are named."""
-    world = deployed(wish(tmp_path))
-    want = wish(tmp_path, settings="snapshot-count: 5000")
+    world = deployed_world(desired_cluster(tmp_path))
+    want = desired_cluster(tmp_path, settings="snapshot-count: 5000")
     with pytest.raises(Refused) as caught:
         plan(want, denied(world.observe(), nodes))
     told = caught.value
@@ -73,16 +73,16 @@ def test_a_restart_is_refused(tmp_path: Path, nodes: tuple[str, ...]) -> None:
 
 def test_auth_that_comes_amid_a_deploy_closes_the_gates(tmp_path: Path) -> None:
     """Neither does the next member stop, nor has the last one caught up."""
-    want = wish(tmp_path)
-    now = denied(deployed(want).observe(), ["n3"])
+    want = desired_cluster(tmp_path)
+    now = denied(deployed_world(want).observe(), ["n3"])
     for gate in (permit(Intent(Act.RESTART, "n1")), conditions.caught_up(["n1"])):
         assert gate(now) == f"n3: {DENIAL}n3 (user name not found)"
 
 
 def test_a_start_is_done_when_reads_go_through(tmp_path: Path) -> None:
     """It does not wait for a status that it will never be given."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.stop_all()
     todo = plan_start(want.cluster, denied(world.observe()), want.generation)
     (stage,) = todo.stages
@@ -95,8 +95,8 @@ def test_a_start_is_done_when_reads_go_through(tmp_path: Path) -> None:
 
 def test_a_lost_quorum_that_nobody_can_tell(tmp_path: Path) -> None:
     """One denied member left: `start` first, since no user can be made without a quorum."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.stop("n2")
     world.stop("n3")
     with pytest.raises(Refused) as caught:

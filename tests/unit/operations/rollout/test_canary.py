@@ -21,8 +21,8 @@ from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import LoadUnit, RestartEtcd
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.operations.carrying import Name
-from tests.unit.operations.rotating import spec
+from tests.simulation.deployment import parse_inventory
+from tests.simulation.execution import NamedHost
 from tests.waiting import PATIENCE, until
 
 RESTARTS = Plan("restart", (Stage("Restart n1", (RestartEtcd("n1"),)),))
@@ -135,9 +135,9 @@ def session(tmp_path: Path) -> Callable[..., Session]:
     """A session with three hosts, whose events go to a list."""
 
     def make(heard: list[Event], *, canary: bool = True, settings: str = "") -> Session:
-        hosts: dict[str, Any] = {f"n{number}": Name(f"n{number}") for number in (1, 2, 3)}
+        hosts: dict[str, Any] = {f"n{number}": NamedHost(f"n{number}") for number in (1, 2, 3)}
         ui = UserInterface(listen=heard.append, canary=canary)
-        return Session(spec(tmp_path, settings=settings), Fleet(hosts), None, ui)
+        return Session(parse_inventory(tmp_path, settings=settings), Fleet(hosts), None, ui)
 
     return make
 
@@ -376,10 +376,10 @@ def test_a_member_is_seen_wherever_it_moves(monkeypatch: pytest.MonkeyPatch, tmp
     """By the loopback of its host: a plan may give it another address, which the inventory learns last."""
     dialled: list[tuple[str, int]] = []
 
-    def to(host: Name, address: str, port: int, context: object) -> None:
+    def to(host: NamedHost, address: str, port: int, context: object) -> None:
         dialled.append((address, port))
 
     monkeypatch.setattr(Gateway, "to", to)
-    cluster = spec(tmp_path)
-    operation.connect(Session(cluster, Fleet({"n1": Name("n1")}), None, UserInterface()), "n1")  # type: ignore[dict-item]
+    cluster = parse_inventory(tmp_path)
+    operation.connect(Session(cluster, Fleet({"n1": NamedHost("n1")}), None, UserInterface()), "n1")  # type: ignore[dict-item]
     assert dialled == [("127.0.0.1", 2379)]

@@ -17,16 +17,18 @@ from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.profiles import Kind
-from tests.unit.operations.rotating import Town
+from tests.simulation.deployment import Deployment
 
-Found = Callable[..., Town]
+Found = Callable[..., Deployment]
 
 
-def misfits(town: Town, generation: Generation, now: ClusterState | None = None) -> dict[str, str]:
+def misfits(
+    deployment: Deployment, generation: Generation, now: ClusterState | None = None
+) -> dict[str, str]:
     """What is wrong with these certificates, by node; nothing if they are fine."""
-    want = DesiredState(town.cluster, generation, {})
+    want = DesiredState(deployment.cluster, generation, {})
     try:
-        refuse_invalid_leaves(want, now or town.world.observe({}))
+        refuse_invalid_leaves(want, now or deployment.world.observe({}))
     except Refused as refused:
         return dict(refused.hosts)
     return {}
@@ -41,35 +43,35 @@ def swapped(held: Generation, node: str, kind: Kind, credential: Credential) -> 
     )
 
 
-def clocked(town: Town, node: str, ahead: timedelta) -> ClusterState:
+def clocked(deployment: Deployment, node: str, ahead: timedelta) -> ClusterState:
     """A node whose clock is wrong by so much."""
-    now = town.world.observe({})
+    now = deployment.world.observe({})
     here = datetime.now(UTC)
     host = replace(now.hosts[node], clock=(here + ahead).timestamp(), asked_at=here.timestamp())
     return replace(now, hosts={**now.hosts, node: host})
 
 
-def test_what_was_issued_fits(found: Found) -> None:
+def test_what_was_issued_fits(make_deployment: Found) -> None:
     """On every node, by a clock that nobody asked for as well."""
-    town = found()
-    assert misfits(town, town.held) == {}
-    assert misfits(town, town.held, clocked(town, "n2", timedelta(minutes=4))) == {}
+    deployment = make_deployment()
+    assert misfits(deployment, deployment.held) == {}
+    assert misfits(deployment, deployment.held, clocked(deployment, "n2", timedelta(minutes=4))) == {}
 
 
-def test_another_nodes_certificate_is_found_out(found: Found) -> None:
+def test_another_nodes_certificate_is_found_out(make_deployment: Found) -> None:
     """Names that are dialled and not covered are listed."""
-    town = found()
-    held = town.held
+    deployment = make_deployment()
+    held = deployment.held
     wrong = swapped(held, "n1", Kind.SERVER, held.credential("n2", Kind.SERVER))
-    assert set(misfits(town, wrong)) == {"n1"}
-    assert misfits(town, wrong)["n1"].startswith("server: the certificate is not valid for 10.0.0.1")
+    assert set(misfits(deployment, wrong)) == {"n1"}
+    assert misfits(deployment, wrong)["n1"].startswith("server: the certificate is not valid for 10.0.0.1")
 
 
-def test_names_that_the_inventory_gained_are_missed(found: Found) -> None:
+def test_names_that_the_inventory_gained_are_missed(make_deployment: Found) -> None:
     """On all nodes and in both leaves at once."""
-    town = found()
-    town.cluster = replace(town.cluster, pki=PkiSpec(names=("x.example",)))
-    seen = misfits(town, town.held)
+    deployment = make_deployment()
+    deployment.cluster = replace(deployment.cluster, pki=PkiSpec(names=("x.example",)))
+    seen = misfits(deployment, deployment.held)
     assert set(seen) == {"n1", "n2", "n3"}
     assert (
         seen["n1"]
@@ -77,14 +79,14 @@ def test_names_that_the_inventory_gained_are_missed(found: Found) -> None:
     )
 
 
-def test_a_key_of_another_certificate_is_found_out(found: Found) -> None:
+def test_a_key_of_another_certificate_is_found_out(make_deployment: Found) -> None:
     """Switched to, every new connection would fail."""
-    town = found()
-    held = town.held
+    deployment = make_deployment()
+    held = deployment.held
     mixed = Credential(
         held.credential("n1", Kind.PEER).certificate_pem, held.credential("n1", Kind.SERVER).key_pem
     )
-    seen = misfits(town, swapped(held, "n1", Kind.PEER, mixed))
+    seen = misfits(deployment, swapped(held, "n1", Kind.PEER, mixed))
     assert seen == {"n1": "peer: the key does not match the certificate"}
 
 
@@ -92,10 +94,10 @@ def test_a_key_of_another_certificate_is_found_out(found: Found) -> None:
     ("ahead", "said"),
     [(timedelta(hours=-1), "not valid before "), (timedelta(days=366), "not valid after ")],
 )
-def test_the_clock_of_the_node_decides(found: Found, ahead: timedelta, said: str) -> None:
+def test_the_clock_of_the_node_decides(make_deployment: Found, ahead: timedelta, said: str) -> None:
     """An hour behind, a certificate of just now is not valid yet there; a year ahead it is over."""
-    town = found()
-    seen = misfits(town, town.held, clocked(town, "n2", ahead))
+    deployment = make_deployment()
+    seen = misfits(deployment, deployment.held, clocked(deployment, "n2", ahead))
     assert set(seen) == {"n2"}
     assert [part.partition(": ")[0] for part in seen["n2"].split("; ")] == ["server", "peer", "client"]
     assert all(
@@ -103,23 +105,27 @@ def test_the_clock_of_the_node_decides(found: Found, ahead: timedelta, said: str
     )
 
 
-def test_a_leaf_of_a_ca_that_is_not_in_the_bundle_is_found_out(found: Found) -> None:
+def test_a_leaf_of_a_ca_that_is_not_in_the_bundle_is_found_out(make_deployment: Found) -> None:
     """The peer CA signs no server certificate, nor does another cluster's."""
-    other, town = found(), found()
-    strange = swapped(town.held, "n3", Kind.CLIENT, other.held.client("n3"))
-    assert misfits(town, strange) == {"n3": "client: the certificate is not signed by a CA in the bundle"}
-    peer = swapped(town.held, "n3", Kind.SERVER, town.held.credential("n3", Kind.PEER))
-    assert "server: the certificate is not signed by a CA in the bundle" in misfits(town, peer)["n3"]
+    other, deployment = make_deployment(), make_deployment()
+    strange = swapped(deployment.held, "n3", Kind.CLIENT, other.held.client("n3"))
+    assert misfits(deployment, strange) == {
+        "n3": "client: the certificate is not signed by a CA in the bundle"
+    }
+    peer = swapped(deployment.held, "n3", Kind.SERVER, deployment.held.credential("n3", Kind.PEER))
+    assert "server: the certificate is not signed by a CA in the bundle" in misfits(deployment, peer)["n3"]
 
 
-def test_all_that_is_wrong_is_said_at_once(found: Found) -> None:
+def test_all_that_is_wrong_is_said_at_once(make_deployment: Found) -> None:
     """Of every node, in one refusal, with the way out."""
-    other, town = found(), found()
-    wrong = swapped(town.held, "n1", Kind.CLIENT, other.held.client("n1"))
+    other, deployment = make_deployment(), make_deployment()
+    wrong = swapped(deployment.held, "n1", Kind.CLIENT, other.held.client("n1"))
     wrong = swapped(wrong, "n3", Kind.PEER, wrong.credential("n2", Kind.PEER))
     with pytest.raises(Refused, match="nothing was installed") as caught:
-        refuse_invalid_leaves(DesiredState(town.cluster, wrong, {}), town.world.observe({}))
+        refuse_invalid_leaves(DesiredState(deployment.cluster, wrong, {}), deployment.world.observe({}))
     assert set(caught.value.hosts) == {"n1", "n3"}
     with pytest.raises(Refused) as caught:
-        refuse_invalid_leaves(DesiredState(town.cluster, wrong, {}), town.world.observe({}), ("n1", "n2"))
+        refuse_invalid_leaves(
+            DesiredState(deployment.cluster, wrong, {}), deployment.world.observe({}), ("n1", "n2")
+        )
     assert set(caught.value.hosts) == {"n1"}

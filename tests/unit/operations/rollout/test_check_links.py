@@ -7,7 +7,7 @@ import pytest
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.observed.state import ClusterState, Endpoint, HostState, Member, UnitState
 from etcdctl_remote.operations.rollout.check_links import judge, refuse_partitioned
-from tests.unit.operations.here import Canned, session
+from tests.simulation.fake_hosts import CannedHost, fake_session
 from tests.unit.preflight.wish import certificates
 
 CLOSED = [
@@ -56,7 +56,7 @@ def test_a_port_that_its_process_closed_is_no_firewall(after: HostState | None) 
 
 def test_nobody_is_asked_while_all_running_members_serve() -> None:
     """A deploy of a healthy cluster, or of one with a member down, costs no probe."""
-    host = Canned("n1")
+    host = CannedHost("n1")
     for state in (cluster(), cluster(running(pid=0)), cluster(running("deactivating"))):
-        refuse_partitioned(session(host), certificates(), state)
+        refuse_partitioned(fake_session(host), certificates(), state)
     assert host.asked == []

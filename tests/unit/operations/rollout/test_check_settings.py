@@ -8,38 +8,44 @@ from dataclasses import replace
 from etcdctl_remote.observed.state import PathState
 from etcdctl_remote.operations.rollout.check_settings import refuse_unstartable, trial_starts
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from tests.unit.operations.here import Canned, session
-from tests.unit.operations.rotating import Town
+from tests.simulation.deployment import Deployment
+from tests.simulation.fake_hosts import CannedHost, fake_session
 
 
-def test_a_host_without_the_user_is_asked_for_by_another(found: Callable[..., Town]) -> None:
+def test_a_host_without_the_user_is_asked_for_by_another(make_deployment: Callable[..., Deployment]) -> None:
     """A package's purge deletes it: nothing could start as him there, and `replace-node` makes him anew."""
-    town = found()
-    now = town.world.observe({})
+    deployment = make_deployment()
+    now = deployment.world.observe({})
     hosts = {
         name: replace(host, releases=frozenset({"3.6.14"}), user_exists=name != "n3")
         for name, host in now.hosts.items()
     }
-    want, asked = DesiredState(town.cluster, town.session().prepare(), {}), [Canned(name) for name in hosts]
-    assert str(town.cluster.version) == "3.6.14"
-    refuse_unstartable(session(*asked), want, replace(now, hosts=hosts), ["n2", "n3"])
+    want, asked = (
+        DesiredState(deployment.cluster, deployment.session().prepare(), {}),
+        [CannedHost(name) for name in hosts],
+    )
+    assert str(deployment.cluster.version) == "3.6.14"
+    refuse_unstartable(fake_session(*asked), want, replace(now, hosts=hosts), ["n2", "n3"])
     assert {host.name: len(host.asked) for host in asked} == {"n1": 1, "n2": 1, "n3": 0}
 
 
-def test_what_a_blank_host_is_yet_to_get(found: Callable[..., Town]) -> None:
+def test_what_a_blank_host_is_yet_to_get(make_deployment: Callable[..., Deployment]) -> None:
     """The unit is tried before its directories are there, as `restore` does; a mistyped one is found."""
-    town = found()
-    cluster = replace(town.cluster, service={"ReadOnlyPaths": ("/etc/etcd /srv/mistyped",)})
-    want, now = DesiredState(cluster, town.session().prepare(), {}), town.world.observe({})
+    deployment = make_deployment()
+    cluster = replace(deployment.cluster, service={"ReadOnlyPaths": ("/etc/etcd /srv/mistyped",)})
+    want, now = DesiredState(cluster, deployment.session().prepare(), {}), deployment.world.observe({})
     step = next(trial_starts(want, now, ["n1"]))
     assert "\nReadWritePaths=-/var/lib/etcd\n" in step.unit
     assert "\nReadOnlyPaths=-/etc/etcd /srv/mistyped\n" in step.unit
 
 
-def test_a_new_disk_is_given_to_etcd_first(found: Callable[..., Town]) -> None:
+def test_a_new_disk_is_given_to_etcd_first(make_deployment: Callable[..., Deployment]) -> None:
     """Its root directory is root's: a trial before that would find nothing to write to, and refuse."""
-    town = found()
-    want, now = DesiredState(town.cluster, town.session().prepare(), {}), town.world.observe({})
+    deployment = make_deployment()
+    want, now = (
+        DesiredState(deployment.cluster, deployment.session().prepare(), {}),
+        deployment.world.observe({}),
+    )
     assert "/var/lib/etcd/." in next(trial_starts(want, now, ["n1"])).writes
     paths = {**now.hosts["n1"].paths, "/var/lib/etcd": PathState("directory", 0o755, "root", "root")}
     now = replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], paths=paths)})

@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.operations.rollout.host_checks import digest_cleared
-from tests.unit.operations.rollout.test_planner import deployed, wish
+from tests.simulation.builders import deployed_world, desired_cluster
 
 
 @pytest.mark.parametrize(("active", "blamed"), [("active", ["n1"]), ("activating", [])])
 def test_a_process_without_a_digest(tmp_path: Path, active: str, blamed: list[str]) -> None:
     """One that ends at each start may be gone between systemd's answer and the look at its environment."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     host = now.hosts["n1"]
     host = replace(host, unit=replace(host.unit, active=active, digest=None), dropins=("mine.conf",))
     assert list(digest_cleared(want, replace(now, hosts={**now.hosts, "n1": host}))) == blamed

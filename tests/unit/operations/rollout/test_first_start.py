@@ -12,8 +12,8 @@ from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import data_stayed, plan
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import SetAside, StartEtcd, StopEtcd
-from tests.unit.operations.rollout.test_planner import first_stage_done, wish
-from tests.unit.operations.world import World, run
+from tests.simulation.builders import desired_cluster, first_stage_done
+from tests.simulation.cluster import ClusterWorld, run
 
 LOOPING = UnitState(active="activating", sub="auto-restart", enabled="enabled")
 NAMES = ("n1", "n2", "n3")
@@ -45,7 +45,7 @@ def test_no_record_and_no_marker_is_set_aside(
     tmp_path: Path, data: Data, unit: UnitState | None, stopped: list[str], aside: list[str]
 ) -> None:
     """Stopped first where systemd tries again and again; then all three start together."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     todo = plan(want, left(want, data, unit))
     assert (steps(todo, StopEtcd), steps(todo, SetAside)) == (stopped, aside)
     assert steps(todo, StartEtcd) == list(NAMES)
@@ -53,7 +53,7 @@ def test_no_record_and_no_marker_is_set_aside(
     assert titles.index("Start all members together") == len(titles) - 1
 
 
-def formed_without(want: DesiredState, name: str) -> World:
+def formed_without(want: DesiredState, name: str) -> ClusterWorld:
     """Two members that serve, and a founding one that ends at each start."""
     world = first_stage_done(want)[0]
     world.machines[name].stuck = True
@@ -68,7 +68,7 @@ def stage(todo: Plan, title: str) -> Stage:
 
 def test_a_founding_member_that_ends_at_each_start_is_cleared_beside_a_quorum(tmp_path: Path) -> None:
     """Else every deploy would be refused with: the next run sets it aside."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world = formed_without(want, "n1")
     now = world.observe()
     assert now.has_quorum
@@ -82,7 +82,7 @@ def test_a_founding_member_that_ends_at_each_start_is_cleared_beside_a_quorum(tm
 
 def test_what_a_quorum_brings_up_is_not_stopped(tmp_path: Path) -> None:
     """Only who waits and has no process: not one that began, nor one that runs and waits to be led."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world = formed_without(want, "n1")
     now = world.observe()
     host = now.hosts["n1"]
@@ -93,7 +93,7 @@ def test_what_a_quorum_brings_up_is_not_stopped(tmp_path: Path) -> None:
 
 def test_a_member_that_began_since_the_plan_was_made_is_not_stopped(tmp_path: Path) -> None:
     """Nor one of which that is not seen."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world = formed_without(want, "n1")
     gate = stage(plan(want, world.observe()), "Stop first starts that are stuck").gate
     assert gate
@@ -111,7 +111,7 @@ def test_a_member_that_began_since_the_plan_was_made_is_not_stopped(tmp_path: Pa
 
 def test_nobody_is_stopped_once_there_is_a_leader(tmp_path: Path) -> None:
     """The others may have elected one since the plan was made."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     running = left(want, Data.NO_LOG, replace(LOOPING, pid=7))
     stop = plan(want, running).stages[0]
     assert stop.gate
@@ -137,7 +137,7 @@ def test_a_start_waits_for_nothing_strange(
     tmp_path: Path, before: Data, unit: UnitState | None, after: Data, fine: bool
 ) -> None:
     """What its own etcd did until it was stopped is expected; what etcd does not come up from is not."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     gate = data_stayed(want, left(want, before, unit), NAMES)
     reason = gate(left(want, after))
     assert (reason is None) is fine, reason

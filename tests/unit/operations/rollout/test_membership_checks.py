@@ -12,17 +12,19 @@ from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.rollout.planner import plan
-from tests.unit.operations.rollout.test_planner import deployed, wish
-from tests.unit.operations.rollout.test_safety_checks import refused
-from tests.unit.operations.world import Machine, World
+from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.cluster import ClusterWorld, Machine
+from tests.unit.operations.rollout.refusals import deploy_refusal
 
 
 def test_refuses_membership_differences(tmp_path: Path) -> None:
     """A node that is no member, and a member that is in no inventory, name their tasks."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     fewer = replace(want.cluster, nodes=want.cluster.nodes[:2])
-    gone = World({name: world.machines[name] for name in ("n1", "n2", "n3")}, world.acknowledged, True, "n1")
+    gone = ClusterWorld(
+        {name: world.machines[name] for name in ("n1", "n2", "n3")}, world.acknowledged, True, "n1"
+    )
     now = gone.observe()
     with pytest.raises(Refused) as caught:
         plan(replace(want, cluster=fewer), replace(now, hosts={n: now.hosts[n] for n in ("n1", "n2")}))
@@ -32,14 +34,14 @@ def test_refuses_membership_differences(tmp_path: Path) -> None:
 @pytest.mark.parametrize("running", [True, False])
 def test_a_member_at_another_address_is_no_stranger(tmp_path: Path, running: bool) -> None:
     """The inventory moved, the member did not: nobody is told to remove a healthy member."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     if not running:
         world.stop("n3")
     spec = want.cluster
     moved = replace(spec, nodes=(*spec.nodes[:2], replace(spec.nodes[2], address="10.0.0.9")))
     way = "run `readdress` to move the members to their addresses in the inventory"
-    problem = refused(replace(want, cluster=moved), world)
+    problem = deploy_refusal(replace(want, cluster=moved), world)
     assert set(problem.hosts) == {"n3"}
     assert (
         f"its peer URL is https://10.0.0.9:2380 in the inventory, but https://10.0.0.3:2380 in the member list: {way}"
@@ -50,8 +52,8 @@ def test_a_member_at_another_address_is_no_stranger(tmp_path: Path, running: boo
 @pytest.mark.parametrize("size", [3, 4])
 def test_a_first_start_comes_too_late_once_the_list_has_changed(tmp_path: Path, size: int) -> None:
     """As long as the list is the first one, a deploy starts who never was; later it would found another cluster."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     peer = world.machines["n3"].peer
     world.machines["n3"] = Machine("n3", peer)
     now = world.observe()
@@ -62,7 +64,7 @@ def test_a_first_start_comes_too_late_once_the_list_has_changed(tmp_path: Path, 
     hosts = {
         name: replace(host, members=waiting if host.members else None) for name, host in now.hosts.items()
     }
-    now, found = replace(now, hosts=hosts), replace(want, cluster=wish(tmp_path, size).cluster)
+    now, found = replace(now, hosts=hosts), replace(want, cluster=desired_cluster(tmp_path, size).cluster)
     if size == 3:
         assert ("n3", "start etcd") in [
             (s.host, str(s)) for stage in plan(found, now).stages for s in stage.steps
@@ -76,8 +78,8 @@ def test_a_first_start_comes_too_late_once_the_list_has_changed(tmp_path: Path, 
 
 def test_refuses_a_member_that_was_added_by_hand(tmp_path: Path) -> None:
     """Listed under an id that bootstrap did not give: starting it as new would be another member."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     peer = world.machines["n3"].peer
     world.machines["n3"] = Machine("n3", peer)
     now = world.observe()
@@ -93,8 +95,8 @@ def test_refuses_a_member_that_was_added_by_hand(tmp_path: Path) -> None:
 
 def test_a_member_that_was_removed_and_added_again_by_hand(tmp_path: Path) -> None:
     """Its host has the data of the one that went: started with that, etcd ends at once, for good."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.stop("n3")
     now = world.observe()
     peer = world.machines["n3"].peer
@@ -115,8 +117,8 @@ def test_a_member_that_was_removed_and_added_again_by_hand(tmp_path: Path) -> No
 @pytest.mark.parametrize("down", [("n3",), ("n2", "n3"), ("n1", "n2", "n3")])
 def test_a_copy_of_another_members_data(tmp_path: Path, down: tuple[str, ...]) -> None:
     """Started with it, one member would run twice, and acknowledge for two; whoever has its own data is started."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     ids = {member.name: member.id for member in world.observe().members}
     for name in down:
         world.stop(name)

@@ -10,31 +10,20 @@ import pytest
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan
-from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.membership import MoveMember
-from etcdctl_remote.plan.steps.node import RestartEtcd
-from tests.unit.operations.rollout.test_planner import wish
-from tests.unit.operations.roster import Peopled, founded
-from tests.unit.operations.world import Crash, run
+from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import Crash, run
+from tests.simulation.membership import MembershipWorld, membership_world
+from tests.unit.operations.plan_steps import moves_and_restarts
 
 
-def begun(tmp_path: Path, size: int, **ports: int) -> tuple[DesiredState, Peopled]:
+def begun(tmp_path: Path, size: int, **ports: int) -> tuple[DesiredState, MembershipWorld]:
     """A cluster that serves, and the wish to have it on other ports."""
-    want = wish(tmp_path, size)
-    world = founded(want)
+    want = desired_cluster(tmp_path, size)
+    world = membership_world(want)
     world.lowest_alive = None
     cluster = replace(want.cluster, ports=replace(want.cluster.ports, **ports))
     return replace(want, cluster=cluster), world
-
-
-def deeds(todo: Plan) -> list[tuple[str, str]]:
-    """Who is told to move, and who restarts, in their order."""
-    steps = [step for stage in todo.stages for step in stage.steps]
-    return [
-        (type(step).__name__, step.target if isinstance(step, MoveMember) else step.host)
-        for step in steps
-        if isinstance(step, MoveMember | RestartEtcd)
-    ]
 
 
 @pytest.mark.parametrize("size", [1, 3, 5])
@@ -42,8 +31,10 @@ def test_each_is_told_then_restarts(tmp_path: Path, size: int) -> None:
     """The leader last; each keeps its id and its data, and there is a quorum all the time."""
     want, world = begun(tmp_path, size, peer=12380)
     todo = plan(want, world.observe())
-    turns = [host for what, host in deeds(todo) if what == "RestartEtcd"]
-    assert deeds(todo) == [(what, host) for host in turns for what in ("MoveMember", "RestartEtcd")]
+    turns = [host for what, host in moves_and_restarts(todo) if what == "RestartEtcd"]
+    assert moves_and_restarts(todo) == [
+        (what, host) for host in turns for what in ("MoveMember", "RestartEtcd")
+    ]
     assert turns[-1] == world.leader
     run(todo, world)
     assert not plan(want, world.observe())
@@ -72,8 +63,8 @@ def test_one_that_is_down_is_told_of_before_it_starts_there(tmp_path: Path) -> N
     want, world = begun(tmp_path, 3, peer=12380)
     world.stop("n3")
     todo = plan(want, world.observe())
-    assert deeds(todo)[0] == ("MoveMember", "n3")
-    assert ("RestartEtcd", "n3") not in deeds(todo)
+    assert moves_and_restarts(todo)[0] == ("MoveMember", "n3")
+    assert ("RestartEtcd", "n3") not in moves_and_restarts(todo)
     run(todo, world)
     assert not plan(want, world.observe())
     assert {entry.peer.rpartition(":")[2] for entry in world.roster.values()} == {"12380"}

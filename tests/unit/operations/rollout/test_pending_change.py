@@ -23,17 +23,17 @@ from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.operations.carrying import Deleting
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.here import Canned, session
-from tests.unit.operations.machine import Machine
-from tests.unit.operations.members.test_inventory_edits import PLAIN
-from tests.unit.operations.members.test_remove import AT
-from tests.unit.operations.members.test_replace import lose, planned
-from tests.unit.operations.rollout.test_planner import wish
-from tests.unit.operations.roster import Peopled, founded
-from tests.unit.operations.rotating import Worldly
-from tests.unit.operations.world import Crash, run
+from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import Crash, run
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import SimulatedSession
+from tests.simulation.execution import FileDeletingHost
+from tests.simulation.fake_hosts import CannedHost, fake_session
+from tests.simulation.machine import Machine
+from tests.simulation.membership import MembershipWorld, lose_data, membership_world
+from tests.unit.operations.members.inventories import THREE_NODES
+from tests.unit.operations.members.removal_plans import AT
+from tests.unit.operations.members.replacement_plans import plan_replacement
 
 REMOVAL = "`remove-node --name n3` has not finished: run it again before you do anything else to n3"
 
@@ -44,27 +44,27 @@ OFF_THE_LIST = 3
 @pytest.fixture
 def want(tmp_path: Path) -> DesiredState:
     """Three nodes, with their inventory and their certificates on disk."""
-    found = wish(tmp_path)
-    found.cluster.source.write_text(PLAIN)
+    found = desired_cluster(tmp_path)
+    found.cluster.source.write_text(THREE_NODES)
     (tmp_path / "certs").rename(tmp_path / "kept")
     (tmp_path / "certs").mkdir()
     (tmp_path / "kept").rename(Store.beside(found.cluster).root)
     return found
 
 
-def opened(want: DesiredState, world: Peopled) -> Worldly:
+def opened(want: DesiredState, world: MembershipWorld) -> SimulatedSession:
     """Open a session on the inventory as it is now, without a journal."""
     cluster = reader.load(want.cluster.source)
-    fleet = Fleet({node.name: Deleting(node.name, world) for node in cluster.nodes})
-    return Worldly(cluster, fleet, None, UserInterface(), world=world)
+    fleet = Fleet({node.name: FileDeletingHost(node.name, world) for node in cluster.nodes})
+    return SimulatedSession(cluster, fleet, None, UserInterface(), world=world)
 
 
-def remove(want: DesiredState, world: Peopled, name: str) -> Plan:
-    return remove_node(opened(want, world), consent([], confirm="demo"), name)
+def remove(want: DesiredState, world: MembershipWorld, name: str) -> Plan:
+    return remove_node(opened(want, world), unattended_consent([], confirm="demo"), name)
 
 
-def half_removed(want: DesiredState) -> Peopled:
-    world = founded(want)
+def half_removed(want: DesiredState) -> MembershipWorld:
+    world = membership_world(want)
     world.budget = OFF_THE_LIST
     with pytest.raises(Crash):
         remove(want, world, "n3")
@@ -73,7 +73,7 @@ def half_removed(want: DesiredState) -> Peopled:
     return world
 
 
-def commands(world: Peopled) -> list[str]:
+def commands(world: MembershipWorld) -> list[str]:
     return [change.command for change in pending_change.read(world.observe())]
 
 
@@ -82,7 +82,7 @@ def test_members_and_deploy_advise_to_finish_a_removal(want: DesiredState) -> No
     world = half_removed(want)
     assert [row.fix for row in members(opened(want, world)).rows] == ["", "", REMOVAL]
     with pytest.raises(Refused) as caught:
-        deploy(opened(want, world), consent([], dry_run=True))
+        deploy(opened(want, world), unattended_consent([], dry_run=True))
     assert list(caught.value.hosts) == ["n3"]
     assert caught.value.hosts["n3"] == REMOVAL
 
@@ -93,13 +93,13 @@ def test_status_says_the_same_and_no_more(want: DesiredState, monkeypatch: pytes
     monkeypatch.setattr(Session, "observe", lambda self, *asked: world.observe(*asked))
     monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
     monkeypatch.setattr(lost_certificates, "gone", lambda session: False)
-    assert status(session(*map(Canned, world.machines), spec=want.cluster)).advice == (REMOVAL,)
+    assert status(fake_session(*map(CannedHost, world.machines), spec=want.cluster)).advice == (REMOVAL,)
 
 
 def test_the_note_goes_when_the_removal_is_done(want: DesiredState) -> None:
     """Not in a dry run. A script may then ask once more; a name that never was a node is still a mistake."""
     world = half_removed(want)
-    remove_node(opened(want, world), consent([], dry_run=True), "n3")
+    remove_node(opened(want, world), unattended_consent([], dry_run=True), "n3")
     assert commands(world) == ["remove-node --name n3"]
     assert remove(want, world, "n3")
     assert commands(world) == []
@@ -107,35 +107,35 @@ def test_the_note_goes_when_the_removal_is_done(want: DesiredState) -> None:
     again = remove(want, world, "n3")
     assert not again
     assert "n3 was already removed" in again.notes[0]
-    assert not replace_node(opened(want, world), consent([]), "n3", "n2")
+    assert not replace_node(opened(want, world), unattended_consent([]), "n3", "n2")
     with pytest.raises(UsageError, match="no node or member is named n9"):
         remove(want, world, "n9")
     with pytest.raises(UsageError, match="no node or member is named n9"):
-        replace_node(opened(want, world), consent([]), "n9", "n2")
+        replace_node(opened(want, world), unattended_consent([]), "n9", "n2")
 
 
 def test_a_former_node_is_not_replaced_by_one_that_is_no_member(want: DesiredState) -> None:
     """The task would only add a member, and the one that was meant would stay."""
-    world = founded(want)
+    world = membership_world(want)
     remove(want, world, "n3")
-    want.cluster.source.write_text(PLAIN.replace("n3: 10.0.0.3", "n4: 10.0.0.4"))
+    want.cluster.source.write_text(THREE_NODES.replace("n3: 10.0.0.3", "n4: 10.0.0.4"))
     del world.machines["n3"]
     world.machines["n4"] = Machine("n4", "https://10.0.0.4:2380")
     with pytest.raises(UsageError, match="n3 is no longer a node or a member") as caught:
-        replace_node(opened(want, world), consent([], dry_run=True), "n3", "n4")
+        replace_node(opened(want, world), unattended_consent([], dry_run=True), "n3", "n4")
     assert "`add-node --name n4`" in caught.value.hint
 
 
 def test_a_former_node_does_not_end_another_replacement(want: DesiredState) -> None:
     """Without its note, the next run would replace the new member once more."""
-    world = founded(want)
-    run(planned(want, world.observe(), "n2", ""), world)
+    world = membership_world(want)
+    run(plan_replacement(want, world.observe(), "n2", ""), world)
     noted = {Layout.PENDING_CHANGE: world.machines["n2"].paths[Layout.PENDING_CHANGE]}
     remove(want, world, "n3")
     del world.machines["n3"]
     world.machines["n2"].paths.update(noted)
     with pytest.raises(UsageError, match="n3 is no longer a node or a member") as caught:
-        replace_node(opened(want, world), consent([]), "n3", "n2")
+        replace_node(opened(want, world), unattended_consent([]), "n3", "n2")
     assert caught.value.hint.startswith("another change of n2 has not finished")
     assert commands(world) == ["replace-node --name n2"]
 
@@ -158,7 +158,7 @@ def test_the_note_stays_while_the_node_is_in_the_inventory(
     monkeypatch.setattr(editing, "drop_node", drop_node)
     editing.drop_node(want.cluster.source, "n3")
     del world.machines["n3"]
-    remove_node(opened(want, world), consent([], dry_run=True), "n3")
+    remove_node(opened(want, world), unattended_consent([], dry_run=True), "n3")
     assert commands(world) == ["remove-node --name n3"]
     remove(want, world, "n3")
     assert commands(world) == []
@@ -166,12 +166,12 @@ def test_the_note_stays_while_the_node_is_in_the_inventory(
 
 def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(want: DesiredState) -> None:
     """It was killed before it removed the member. Followed, its note would take the node out for good."""
-    world = founded(want)
+    world = membership_world(want)
     world.leader, world.budget = "n3", 1
     with pytest.raises(Crash):
         remove(want, world, "n2")
     world.budget = None
-    todo = planned(want, world.observe(), "n2", "")
+    todo = plan_replacement(want, world.observe(), "n2", "")
     run(replace(todo, stages=todo.stages[:3]), world)
     assert world.entry("n2") is None
     assert pending_change.advice(want.cluster, world.observe())["n2"].startswith("`replace-node --name n2`")
@@ -180,7 +180,7 @@ def test_a_removal_that_was_given_up_is_not_advised_during_a_replacement(want: D
 def test_a_node_that_is_only_off_the_list_is_not_called_removed(want: DesiredState) -> None:
     """It was taken out of the inventory by hand: its etcd may still run."""
     world = half_removed(want)
-    want.cluster.source.write_text(PLAIN.replace("  n3: 10.0.0.3 # third\n", ""))
+    want.cluster.source.write_text(THREE_NODES.replace("  n3: 10.0.0.3 # third\n", ""))
     with pytest.raises(UsageError, match="its removal has not finished") as caught:
         remove(want, world, "n3")
     assert "put n3 back into" in caught.value.hint
@@ -188,20 +188,20 @@ def test_a_node_that_is_only_off_the_list_is_not_called_removed(want: DesiredSta
 
 def test_a_replacement_that_did_all_its_steps_only_deletes_its_note(want: DesiredState) -> None:
     """The same words, with the cluster's name, do not replace the new member."""
-    world = founded(want)
-    run(planned(want, world.observe(), "n2", ""), world)
+    world = membership_world(want)
+    run(plan_replacement(want, world.observe(), "n2", ""), world)
     new = world.who["n2"]
     assert commands(world) == ["replace-node --name n2"]
-    assert not replace_node(opened(want, world), consent([], confirm="demo"), "n2", "n2")
+    assert not replace_node(opened(want, world), unattended_consent([], confirm="demo"), "n2", "n2")
     assert (world.who["n2"], commands(world)) == (new, [])
 
 
 def test_the_advice_names_both_nodes_of_a_replacement(tmp_path: Path) -> None:
     """Otherwise the new node would be added, and the old one stay."""
-    wider = wish(tmp_path, 4)
-    world = founded(wish(tmp_path), [wider])
-    lose(world, "n3")
-    todo = planned(wider, world.observe(), "n3", "n4")
+    wider = desired_cluster(tmp_path, 4)
+    world = membership_world(desired_cluster(tmp_path), [wider])
+    lose_data(world, "n3")
+    todo = plan_replacement(wider, world.observe(), "n3", "n4")
     run(replace(todo, stages=todo.stages[:2]), world)
     advice = pending_change.advice(wider.cluster, world.observe())
     assert list(advice) == ["n3", "n4"]

@@ -1,4 +1,4 @@
-"""The planner of deploy, against a world with physics."""
+"""The planner of deploy, against a simulated cluster."""
 
 from __future__ import annotations
 
@@ -11,10 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.acquire import Archive
 from etcdctl_remote.desired.host.render import FOUNDING
 from etcdctl_remote.desired.host.spec import FileSpec
-from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.observed.state import ClusterState, Data, PathState, WrongDataDir
@@ -22,58 +20,24 @@ from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.first_start import as_stopped
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.pki.store import Store
-from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.leadership import MoveLeader
-from etcdctl_remote.plan.steps.node import InstallUnit, RestartEtcd, StartEtcd, StopEtcd
+from etcdctl_remote.plan.steps.node import InstallUnit, StartEtcd, StopEtcd
 from etcdctl_remote.plan.steps.trial_start import TrialStart
-from tests.unit.operations.world import MARKER, Crash, Machine, World, run
-
-INVENTORY = """
-cluster: demo
-version: "3.6.14"
-nodes: {{{nodes}}}
-settings: {{{settings}}}
-"""
-AGED = "has known vulnerabilities"
-"""The warning that the simulated cluster's fixed version gets once the table has newer patches."""
-
-
-def wish(tmp_path: Path, size: int = 3, settings: str = "") -> DesiredState:
-    """A wish for n1 … nN; the certificates are the same for the same folder."""
-    nodes = ", ".join(f"n{i}: 10.0.0.{i}" for i in range(1, size + 1))
-    text = INVENTORY.format(nodes=nodes, settings=settings)
-    cluster = reader.parse(text, tmp_path / "inventory.yaml")
-    store = Store(tmp_path / "certs")
-    generation = store.prepare(cluster, datetime(2026, 11, 21, tzinfo=UTC))
-    store.save(generation)
-    generation = store.prepare(cluster, datetime(2026, 11, 21, tzinfo=UTC))
-    cluster = replace(cluster, warnings=tuple(each for each in cluster.warnings if AGED not in each))
-    return DesiredState(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
-
-
-def bare(want: DesiredState) -> World:
-    """Fresh hosts."""
-    return World({node.name: Machine(node.name, want.cluster.peer_url(node)) for node in want.cluster.nodes})
-
-
-def deployed(want: DesiredState) -> World:
-    """Hosts after a deploy, with a write that was acknowledged."""
-    world = bare(want)
-    run(plan(want, world.observe()), world)
-    world.write("first")
-    return world
-
-
-def restarts(todo: Plan) -> list[str]:
-    """Hosts in the order in which they are restarted."""
-    return [step.host for stage in todo.stages for step in stage.steps if isinstance(step, RestartEtcd)]
+from tests.simulation.builders import (
+    blank_world,
+    deployed_world,
+    desired_cluster,
+    first_stage_done,
+)
+from tests.simulation.cluster import MARKER, Crash, run
+from tests.unit.operations.plan_steps import restart_order
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
 def test_converges_and_then_plans_nothing(tmp_path: Path, size: int) -> None:
     """A deploy brings fresh hosts to a serving cluster, and the second plan is empty."""
-    want = wish(tmp_path, size)
-    world = bare(want)
+    want = desired_cluster(tmp_path, size)
+    world = blank_world(want)
     run(plan(want, world.observe()), world)
     assert world.has_quorum()
     assert all(machine.marker for machine in world.machines.values())
@@ -82,8 +46,8 @@ def test_converges_and_then_plans_nothing(tmp_path: Path, size: int) -> None:
 
 def test_a_first_deploy_writes_each_unit_once(tmp_path: Path) -> None:
     """It says `existing` by itself once the host is marked; and the marker keeps a member without its data from starting."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     assert sorted(host for host, step in world.done if Layout.UNIT in step) == ["n1", "n2", "n3"]
     assert {machine.flag("initial-cluster-state") for machine in world.machines.values()} == {"existing"}
     world.stop("n2")
@@ -103,8 +67,8 @@ def test_only_a_customised_unit_is_linted_and_tried(
     tmp_path: Path, settings: str, dropins: str, tried: list[str]
 ) -> None:
     """By the inventory, or by a drop-in on its host."""
-    want = wish(tmp_path, settings=settings)
-    now = bare(want).observe()
+    want = desired_cluster(tmp_path, settings=settings)
+    now = blank_world(want).observe()
     now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], dropins_hash=dropins)})
     steps = plan(want, now).stages[0].steps
     assert [step.host for step in steps if isinstance(step, InstallUnit) and step.lint] == tried
@@ -113,8 +77,8 @@ def test_only_a_customised_unit_is_linted_and_tried(
 
 def test_a_unit_that_says_existing_stays_so(tmp_path: Path) -> None:
     """Earlier releases rewrote the unit after the first start: nothing is left to do there."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     for node in want.cluster.nodes:
         spec = want.spec_as(node, world.observe().hosts[node.name], want.membership(node, "existing"))
         world.write_files(node.name, [file for file in spec.files if file.path == Layout.UNIT])
@@ -124,8 +88,8 @@ def test_a_unit_that_says_existing_stays_so(tmp_path: Path) -> None:
 
 def test_the_unit_of_a_first_start_stays_only_with_a_marker(tmp_path: Path) -> None:
     """A member that has lost its marker gets it back, and a unit that cannot found a cluster."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     paths = {path: state for path, state in now.hosts["n2"].paths.items() if path != MARKER}
     spec = want.spec(want.cluster.node("n2"), replace(now.hosts["n2"], paths=paths), formed=True)
     assert MARKER in [link.path for link in spec.links]
@@ -136,8 +100,8 @@ def test_the_unit_of_a_first_start_stays_only_with_a_marker(tmp_path: Path) -> N
 
 def test_a_unit_that_says_new_in_so_many_words_is_rewritten(tmp_path: Path) -> None:
     """The released commit leaves one where it is killed right after the first start."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     text = world.machines["n2"].unit.replace(FOUNDING, "--initial-cluster-state=new")
     world.write_files("n2", [FileSpec(Layout.UNIT, text.encode())])
     run(plan(want, world.observe()), world)
@@ -147,7 +111,7 @@ def test_a_unit_that_says_new_in_so_many_words_is_rewritten(tmp_path: Path) -> N
 
 def test_members_that_wait_for_their_first_quorum_are_not_done(tmp_path: Path) -> None:
     """All run and none leads, behind a firewall say: the plan is not empty, and fails unless they serve."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world, _ = first_stage_done(want)
     for name, machine in world.machines.items():
         machine.token = name  # they never meet
@@ -160,7 +124,7 @@ def test_members_that_wait_for_their_first_quorum_are_not_done(tmp_path: Path) -
 
 def test_first_start_is_together(tmp_path: Path) -> None:
     """All members are started in one stage: a serial start would hang without a quorum."""
-    todo = plan(wish(tmp_path), bare(wish(tmp_path)).observe())
+    todo = plan(desired_cluster(tmp_path), blank_world(desired_cluster(tmp_path)).observe())
     starting = [stage for stage in todo.stages if any(isinstance(step, StartEtcd) for step in stage.steps)]
     assert [stage.hosts for stage in starting] == [("n1", "n2", "n3")]
 
@@ -168,11 +132,11 @@ def test_first_start_is_together(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("size", "seed"), [(1, 0), (3, 0), (3, 1), (3, 2), (5, 3)])
 def test_interrupted_after_every_step_the_rest_is_planned(tmp_path: Path, size: int, seed: int) -> None:
     """Killed after any number of steps, in any order of hosts, running again converges."""
-    want = wish(tmp_path, size)
-    total = plan(want, bare(want).observe()).changes
+    want = desired_cluster(tmp_path, size)
+    total = plan(want, blank_world(want).observe()).changes
     order = shuffled(seed)
     for cut in range(total + 1):
-        world = bare(want)
+        world = blank_world(want)
         world.budget = cut
         if cut < total:
             with pytest.raises(Crash):
@@ -186,18 +150,10 @@ def test_interrupted_after_every_step_the_rest_is_planned(tmp_path: Path, size: 
         assert all(machine.log == world.acknowledged for machine in world.machines.values())
 
 
-def first_stage_done(want: DesiredState) -> tuple[World, Plan]:
-    """Fresh hosts after the first stage of a deploy, and what is left of its plan."""
-    world = bare(want)
-    todo = plan(want, world.observe())
-    run(replace(todo, stages=todo.stages[:1]), world)
-    return world, replace(todo, stages=todo.stages[1:])
-
-
 @pytest.mark.parametrize("begun", [("n1",), ("n3", "n2"), ("n1", "n2", "n3")])
 def test_members_that_begin_by_themselves_are_no_obstacle(tmp_path: Path, begun: tuple[str, ...]) -> None:
     """systemd tries again, or a killed run's start arrives late: before the gate, even up to an election."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world, left = first_stage_done(want)
     for name in begun:
         world.start(name)
@@ -208,7 +164,7 @@ def test_members_that_begin_by_themselves_are_no_obstacle(tmp_path: Path, begun:
 
 def test_data_that_comes_meanwhile_is_refused(tmp_path: Path) -> None:
     """Files that no etcd of ours made were put there while the question stood."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world, left = first_stage_done(want)
     world.machines["n2"].log = ["somebody's"]
     with pytest.raises(
@@ -220,7 +176,7 @@ def test_data_that_comes_meanwhile_is_refused(tmp_path: Path) -> None:
 
 def test_nobody_begins_anew_beside_members_that_know_him(tmp_path: Path) -> None:
     """The others have elected a leader meanwhile, and n1 was one of them once."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world, left = first_stage_done(want)
     world.history.add("n1")
     world.start("n2")
@@ -234,12 +190,12 @@ def test_nobody_begins_anew_beside_members_that_know_him(tmp_path: Path) -> None
 
 def test_nobody_is_restarted_once_there_is_a_leader(tmp_path: Path) -> None:
     """n1 ran with an old setting, alone, when the plan was made; the start of the others came late."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     world, _ = first_stage_done(want)
     world.start("n1")
-    changed = wish(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
+    changed = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
     todo = plan(changed, world.observe())
-    assert restarts(todo) == ["n1"]
+    assert restart_order(todo) == ["n1"]
     world.start("n2")
     with pytest.raises(Refused, match="are not waiting for n1"):
         run(todo, world)
@@ -249,10 +205,10 @@ def test_nobody_is_restarted_once_there_is_a_leader(tmp_path: Path) -> None:
 @pytest.mark.parametrize("seed", range(3))
 def test_interrupted_twice(tmp_path: Path, seed: int) -> None:
     """Two kills at any two places still converge."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     order = shuffled(seed)
     for first, second in itertools.product(range(0, 18, 2), range(0, 18, 3)):
-        world = bare(want)
+        world = blank_world(want)
         for cut in (first, second):
             world.budget = cut
             try:
@@ -266,12 +222,12 @@ def test_interrupted_twice(tmp_path: Path, seed: int) -> None:
 
 def test_a_changed_setting_restarts_one_at_a_time_leader_last(tmp_path: Path) -> None:
     """Followers first, the leader last, and never more than one member down."""
-    world = deployed(wish(tmp_path))
+    world = deployed_world(desired_cluster(tmp_path))
     world.leader = "n2"
     world.forget()
-    want = wish(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
+    want = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
     todo = plan(want, world.observe())
-    assert restarts(todo) == ["n1", "n3", "n2"]
+    assert restart_order(todo) == ["n1", "n3", "n2"]
     run(todo, world)
     assert world.lowest_alive == 2
     assert not plan(want, world.observe())
@@ -279,8 +235,8 @@ def test_a_changed_setting_restarts_one_at_a_time_leader_last(tmp_path: Path) ->
 
 def test_the_directory_of_a_log_is_there_before_anybody_restarts(tmp_path: Path) -> None:
     """Made where it is missing; one that others may read in stays as it is, without a further step."""
-    world = deployed(wish(tmp_path))
-    want = wish(tmp_path, settings="log-outputs: [stderr, /var/log/etcd/etcd.log]")
+    world = deployed_world(desired_cluster(tmp_path))
+    want = desired_cluster(tmp_path, settings="log-outputs: [stderr, /var/log/etcd/etcd.log]")
     shared = PathState("directory", 0o2750, "etcd", "adm")
     world.machines["n2"].paths["/var/log/etcd"] = shared
     run(plan(want, world.observe()), world)
@@ -292,13 +248,13 @@ def test_the_directory_of_a_log_is_there_before_anybody_restarts(tmp_path: Path)
 
 def test_a_member_that_runs_and_does_not_serve_is_restarted_first(tmp_path: Path) -> None:
     """Its own restart costs no quorum and may cure it; behind it the gate opens for the others."""
-    world = deployed(wish(tmp_path))
+    world = deployed_world(desired_cluster(tmp_path))
     world.leader = "n2"
     now = world.observe()
     silent = replace(now.hosts["n3"], endpoint=None, members=None)
     now = replace(now, hosts={**now.hosts, "n3": silent})
-    todo = plan(wish(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000"), now)
-    assert restarts(todo) == ["n3", "n1", "n2"]
+    todo = plan(desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000"), now)
+    assert restart_order(todo) == ["n3", "n1", "n2"]
     first, second, third, *_ = todo.stages
     assert (first.gate and first.gate(now), second.gate and second.gate(now)) == (None, None)
     assert third.gate
@@ -310,8 +266,8 @@ def test_a_member_that_runs_and_does_not_serve_is_restarted_first(tmp_path: Path
 
 def test_a_member_that_runs_as_wanted_and_does_not_serve_is_no_success(tmp_path: Path) -> None:
     """No step would help it: the plan says what does, and that all is not well."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     now = world.observe()
     hangs = replace(now.hosts["n3"], endpoint=None, members=None, endpoint_error="context deadline exceeded")
     hung = replace(now, hosts={**now.hosts, "n3": hangs})
@@ -331,8 +287,8 @@ def test_a_member_that_runs_as_wanted_and_does_not_serve_is_no_success(tmp_path:
 
 def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -> None:
     """It serves from where somebody sent it, and can be replaced only once the member that is down serves again."""
-    want = replace(wish(tmp_path), defer_replacements=True)
-    world = deployed(want)
+    want = replace(desired_cluster(tmp_path), defer_replacements=True)
+    world = deployed_world(want)
     world.machines["n2"].running = False
     now = world.observe()
     sent = replace(now.hosts["n3"], unit=replace(now.hosts["n3"].unit, flags=("--data-dir=/srv/etcd",)))
@@ -342,7 +298,7 @@ def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -
         "n3 is skipped for now: etcd has been running with its data in /srv/etcd"
     )
     with pytest.raises(Refused):  # a new CA, say, has to reach all of them
-        plan(wish(tmp_path), replace(now, hosts={**now.hosts, "n3": sent}))
+        plan(desired_cluster(tmp_path), replace(now, hosts={**now.hosts, "n3": sent}))
     run(todo, world)
     now = world.observe()
     with pytest.raises(Refused) as caught:
@@ -353,11 +309,11 @@ def test_a_member_that_has_to_be_replaced_waits_for_the_others(tmp_path: Path) -
 def test_interrupted_rolling_restart_goes_on_where_it_was(tmp_path: Path) -> None:
     """After a kill at any step of a rolling change, only what is left is restarted."""
     changed = "heartbeat-interval: 200, election-timeout: 2000"
-    first = deployed(wish(tmp_path))
-    total = plan(wish(tmp_path, settings=changed), first.observe()).changes
+    first = deployed_world(desired_cluster(tmp_path))
+    total = plan(desired_cluster(tmp_path, settings=changed), first.observe()).changes
     for cut in range(total):
-        world = deployed(wish(tmp_path))
-        want = wish(tmp_path, settings=changed)
+        world = deployed_world(desired_cluster(tmp_path))
+        want = desired_cluster(tmp_path, settings=changed)
         world.forget(budget=cut)
         with pytest.raises(Crash):
             run(plan(want, world.observe()), world)
@@ -370,17 +326,17 @@ def test_interrupted_rolling_restart_goes_on_where_it_was(tmp_path: Path) -> Non
 
 def test_a_file_written_before_a_crash_still_leads_to_the_restart(tmp_path: Path) -> None:
     """Restart is observed, never remembered: the running process tells what it started with."""
-    world = deployed(wish(tmp_path))
-    want = wish(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
+    world = deployed_world(desired_cluster(tmp_path))
+    want = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
     spec = want.spec(want.cluster.node("n3"), world.observe().hosts["n3"], formed=True)
     world.write_files("n3", spec.files)
-    assert "n3" in restarts(plan(want, world.observe()))
+    assert "n3" in restart_order(plan(want, world.observe()))
 
 
 def test_a_flag_that_was_edited_by_hand_is_undone(tmp_path: Path) -> None:
     """The edited unit still carries our digest: the process's own command line tells."""
-    world = deployed(wish(tmp_path))
-    want, machine = wish(tmp_path), world.machines["n2"]
+    world = deployed_world(desired_cluster(tmp_path))
+    want, machine = desired_cluster(tmp_path), world.machines["n2"]
     unit = machine.paths[Layout.UNIT]
     edited = machine.unit.replace("--pre-vote=true", "--pre-vote=false")
     assert edited != machine.unit
@@ -388,51 +344,51 @@ def test_a_flag_that_was_edited_by_hand_is_undone(tmp_path: Path) -> None:
     world.stop("n2")
     world.start("n2")
     todo = plan(want, world.observe())
-    assert restarts(todo) == ["n2"]
+    assert restart_order(todo) == ["n2"]
     machine.paths[Layout.UNIT] = unit
-    assert restarts(plan(want, world.observe())) == ["n2"], "killed between writing and restarting"
+    assert restart_order(plan(want, world.observe())) == ["n2"], "killed between writing and restarting"
     run(todo, world)
     assert not plan(want, world.observe())
 
 
 def test_a_new_leaf_needs_no_restart(tmp_path: Path) -> None:
     """Certificates are switched under a running member: etcd reads them at each handshake."""
-    world = deployed(wish(tmp_path))
-    want = wish(tmp_path)
+    world = deployed_world(desired_cluster(tmp_path))
+    want = desired_cluster(tmp_path)
     renewed = Store(tmp_path / "certs").prepare(want.cluster, datetime(2028, 1, 1, tzinfo=UTC))
     assert renewed.issued
     todo = plan(replace(want, generation=renewed), world.observe())
     assert todo
-    assert not restarts(todo)
+    assert not restart_order(todo)
 
 
 def test_reordering_the_inventory_is_no_change(tmp_path: Path) -> None:
     """The order of nodes carries no meaning."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     turned = replace(want.cluster, nodes=tuple(reversed(want.cluster.nodes)))
     assert not plan(replace(want, cluster=turned), world.observe())
 
 
 def test_a_changed_dropin_is_taken_into_account(tmp_path: Path) -> None:
     """The operator's own drop-in changes what etcd starts with: a rolling restart."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     n1 = now.hosts["n1"]
     mine = "/etc/systemd/system/etcd.service.d/mine.conf"
     n1 = replace(n1, dropins_hash="abc", dropins=(mine,))
     now = replace(now, hosts={**now.hosts, "n1": n1})
     todo = plan(want, now)
-    assert restarts(todo) == ["n1"]
+    assert restart_order(todo) == ["n1"]
     assert todo.notes == (f"n1 has drop-ins, and restarts whenever they change: {mine}",)
-    changed = replace(want, cluster=wish(tmp_path, settings="heartbeat-interval: 200").cluster)
+    changed = replace(want, cluster=desired_cluster(tmp_path, settings="heartbeat-interval: 200").cluster)
     assert plan(changed, now).notes == todo.notes, "n2 and n3 restart too, and have no drop-ins"
 
 
 def test_a_closed_gate_refuses(tmp_path: Path) -> None:
     """With one of three members down, nobody else is restarted."""
-    world = deployed(wish(tmp_path))
-    want = wish(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
+    world = deployed_world(desired_cluster(tmp_path))
+    want = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
     todo = plan(want, world.observe())
     world.stop("n3")
     with pytest.raises(Refused, match="without n2, only 1 of 3 voters would be available"):
@@ -442,8 +398,8 @@ def test_a_closed_gate_refuses(tmp_path: Path) -> None:
 
 def test_a_member_that_is_down_is_started(tmp_path: Path) -> None:
     """Nobody has to be asked whether the others can spare it."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.stop("n2")
     run(plan(want, world.observe()), world)
     assert world.machines["n2"].running
@@ -453,10 +409,10 @@ def test_a_member_that_is_down_is_started(tmp_path: Path) -> None:
 @pytest.mark.parametrize("down", [("n3",), ("n2", "n3")])
 def test_a_member_whose_data_goes_meanwhile_is_not_started(tmp_path: Path, down: tuple[str, ...]) -> None:
     """While the question stood somebody began to replace it: it would start empty, under its old id."""
-    world = deployed(wish(tmp_path))
+    world = deployed_world(desired_cluster(tmp_path))
     for name in down:
         world.stop(name)
-    want = wish(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
+    want = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
     todo = plan(want, world.observe())
     world.machines["n3"].log = None
     del world.machines["n3"].paths[MARKER]
@@ -470,12 +426,12 @@ def test_a_member_whose_data_goes_meanwhile_is_not_started(tmp_path: Path, down:
 @pytest.mark.parametrize("stage", [0, 1])
 def test_a_member_whose_data_goes_meanwhile_is_not_restarted(tmp_path: Path, stage: int) -> None:
     """Removed under it, before its files are written or after: it serves on, and would not come back."""
-    world = deployed(wish(tmp_path))
+    world = deployed_world(desired_cluster(tmp_path))
     world.leader = "n3"
-    want = wish(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
+    want = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
     now = world.observe()
     todo = plan(want, now)
-    assert restarts(todo)[0] == "n1"
+    assert restart_order(todo)[0] == "n1"
     gate = todo.stages[stage].gate
     assert gate
     assert gate(now) is None
@@ -486,11 +442,11 @@ def test_a_member_whose_data_goes_meanwhile_is_not_restarted(tmp_path: Path, sta
 
 def test_another_client_port_is_a_rolling_restart(tmp_path: Path) -> None:
     """What runs is asked where it listens now, not where it will: the quorum is not lost."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     moved = replace(want, cluster=replace(want.cluster, ports=replace(want.cluster.ports, client=12379)))
     todo = plan(moved, world.observe())
-    assert len(restarts(todo)) == 3
+    assert len(restart_order(todo)) == 3
     assert len([stage for stage in todo.stages if stage.title.startswith("Restart")]) == 3
     run(todo, world)
     assert not plan(moved, world.observe())
@@ -498,10 +454,10 @@ def test_another_client_port_is_a_rolling_restart(tmp_path: Path) -> None:
 
 def test_mends_a_bad_setting_that_cost_the_quorum(tmp_path: Path) -> None:
     """When the files themselves are to be mended, deploy does it: data stays where it is."""
-    world = deployed(wish(tmp_path))
+    world = deployed_world(desired_cluster(tmp_path))
     world.stop("n2")
     world.stop("n3")
-    want = wish(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
+    want = desired_cluster(tmp_path, settings="heartbeat-interval: 200, election-timeout: 2000")
     run(plan(want, world.observe()), world)
     assert world.has_quorum()
     assert all(machine.log == ["first"] for machine in world.machines.values())
@@ -510,7 +466,7 @@ def test_mends_a_bad_setting_that_cost_the_quorum(tmp_path: Path) -> None:
 
 def retrying(want: DesiredState, wrong_dir: bool = False, **unit: object) -> ClusterState:
     """No member runs, and systemd keeps starting n2."""
-    world = deployed(want)
+    world = deployed_world(want)
     world.stop_all()
     now = world.observe()
     host = replace(
@@ -532,7 +488,7 @@ def retrying(want: DesiredState, wrong_dir: bool = False, **unit: object) -> Clu
 )
 def test_members_sent_elsewhere_are_stopped_before_any_starts(tmp_path: Path, seen: dict) -> None:
     """A try that is under way when the others come back would join with an empty log."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     first, *_, last = plan(want, retrying(want, **seen)).stages
     assert first.steps == (StopEtcd("n2"),)
     assert last.steps == tuple(StartEtcd(name, wait=True) for name in ("n1", "n2", "n3"))
@@ -540,9 +496,9 @@ def test_members_sent_elsewhere_are_stopped_before_any_starts(tmp_path: Path, se
 
 def test_beside_a_silent_member_the_operator_stops_them(tmp_path: Path) -> None:
     """Done as told, the deploy goes ahead."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     now = retrying(want, needs_reload=True)
-    unit = deployed(want).observe().hosts["n1"].unit
+    unit = deployed_world(want).observe().hosts["n1"].unit
     now = replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], unit=unit)})
     with pytest.raises(Refused) as caught:
         plan(want, now)

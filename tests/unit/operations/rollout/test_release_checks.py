@@ -14,22 +14,14 @@ from etcdctl_remote.operations.members.replace import refuse
 from etcdctl_remote.operations.members.replaced_member import identify
 from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unfit_hosts, refuse_unsafe
-from tests.unit.operations.members.test_remove import leaver
-from tests.unit.operations.rollout.test_planner import deployed, wish
-from tests.unit.operations.roster import founded
+from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.membership import membership_world
+from tests.unit.operations.members.removal_plans import leaving_member
+from tests.unit.operations.rollout.refusals import with_release
 
 BIN = "/usr/local/bin/etcd"
 FILE = PathState("file", 0o755, "root", "root")
 QEMU = "/usr/libexec/qemu-binfmt/aarch64-binfmt-P"
-
-
-def with_release(host: HostState, version: str | None, program: str | None = None) -> HostState:
-    """The same host, whose etcd says it is of this release (None: it says nothing)."""
-    assert host.endpoint
-    endpoint = replace(host.endpoint, version=version) if version else None
-    members = host.members if version else None
-    unit = replace(host.unit, program=program or host.unit.program)
-    return replace(host, endpoint=endpoint, members=members, unit=unit)
 
 
 def with_bin(host: HostState, place: PathState) -> HostState:
@@ -40,8 +32,8 @@ def with_bin(host: HostState, place: PathState) -> HostState:
 @pytest.mark.parametrize("copied", ["over the link", "through the link"])
 def test_refuses_to_undo_an_upgrade_by_hand(tmp_path: Path, copied: str) -> None:
     """All members run a newer etcd: its data is not for ours. What runs counts, whatever its path is."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     program = BIN if copied == "over the link" else None
     hosts = {name: with_release(host, "3.7.1", program) for name, host in now.hosts.items()}
     if program:
@@ -61,9 +53,9 @@ def test_refuses_to_undo_an_upgrade_by_hand(tmp_path: Path, copied: str) -> None
 @pytest.mark.parametrize(("version", "named"), [("3.6.14", {"n1"}), ("3.7.1", {"n2", "n3"})])
 def test_refuses_half_an_upgrade_by_hand(tmp_path: Path, version: str, named: set[str]) -> None:
     """Both releases are named, whichever the inventory wants."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     want = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
-    now = deployed(wish(tmp_path)).observe()
+    now = deployed_world(desired_cluster(tmp_path)).observe()
     hosts = {**now.hosts, "n1": with_release(now.hosts["n1"], "3.7.1", BIN)}
     with pytest.raises(Refused) as caught:
         plan(want, replace(now, hosts=hosts))
@@ -78,8 +70,8 @@ def test_refuses_half_an_upgrade_by_hand(tmp_path: Path, version: str, named: se
 @pytest.mark.parametrize("place", [FILE, PathState("link", target="/root/etcd-v3.7.1/etcd")])
 def test_refuses_a_program_of_unknown_release(tmp_path: Path, running: bool, place: PathState) -> None:
     """No etcd answers, and what lies there may be newer. Once it is moved away it is in nobody's way."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     if not running:
         world.stop("n2")
     now = world.observe()
@@ -96,16 +88,16 @@ def test_refuses_a_program_of_unknown_release(tmp_path: Path, running: bool, pla
 @pytest.mark.parametrize("version", ["3.6.14", None])
 def test_an_emulated_program_is_no_other_release(tmp_path: Path, version: str | None) -> None:
     """/proc names the emulator; the answer, or else our link, says which release it runs."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     emulated = with_release(now.hosts["n1"], version, QEMU)
     assert not plan(want, replace(now, hosts={**now.hosts, "n1": emulated}))
 
 
 def test_another_link_is_mended_where_the_answer_is_as_wanted(tmp_path: Path) -> None:
     """Somebody put a file there and restarted nobody: the link comes back before it is ever started."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     todo = plan(want, replace(now, hosts={**now.hosts, "n1": with_bin(now.hosts["n1"], FILE)}))
     (step,) = [step for stage in todo.stages for step in stage.steps]
     assert (step.host, BIN in str(step)) == ("n1", True)
@@ -118,8 +110,8 @@ def test_another_link_is_mended_where_the_answer_is_as_wanted(tmp_path: Path) ->
 @pytest.mark.parametrize("any_release", [True, False])
 def test_what_is_no_release_is_named(tmp_path: Path, odd: str, best: str, any_release: bool) -> None:
     """By whatever changes members, with what to do; one in the place of another, too."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     now = replace(now, hosts={**now.hosts, "n2": with_release(now.hosts["n2"], odd)})
     said = f"runs etcd {odd}, which is not a released version (X.Y.Z). On that host, replace {BIN} with {best} by hand"
     with pytest.raises(Refused) as caught:
@@ -138,8 +130,8 @@ def test_a_lost_member_is_replaced_while_the_others_are_on_their_way(
     tmp_path: Path, running: str, named: str
 ) -> None:
     """By one of the oldest line that the others run; with another release in the inventory that one is named."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.stop("n3")
     world.machines["n3"].log = None
     now = world.observe()
@@ -150,7 +142,7 @@ def test_a_lost_member_is_replaced_while_the_others_are_on_their_way(
     assert "`replace-node --name n3`" in caught.value.hosts["n3"], "what an upgrade says"
     for version in ("3.5.33", named):
         wanted = replace(want, cluster=replace(want.cluster, version=Version.parse(version)))
-        change = identify(wanted, now, leaver(wanted, now, "n3"), want.cluster.node("n3"))
+        change = identify(wanted, now, leaving_member(wanted, now, "n3"), want.cluster.node("n3"))
         if version == named:
             refuse(wanted, now, change)
             continue

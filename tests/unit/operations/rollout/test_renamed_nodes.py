@@ -16,15 +16,15 @@ from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.status.members import _rows
 from etcdctl_remote.operations.status.status import status
-from tests.unit.operations.here import Canned, session
-from tests.unit.operations.rollout.test_planner import wish
-from tests.unit.operations.roster import founded
+from tests.simulation.builders import desired_cluster
+from tests.simulation.fake_hosts import CannedHost, fake_session
+from tests.simulation.membership import membership_world
 
 
 def renamed(tmp_path: Path, **names: str) -> tuple[DesiredState, ClusterState]:
     """A cluster of n1, n2 and n3, whose inventory was edited since."""
-    want = wish(tmp_path)
-    now = founded(want).observe()
+    want = desired_cluster(tmp_path)
+    now = membership_world(want).observe()
     called = {old: names.get(old, old) for old in ("n1", "n2", "n3")}
     lines = "".join(f"  {new}: 10.0.0.{old[1]}\n" for old, new in called.items())
     path = tmp_path / "inventory.yaml"
@@ -75,7 +75,7 @@ def test_status_names_them_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     want, now = renamed(tmp_path, n2="n3", n3="n2")
     monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
     monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
-    advice = status(session(*map(Canned, now.hosts), spec=want.cluster)).advice
+    advice = status(fake_session(*map(CannedHost, now.hosts), spec=want.cluster)).advice
     assert [line.partition(":")[0] for line in advice if "swapped" in line] == [
         "n3 is member n2, not n3",
         "n2 is member n3, not n2",
@@ -93,8 +93,8 @@ def test_a_renamed_node_out_of_reach_is_named(tmp_path: Path) -> None:
 
 def test_another_order_of_the_nodes_is_no_change(tmp_path: Path) -> None:
     """Nobody is renamed, nobody moves."""
-    want = wish(tmp_path)
-    now = founded(want).observe()
+    want = desired_cluster(tmp_path)
+    now = membership_world(want).observe()
     turned = replace(want, cluster=replace(want.cluster, nodes=want.cluster.nodes[::-1]))
     assert not planner.plan(turned, now)
     assert {row.fix for row in _rows(turned.cluster, now)} == {""}

@@ -25,27 +25,27 @@ from etcdctl_remote.operations.rollout.restore_state import (
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.plan.step import Plan, Stage
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.here import Canned, said, session
-from tests.unit.operations.rotating import Town, town
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import Deployment, new_deployment
+from tests.simulation.fake_hosts import CannedHost, command_result, fake_session
 
 PAST = RestoreNote("20261121T050000", ("n1", "n2", "n3"), done=False)
 
 
 @pytest.fixture
-def found(tmp_path: Path) -> Town:
+def found(tmp_path: Path) -> Deployment:
     """A cluster whose last restore was cut off."""
-    cluster = town(tmp_path)
+    cluster = new_deployment(tmp_path)
     for machine in cluster.world.machines.values():
         machine.paths[cluster.cluster.paths.restore_note] = PathState("file", text=f"{PAST.stamp}\n")
     return cluster
 
 
-def seen(found: Town) -> ClusterState:
+def seen(found: Deployment) -> ClusterState:
     return found.world.observe(dict.fromkeys(found.world.machines, (found.cluster.paths.restore_note,)))
 
 
-def test_notes(found: Town) -> None:
+def test_notes(found: Deployment) -> None:
     """An earlier release named no task; whoever says that it is done knows it; what is no note is none."""
     path, machines = found.cluster.paths.restore_note, found.world.machines
     assert read_note(found.cluster, seen(found)) == PAST
@@ -59,7 +59,7 @@ def test_notes(found: Town) -> None:
         assert read_note(found.cluster, seen(found)) is None
 
 
-def test_who_was_used_for_weeks_was_not_cut_off(found: Town) -> None:
+def test_who_was_used_for_weeks_was_not_cut_off(found: Deployment) -> None:
     """All members were stopped since, so nobody serves: the logs tell. Else an undo would go back weeks."""
     found.world.stop_all()
     now = seen(found)
@@ -77,9 +77,12 @@ def test_who_was_used_for_weeks_was_not_cut_off(found: Town) -> None:
 
 def noting(*texts: str | Exception) -> Session:
     """A session whose hosts answer with these notes."""
-    answers = [said(text) if isinstance(text, str) else text for text in texts]
-    return session(
-        *(Canned(f"n{at}", {"check for an unfinished restore": each}) for at, each in enumerate(answers, 1))
+    answers = [command_result(text) if isinstance(text, str) else text for text in texts]
+    return fake_session(
+        *(
+            CannedHost(f"n{at}", {"check for an unfinished restore": each})
+            for at, each in enumerate(answers, 1)
+        )
     )
 
 
@@ -107,24 +110,24 @@ def test_tasks_that_end_it_run() -> None:
     refuse_task(noting("", "", ""), "deploy")
 
 
-def swapped(found: Town, *names: str) -> None:
+def swapped(found: Deployment, *names: str) -> None:
     for name in names:
         found.world.machines[name].paths[f"/var/lib/etcd/moved-aside.{PAST.stamp}/whole"] = PathState("file")
 
 
-def test_start_ends_it_and_stops_no_member(found: Town) -> None:
+def test_start_ends_it_and_stops_no_member(found: Deployment) -> None:
     """A cluster may have served for weeks with such a note: `plan` refuses, and after `start` has nothing to do."""
     swapped(found, "n1", "n2", "n3")
     starts = found.starts()
     with pytest.raises(Refused, match="has not finished"):
-        deploy(found.session(), consent([], dry_run=True))
-    start(found.session(), consent([]))
+        deploy(found.session(), unattended_consent([], dry_run=True))
+    start(found.session(), unattended_consent([]))
     assert read_note(found.cluster, seen(found)) == replace(PAST, done=True)
-    assert not deploy(found.session(), consent([], dry_run=True))
+    assert not deploy(found.session(), unattended_consent([], dry_run=True))
     assert found.starts() == starts
 
 
-def test_half_of_it_beside_a_quorum(found: Town, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_half_of_it_beside_a_quorum(found: Deployment, monkeypatch: pytest.MonkeyPatch) -> None:
     """After a reboot the majority serves. `status` names `start` alone, which ends it first and names the other host."""
     swapped(found, "n1", "n2")
     now = seen(found)
@@ -145,12 +148,12 @@ def test_half_of_it_beside_a_quorum(found: Town, monkeypatch: pytest.MonkeyPatch
     )
     monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
     monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
-    advice = status(session(*map(Canned, now.hosts), spec=found.cluster)).advice
+    advice = status(fake_session(*map(CannedHost, now.hosts), spec=found.cluster)).advice
     assert "has not finished: run `start` to end it" in advice[0]
     assert not any("replace-node" in line for line in advice)
 
 
-def test_a_start_says_what_it_brings_up(found: Town) -> None:
+def test_a_start_says_what_it_brings_up(found: Deployment) -> None:
     """The backup, or what was there before: that is never left to be guessed."""
     todo = Plan("start demo", ())
     nothing = ended_by(found.session(), seen(found), todo)

@@ -19,16 +19,16 @@ from etcdctl_remote.operations.rollout.planner import plan
 from etcdctl_remote.operations.rollout.safety_checks import refuse_unreachable, refuse_unsafe
 from etcdctl_remote.pki.generation import Formed
 from etcdctl_remote.pki.store import Store
-from tests.unit.operations.rollout.test_planner import bare, deployed, wish
-from tests.unit.operations.rollout.test_release_checks import with_release
-from tests.unit.operations.world import IDENTITY, MARKER, Machine, World
+from tests.simulation.builders import blank_world, deployed_world, desired_cluster
+from tests.simulation.cluster import IDENTITY, MARKER, Machine
+from tests.unit.operations.rollout.refusals import deploy_refusal, with_release
 
 
 @pytest.mark.parametrize("fresh", [True, False])
 def test_a_host_lost_since_we_connected(tmp_path: Path, fresh: bool) -> None:
     """Exit 3 with its reason, once; nothing is planned around it."""
-    want = wish(tmp_path)
-    now = (bare(want) if fresh else deployed(want)).observe()
+    want = desired_cluster(tmp_path)
+    now = (blank_world(want) if fresh else deployed_world(want)).observe()
     left = {name: host for name, host in now.hosts.items() if name != "n2"}
     with pytest.raises(Unreachable) as caught:
         plan(want, replace(now, hosts=left, unreachable={"n2": "the link broke"}))
@@ -50,8 +50,8 @@ def test_only_who_is_missing_is_a_refusal() -> None:
 @pytest.mark.parametrize("fresh", [True, False])
 def test_a_directory_nobody_looked_into_is_not_empty(tmp_path: Path, fresh: bool) -> None:
     """A host that did not tell what it holds bootstraps nothing."""
-    want = wish(tmp_path)
-    now = (bare(want) if fresh else deployed(want)).observe()
+    want = desired_cluster(tmp_path)
+    now = (blank_world(want) if fresh else deployed_world(want)).observe()
     unknown = replace(now.hosts["n2"], data=Data.UNKNOWN)
     with pytest.raises(Refused) as caught:
         refuse_unsafe(want, replace(now, hosts={**now.hosts, "n2": unknown}))
@@ -61,8 +61,8 @@ def test_a_directory_nobody_looked_into_is_not_empty(tmp_path: Path, fresh: bool
 
 def test_every_reason_of_every_host_at_once(tmp_path: Path) -> None:
     """One run shows all there is to mend."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     hosts = dict(now.hosts)
     hosts["n1"] = replace(hosts["n1"], data=Data.OTHER)
     marker = hosts["n2"].marker
@@ -92,9 +92,9 @@ def test_every_reason_of_every_host_at_once(tmp_path: Path) -> None:
 )
 def test_a_directory_of_others_is_no_place_for_the_log(tmp_path: Path, there: PathState, fits: bool) -> None:
     """etcd would not start; and it is not ours to change whose it is."""
-    world = deployed(wish(tmp_path))
+    world = deployed_world(desired_cluster(tmp_path))
     world.machines["n2"].paths["/var/log/kv"] = there
-    want = wish(tmp_path, settings="log-outputs: [stderr, /var/log/kv/etcd.log]")
+    want = desired_cluster(tmp_path, settings="log-outputs: [stderr, /var/log/kv/etcd.log]")
     if fits:
         refuse_unsafe(want, world.observe())
         return
@@ -124,22 +124,22 @@ def test_a_directory_with_files_of_others_has_to_do_for_ours(
 
     On a host that is ours already it gets its owner and mode back: it had them once.
     """
-    want, there = wish(tmp_path), PathState("directory", *rights, others=("theirs",))
-    ours, blank = deployed(want), bare(want)
+    want, there = desired_cluster(tmp_path), PathState("directory", *rights, others=("theirs",))
+    ours, blank = deployed_world(want), blank_world(want)
     for world in (ours, blank):
         world.machines["n2"].paths[path] = there
     refuse_unsafe(want, ours.observe())
     if fits:
         refuse_unsafe(want, blank.observe())
         return
-    assert f"{path} holds other files (theirs)" in refused(want, blank).hosts["n2"]
+    assert f"{path} holds other files (theirs)" in deploy_refusal(want, blank).hosts["n2"]
 
 
 def test_a_host_installed_anew_with_its_log_elsewhere(tmp_path: Path) -> None:
     """Both directories are put aside; without a quorum of the others the data may be all there is, and stays."""
-    want = wish(tmp_path)
+    want = desired_cluster(tmp_path)
     want = replace(want, cluster=replace(want.cluster, paths=Layout(wal="/srv/wal")))
-    now = deployed(want).observe()
+    now = deployed_world(want).observe()
     new = replace(
         now.hosts["n2"], installed=None, marker=None, unit=UnitState(), wal=Data.MEMBER, endpoint=None
     )
@@ -166,13 +166,13 @@ def test_a_host_installed_anew_with_its_log_elsewhere(tmp_path: Path) -> None:
 )
 def test_a_quota_below_what_is_there(tmp_path: Path, runs: str, wanted: str, refused: bool) -> None:
     """The member would take no write after its restart; one that is over its quota already can be deployed to."""
-    now = deployed(wish(tmp_path)).observe()
+    now = deployed_world(desired_cluster(tmp_path)).observe()
     host = now.hosts["n2"]
     assert host.endpoint
     endpoint = replace(host.endpoint, db_size=3 << 29)
     unit = replace(host.unit, flags=(f"--quota-backend-bytes={runs}",))
     now = replace(now, hosts={**now.hosts, "n2": replace(host, endpoint=endpoint, unit=unit)})
-    want = wish(tmp_path, settings=f"quota-backend-bytes: {wanted}")
+    want = desired_cluster(tmp_path, settings=f"quota-backend-bytes: {wanted}")
     if not refused:
         refuse_unsafe(want, now)
         return
@@ -183,8 +183,8 @@ def test_a_quota_below_what_is_there(tmp_path: Path, runs: str, wanted: str, ref
 
 def test_two_clusters_are_refused(tmp_path: Path) -> None:
     """Where it is known which is the inventory's, only who is in the other one has something to do."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     other = now.hosts["n3"]
     assert other.endpoint
     hosts = {**now.hosts, "n3": replace(other, endpoint=replace(other.endpoint, cluster_id=0xBAD))}
@@ -202,8 +202,8 @@ def test_two_clusters_are_refused(tmp_path: Path) -> None:
 
 def test_a_restored_cluster_has_a_way_back(tmp_path: Path) -> None:
     """A restore gives new ids: refused, with the one command that says they are wanted; then its ids are recorded."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     hosts = {
         name: replace(host, endpoint=replace(host.endpoint, cluster_id=0xDEAD))
         for name, host in now.hosts.items()
@@ -235,8 +235,8 @@ def served(want: DesiredState) -> DesiredState:
 
 def test_a_cluster_that_served_never_begins_anew(tmp_path: Path) -> None:
     """All hosts blank: reinstalled, or not mounted. The ways out are named; before it ever served, nothing is."""
-    want = wish(tmp_path)
-    world = bare(want)
+    want = desired_cluster(tmp_path)
+    world = blank_world(want)
     assert plan(want, world.observe())
     with pytest.raises(Refused) as caught:
         plan(served(want), world.observe())
@@ -249,8 +249,8 @@ def test_a_cluster_that_served_never_begins_anew(tmp_path: Path) -> None:
 
 def test_nor_beside_data_that_nobody_vouches_for(tmp_path: Path) -> None:
     """One disk is left, its host's marker is gone: the two blank ones would outvote it with an empty log."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     for name in ("n1", "n2", "n3"):
         world.stop(name)
     del world.machines["n1"].paths[MARKER]
@@ -264,34 +264,25 @@ def test_nor_beside_data_that_nobody_vouches_for(tmp_path: Path) -> None:
 
 def test_what_is_remembered_hinders_nothing_else(tmp_path: Path) -> None:
     """A standing cluster, a stopped one, and one without a quorum are planned for as ever."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     assert not plan(served(want), world.observe())
     world.stop("n2")
     assert plan(served(want), world.observe()).changes == 1
-    changed = served(wish(tmp_path, settings="heartbeat-interval: 150"))
+    changed = served(desired_cluster(tmp_path, settings="heartbeat-interval: 150"))
     assert plan(changed, world.observe())
 
 
 # -- in the world: what would happen otherwise --------------------------------------------------
 
 
-def refused(want: DesiredState, world: World) -> Refused:
-    """The refusal; nothing may have been done."""
-    before = list(world.done)
-    with pytest.raises(Refused) as caught:
-        plan(want, world.observe())
-    assert world.done == before
-    return caught.value
-
-
 def test_refuses_a_wiped_member(tmp_path: Path) -> None:
     """A member whose data is gone is never started again."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.machines["n2"].log = None
     world.stop("n2")
-    assert "mount it. Otherwise replace it with `replace-node" in refused(want, world).hosts["n2"]
+    assert "mount it. Otherwise replace it with `replace-node" in deploy_refusal(want, world).hosts["n2"]
 
 
 @pytest.mark.parametrize(
@@ -304,13 +295,13 @@ def test_refuses_a_wiped_member(tmp_path: Path) -> None:
 )
 def test_without_a_quorum_nobody_is_replaced(tmp_path: Path, gone: tuple[str, ...], way: str) -> None:
     """`replace-node` would refuse: what brings the quorum back is named instead."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     for name in ("n2", "n3", *gone):
         world.stop(name)
     for name in gone:
         world.machines[name].log = None
-    seen = refused(want, world).hosts
+    seen = deploy_refusal(want, world).hosts
     assert set(seen) == set(gone)
     assert all(f"mount it. Otherwise get the quorum back first: run {way}" in line for line in seen.values())
 
@@ -318,8 +309,8 @@ def test_without_a_quorum_nobody_is_replaced(tmp_path: Path, gone: tuple[str, ..
 @pytest.mark.parametrize("answers", [True, False])
 def test_a_wiped_member_that_runs_must_not_be_restarted(tmp_path: Path, answers: bool) -> None:
     """It serves what it holds open: the refusal says what `status` does."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     host = replace(now.hosts["n2"], data=Data.EMPTY)
     now = replace(
         now, hosts={**now.hosts, "n2": host if answers else replace(host, endpoint=None, members=None)}
@@ -334,29 +325,29 @@ def test_a_wiped_member_that_runs_must_not_be_restarted(tmp_path: Path, answers:
 
 def test_refuses_hosts_that_lost_everything(tmp_path: Path) -> None:
     """Two of three hosts reinstalled from scratch must not bootstrap beside the third."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     for name in ("n2", "n3"):
         world.machines[name] = Machine(name, world.machines[name].peer)
     world.settle()
-    problem = refused(want, world)
+    problem = deploy_refusal(want, world)
     assert {"n2", "n3"} <= set(problem.hosts)
 
 
 def test_refuses_a_host_that_was_reinstalled(tmp_path: Path) -> None:
     """Nothing on it says so, but the others list it as a member that was ready once."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.machines["n2"] = Machine("n2", world.machines["n2"].peer)
     world.settle()
-    assert "mount it. Otherwise replace it with `replace-node" in refused(want, world).hosts["n2"]
+    assert "mount it. Otherwise replace it with `replace-node" in deploy_refusal(want, world).hosts["n2"]
 
 
 @pytest.mark.parametrize("fresh", [True, False])
 def test_refuses_a_drop_in_that_clears_the_guards(tmp_path: Path, fresh: bool) -> None:
     """Nothing would mark the member, or look at its marker: it could start without its data."""
-    want = wish(tmp_path)
-    now = (bare(want) if fresh else deployed(want)).observe()
+    want = desired_cluster(tmp_path)
+    now = (blank_world(want) if fresh else deployed_world(want)).observe()
     file = "/etc/systemd/system/etcd.service.d/mine.conf"
     hosts = {**now.hosts, "n2": replace(now.hosts["n2"], emptied=(ClearedKey(file, "ExecStartPost"),))}
     with pytest.raises(Refused) as caught:
@@ -367,8 +358,8 @@ def test_refuses_a_drop_in_that_clears_the_guards(tmp_path: Path, fresh: bool) -
 
 @pytest.mark.parametrize("key", ["ExecStartPre", "EnvironmentFile"])
 def test_refuses_a_first_start_that_etcd_would_not_be_told_of(tmp_path: Path, key: str) -> None:
-    want = wish(tmp_path)
-    now = bare(want).observe()
+    want = desired_cluster(tmp_path)
+    now = blank_world(want).observe()
     hosts = {**now.hosts, "n2": replace(now.hosts["n2"], emptied=(ClearedKey("/mine.conf", key),))}
     with pytest.raises(Refused) as caught:
         plan(want, replace(now, hosts=hosts))
@@ -384,8 +375,8 @@ def test_a_member_needs_those_keys_only_where_they_guard(
     tmp_path: Path, key: str, systemd: int, guards: bool
 ) -> None:
     """Newer systemd would restart a wiped member by itself without `ExecStartPre`."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     host = replace(now.hosts["n2"], systemd=systemd, emptied=(ClearedKey("/mine.conf", key),))
     now = replace(now, hosts={**now.hosts, "n2": host})
     if guards:
@@ -399,8 +390,8 @@ def test_a_member_needs_those_keys_only_where_they_guard(
 @pytest.mark.parametrize("fresh", [True, False])
 def test_refuses_a_masked_unit(tmp_path: Path, fresh: bool) -> None:
     """Somebody's deliberate act: it is named, not undone."""
-    want = wish(tmp_path)
-    now = (bare(want) if fresh else deployed(want)).observe()
+    want = desired_cluster(tmp_path)
+    now = (blank_world(want) if fresh else deployed_world(want)).observe()
     unit = replace(now.hosts["n2"].unit, enabled="masked")
     masked = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], unit=unit)})
     with pytest.raises(Refused) as caught:
@@ -411,10 +402,10 @@ def test_refuses_a_masked_unit(tmp_path: Path, fresh: bool) -> None:
 
 def test_refuses_foreign_data(tmp_path: Path) -> None:
     """A data directory with other files is never touched, and every host is named at once."""
-    want = wish(tmp_path)
-    world = bare(want)
+    want = desired_cluster(tmp_path)
+    world = blank_world(want)
     world.machines["n1"].foreign = world.machines["n3"].foreign = True
-    assert set(refused(want, world).hosts) == {"n1", "n3"}
+    assert set(deploy_refusal(want, world).hosts) == {"n1", "n3"}
 
 
 def test_refuses_what_is_left_of_another_etcd(tmp_path: Path) -> None:
@@ -423,8 +414,8 @@ def test_refuses_what_is_left_of_another_etcd(tmp_path: Path) -> None:
         Data.NO_LOG,
         "no write-ahead log with records, and no etcd installed by etcdctl-remote wrote these files",
     )
-    want = wish(tmp_path)
-    now = bare(want).observe()
+    want = desired_cluster(tmp_path)
+    now = blank_world(want).observe()
     left = {**now.hosts, "n2": replace(now.hosts["n2"], data=data)}
     with pytest.raises(Refused) as caught:
         plan(want, replace(now, hosts=left))
@@ -435,8 +426,8 @@ def test_refuses_what_is_left_of_another_etcd(tmp_path: Path) -> None:
 @pytest.mark.parametrize("data", [Data.NO_LOG, Data.EMPTY])
 def test_who_was_a_member_never_begins_anew(tmp_path: Path, data: Data) -> None:
     """Its marker says so, whatever its directory looks like."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     left = {**now.hosts, "n2": replace(now.hosts["n2"], data=data)}
     with pytest.raises(Refused) as caught:
         plan(want, replace(now, hosts=left))
@@ -446,40 +437,40 @@ def test_who_was_a_member_never_begins_anew(tmp_path: Path, data: Data) -> None:
 
 def test_refuses_data_of_another_etcd(tmp_path: Path) -> None:
     """etcd data without our marker or our unit is not ours."""
-    want = wish(tmp_path)
-    world = bare(want)
+    want = desired_cluster(tmp_path)
+    world = blank_world(want)
     world.machines["n2"].log = ["somebody's"]
-    assert "not part of this cluster" in refused(want, world).hosts["n2"]
+    assert "not part of this cluster" in deploy_refusal(want, world).hosts["n2"]
 
 
 def test_refuses_another_version(tmp_path: Path) -> None:
     """A version difference is upgrade's task."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     newer = replace(want.cluster, version=replace(want.cluster.version, patch=15))
-    assert "upgrade" in refused(replace(want, cluster=newer), world).hosts["n1"]
+    assert "upgrade" in deploy_refusal(replace(want, cluster=newer), world).hosts["n1"]
 
 
 @pytest.mark.parametrize("change", ["data", "wal", "config", "user"])
 def test_refuses_to_move_what_a_member_keeps(tmp_path: Path, change: str) -> None:
     """At a new place a member would be one without its data, and never start again."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     if change == "user":
         moved = replace(want.cluster, user="other")
     else:
         moved = replace(want.cluster, paths=replace(want.cluster.paths, **{change: "/elsewhere"}))
-    problem = refused(replace(want, cluster=moved), world)
+    problem = deploy_refusal(replace(want, cluster=moved), world)
     assert all(f"{change} is" in seen for seen in problem.hosts.values())
 
 
 def test_refuses_a_lost_quorum(tmp_path: Path) -> None:
     """Two of three stopped: deploy says what it saw and whose task that is."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     world.stop("n2")
     world.stop("n3")
-    problem = refused(want, world)
+    problem = deploy_refusal(want, world)
     assert "lost its quorum" in problem.message
     assert "`start`" in problem.hint
     assert {"n2", "n3"} <= set(problem.hosts)
@@ -487,10 +478,10 @@ def test_refuses_a_lost_quorum(tmp_path: Path) -> None:
 
 def test_refuses_when_the_certificates_are_gone_from_the_laptop(tmp_path: Path) -> None:
     """A new CA for a cluster that exists would lock everybody out."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     fresh = Store(tmp_path / "other").prepare(want.cluster, datetime(2026, 11, 21, tzinfo=UTC))
-    problem = refused(replace(want, generation=fresh), world)
+    problem = deploy_refusal(replace(want, generation=fresh), world)
     assert all("no CA on this computer" in seen for seen in problem.hosts.values())
     assert all("`certs.restore --from FILE`" in seen for seen in problem.hosts.values())
     assert not any("cluster token" in seen for seen in problem.hosts.values())
@@ -498,19 +489,19 @@ def test_refuses_when_the_certificates_are_gone_from_the_laptop(tmp_path: Path) 
 
 def test_a_renamed_cluster_is_told_by_its_old_name_alone(tmp_path: Path) -> None:
     """No folder of the new name was ever there: nobody is sent to look for it."""
-    want = wish(tmp_path)
-    world = deployed(want)
+    want = desired_cluster(tmp_path)
+    world = deployed_world(want)
     fresh = Store(tmp_path / "other").prepare(want.cluster, datetime(2026, 11, 21, tzinfo=UTC))
     renamed = replace(want, cluster=replace(want.cluster, name="renamed"), generation=fresh)
-    problem = refused(renamed, world)
+    problem = deploy_refusal(renamed, world)
     assert all(f"member of the cluster {want.cluster.name}" in seen for seen in problem.hosts.values())
     assert not any("no CA on this computer" in seen for seen in problem.hosts.values())
 
 
 def test_a_note_with_a_wrong_cluster_id_is_put_right(tmp_path: Path) -> None:
     """All answer as the cluster that the others' notes name: nobody's data is moved for that, `deploy` writes it anew."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     host = now.hosts["n3"]
     assert host.marker
     wrong = replace(host, marker=replace(host.marker, cluster_id=0xBAD))
@@ -527,8 +518,8 @@ def test_a_note_with_a_wrong_cluster_id_is_put_right(tmp_path: Path) -> None:
 
 def test_a_member_of_another_cluster_is_not_started_beside_the_one_that_serves(tmp_path: Path) -> None:
     """Somebody had begun it anew by hand, and it was stopped: its log still says whose it is."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     host = now.hosts["n3"]
     gone = replace(
         host,

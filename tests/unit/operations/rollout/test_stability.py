@@ -12,8 +12,8 @@ from etcdctl_remote.observed.state import ClusterState, Data, UnitState
 from etcdctl_remote.operations.rollout import stability
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.operations.status.status import status
-from tests.unit.operations.here import Canned, session
-from tests.unit.operations.rollout.test_planner import deployed, wish
+from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.fake_hosts import CannedHost, fake_session
 
 
 @pytest.fixture(autouse=True)
@@ -25,7 +25,7 @@ def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def now(tmp_path: Path) -> ClusterState:
     """Three members that serve."""
-    return deployed(wish(tmp_path)).observe()
+    return deployed_world(desired_cluster(tmp_path)).observe()
 
 
 def changed(now: ClusterState, *names: str, **changes: object) -> ClusterState:
@@ -63,7 +63,7 @@ def test_one_late_answer_is_no_member_that_hangs(now: ClusterState, monkeypatch:
     """`status` does not advise to restart a member for one answer that a busy host gave too late."""
     left = [silent(now, "n1"), now]
     monkeypatch.setattr(Session, "observe", lambda self, *words: left.pop(0))
-    found = status(session(*(Canned(name) for name in now.hosts)))
+    found = status(fake_session(*(CannedHost(name) for name in now.hosts)))
     assert (found.tolerates, found.advice, left) == (1, (), [])
 
 

@@ -12,27 +12,27 @@ from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.rollout import switch_certificates
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.generation import Generation
-from tests.unit.operations.rotating import FORCED, Town, damage, scribble
+from tests.simulation.deployment import FORCED, Deployment, change_pki_file, remove_pki_file
 
-Found = Callable[..., Town]
+Found = Callable[..., Deployment]
 
 
 def looked(
-    town: Town, node: str = "n1", generation: Generation | None = None
+    deployment: Deployment, node: str = "n1", generation: Generation | None = None
 ) -> tuple[DesiredState, HostSpec, HostState]:
     """What is wanted of a node, and what is seen of it."""
-    host = town.world.observe().hosts[node]
-    want = DesiredState(town.cluster, generation or town.held, {})
+    host = deployment.world.observe().hosts[node]
+    want = DesiredState(deployment.cluster, generation or deployment.held, {})
     return want, want.spec(want.cluster.node(node), host, formed=True), host
 
 
-def renewed(town: Town) -> Generation:
-    return town.session().prepare(FORCED)
+def renewed(deployment: Deployment) -> Generation:
+    return deployment.session().prepare(FORCED)
 
 
-def test_certificates_and_all_the_rest_are_the_whole(found: Found) -> None:
+def test_certificates_and_all_the_rest_are_the_whole(make_deployment: Found) -> None:
     """Nothing is lost and nothing is in both; the binaries' links are not certificates."""
-    want, spec, _ = looked(found())
+    want, spec, _ = looked(make_deployment())
     certificates, rest = switch_certificates.split_off_pki(want, spec)
     for each in ("dirs", "files", "links"):
         every = getattr(spec, each)
@@ -44,18 +44,18 @@ def test_certificates_and_all_the_rest_are_the_whole(found: Found) -> None:
     assert len(certificates.files) == 8
 
 
-def test_as_wanted_there_is_nothing_to_write(found: Found) -> None:
+def test_as_wanted_there_is_nothing_to_write(make_deployment: Found) -> None:
     """No step, and nothing damaged."""
-    want, spec, host = looked(found())
+    want, spec, host = looked(make_deployment())
     assert switch_certificates.write_steps(want, spec, host) == ()
     assert switch_certificates.linked_to(want, spec, host)
     assert list(switch_certificates.damaged(want, spec, host)) == []
 
 
-def test_a_switch_is_one_step_that_shows_no_key(found: Found) -> None:
+def test_a_switch_is_one_step_that_shows_no_key(make_deployment: Found) -> None:
     """Files, directory and link together; of keys only that they change."""
-    town = found()
-    want, spec, host = looked(town, generation=renewed(town))
+    deployment = make_deployment()
+    want, spec, host = looked(deployment, generation=renewed(deployment))
     (step,) = switch_certificates.write_steps(want, spec, host)
     assert str(step).startswith("switch to the certificates pki/")
     assert [link.path for link in step.links] == ["/etc/etcd/pki/current"]
@@ -68,13 +68,13 @@ def test_a_switch_is_one_step_that_shows_no_key(found: Found) -> None:
     )
 
 
-def test_only_what_is_damaged_is_written_again(found: Found) -> None:
+def test_only_what_is_damaged_is_written_again(make_deployment: Found) -> None:
     """Each file with what is wrong with it, in one line."""
-    town = found()
-    damage(town.world, "n1", "peer.key")
-    scribble(town.world, "n1", "ca.crt", sha256="0" * 64)
-    scribble(town.world, "n1", "server.key", mode=0o644)
-    want, spec, host = looked(town)
+    deployment = make_deployment()
+    remove_pki_file(deployment.world, "n1", "peer.key")
+    change_pki_file(deployment.world, "n1", "ca.crt", sha256="0" * 64)
+    change_pki_file(deployment.world, "n1", "server.key", mode=0o644)
+    want, spec, host = looked(deployment)
     (step,) = switch_certificates.write_steps(want, spec, host)
     assert str(step) == (
         "fix the certificates: ca.crt is not the one that was issued, peer.key is missing, "
@@ -84,10 +84,10 @@ def test_only_what_is_damaged_is_written_again(found: Found) -> None:
     assert switch_certificates.linked_to(want, spec, host)
 
 
-def test_files_of_which_nothing_is_known_are_not_called_missing(found: Found) -> None:
+def test_files_of_which_nothing_is_known_are_not_called_missing(make_deployment: Found) -> None:
     """The link names them: they may well be there, and nobody has looked."""
-    town = found()
-    want, spec, host = looked(town)
+    deployment = make_deployment()
+    want, spec, host = looked(deployment)
     unseen = {path: state for path, state in host.paths.items() if path == "/etc/etcd/pki/current"}
     (step,) = switch_certificates.write_steps(want, spec, replace(host, paths=unseen))
     wanted = host.paths["/etc/etcd/pki/current"].target
@@ -96,10 +96,10 @@ def test_files_of_which_nothing_is_known_are_not_called_missing(found: Found) ->
 
 
 @pytest.mark.parametrize("bundle", ["ca_bundle", "peer_ca_bundle"])
-def test_another_bundle_is_known_by_its_sum(found: Found, bundle: str) -> None:
+def test_another_bundle_is_known_by_its_sum(make_deployment: Found, bundle: str) -> None:
     """Either of the two; a file that was not observed, or is gone, says nothing."""
-    town = found()
-    want, _, host = looked(town)
+    deployment = make_deployment()
+    want, _, host = looked(deployment)
     assert not switch_certificates.other_bundle(want, "n1", host)
     held = want.generation
     both = held.ca_bundle + held.peer_ca_bundle
@@ -110,11 +110,11 @@ def test_another_bundle_is_known_by_its_sum(found: Found, bundle: str) -> None:
     assert set(switch_certificates.bundle_paths(want)) <= set(host.paths)
 
 
-def test_the_stages_that_switch_are_known_again(found: Found) -> None:
+def test_the_stages_that_switch_are_known_again(make_deployment: Found) -> None:
     """By them it is decided whose leaves are tried first."""
-    town = found()
-    todo = town.rotate(FORCED, dry_run=True)
+    deployment = make_deployment()
+    todo = deployment.rotate(FORCED, dry_run=True)
     assert set(switch_certificates.switching(todo)) == {"n1", "n2", "n3"}
-    town.world.stop("n2")
-    todo = town.rotate(FORCED, dry_run=True)
+    deployment.world.stop("n2")
+    todo = deployment.rotate(FORCED, dry_run=True)
     assert set(switch_certificates.switching(todo)) == {"n1", "n3"}, "whoever does not serve meets nobody"

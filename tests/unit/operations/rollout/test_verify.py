@@ -12,11 +12,11 @@ from etcdctl_remote.observed.state import ClusterState
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.verify import converge
 from etcdctl_remote.plan.quorum_gate import Risk
-from tests.unit.operations.rotating import Town, Worldly
+from tests.simulation.deployment import Deployment, SimulatedSession
 
 
 @dataclass(frozen=True, kw_only=True)
-class Changing(Worldly):
+class Changing(SimulatedSession):
     """A session under which packages are being changed on n5 from some time on."""
 
     def observe(
@@ -28,20 +28,22 @@ class Changing(Worldly):
 
 
 @pytest.mark.parametrize("agreed", [(), (Risk.THIN,)])
-def test_what_is_left_takes_no_risk_of_its_own(found: Callable[..., Town], agreed: tuple[Risk, ...]) -> None:
+def test_what_is_left_takes_no_risk_of_its_own(
+    make_deployment: Callable[..., Deployment], agreed: tuple[Risk, ...]
+) -> None:
     """A restart that would leave just a quorum needs the cluster's name, also where it is found at the end."""
-    town = found(5)
-    before = town.session()
+    deployment = make_deployment(5)
+    before = deployment.session()
     nodes = tuple(
         replace(node, settings={**node.settings, "heartbeat-interval": "200"}) if node.name == "n1" else node
-        for node in town.cluster.nodes
+        for node in deployment.cluster.nodes
     )
-    cluster = replace(town.cluster, nodes=nodes)
-    later = Changing(cluster, before.fleet, None, before.ui, world=town.world)
+    cluster = replace(deployment.cluster, nodes=nodes)
+    later = Changing(cluster, before.fleet, None, before.ui, world=deployment.world)
     want = DesiredState(cluster, later.prepare(), {})
     if agreed:
         converge(want, later, agreed)
     else:
         with pytest.raises(Refused, match=r"no spare member.*this risk was not in the confirmed plan"):
             converge(want, later)
-    assert town.starts() == {"n1": 2 if agreed else 1, "n2": 1, "n3": 1, "n4": 1, "n5": 1}
+    assert deployment.starts() == {"n1": 2 if agreed else 1, "n2": 1, "n3": 1, "n4": 1, "n5": 1}

@@ -12,8 +12,8 @@ from etcdctl_remote.observed.state import HostState, UnitState
 from etcdctl_remote.operations.rollout import stability
 from etcdctl_remote.operations.status.gate import may
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.operations.deploy.test_start_stop import seeing
-from tests.unit.operations.rollout.test_planner import deployed, wish
+from tests.simulation.builders import deployed_world, desired_cluster
+from tests.simulation.fake_hosts import replay_session
 
 
 def down(host: HostState) -> HostState:
@@ -29,11 +29,11 @@ def leaderless(host: HostState) -> HostState:
 def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Without a leader it looks as if nothing could be interrupted; a moment later that member is needed."""
     monkeypatch.setattr(stability, "INTERVAL", 0.0)
-    want = wish(tmp_path)
-    now = deployed(want).observe()
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
     now = replace(now, hosts={**now.hosts, "n3": down(now.hosts["n3"])})
     electing = replace(now, hosts={name: leaderless(host) for name, host in now.hosts.items()})
-    session = replace(seeing(want, electing, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]
+    session = replace(replay_session(want, electing, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]
     asked = may(session, "restart", ["n1"])
     assert not asked.free
     assert "only 1 of 3 voters would be available" in asked.verdict.refusals[0]
@@ -42,9 +42,9 @@ def test_an_election_is_waited_for(tmp_path: Path, monkeypatch: pytest.MonkeyPat
 @pytest.mark.parametrize("act", ["stop", "restart"])
 def test_of_nobody_nothing_is_said(tmp_path: Path, act: str) -> None:
     """A slip of the pen is no yes: who stops n1 after asking for n11 has asked nobody."""
-    want = wish(tmp_path)
-    now = deployed(want).observe()
-    session = replace(seeing(want, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]
+    want = desired_cluster(tmp_path)
+    now = deployed_world(want).observe()
+    session = replace(replay_session(want, now), fleet=Fleet(dict.fromkeys(now.hosts)))  # type: ignore[arg-type]
     with pytest.raises(UsageError, match="--node n11 is neither a node nor a member") as caught:
         may(session, act, ["n1", "n11"])
     assert caught.value.hint == "use one of: n1, n2, n3"

@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.errors import Unreachable, UsageError
 from etcdctl_remote.operations.status.logs import elsewhere, streams
-from tests.unit.operations.here import Canned, cluster, session
+from tests.simulation.fake_hosts import CannedHost, cluster_spec, fake_session
 
 GONE = Unreachable("n3: no route to host", "is it up?")
 
@@ -20,8 +20,8 @@ def line(at: int, message: object) -> str:
 
 def test_entries_of_all_nodes() -> None:
     """One stream a node; bytes that are no text come as a list of numbers, and are read."""
-    first = Canned("n1", journal=(line(1, "a"), line(2, [0xC3, 0xA9, 0xFF])))
-    found = streams(session(first, Canned("n2", journal=(line(3, None),))))
+    first = CannedHost("n1", journal=(line(1, "a"), line(2, [0xC3, 0xA9, 0xFF])))
+    found = streams(fake_session(first, CannedHost("n2", journal=(line(3, None),))))
     assert {name: list(entries) for name, entries in found.items()} == {
         "n1": [(1, "n1", "a"), (2, "n1", "é\ufffd")],
         "n2": [(3, "n2", "")],
@@ -33,15 +33,15 @@ def test_entries_of_all_nodes() -> None:
 )
 def test_broken_lines_are_left_out(broken: str) -> None:
     """journalctl may be cut off in a line; the rest is shown."""
-    found = streams(session(Canned("n1", journal=(broken, line(1, "a")))))
+    found = streams(fake_session(CannedHost("n1", journal=(broken, line(1, "a")))))
     assert list(found["n1"]) == [(1, "n1", "a")]
 
 
 def test_how_much_and_how_long() -> None:
     """--lines and --follow are journalctl's; following has no deadline of a minute."""
-    host = Canned("n1")
+    host = CannedHost("n1")
     for follow in (False, True):
-        list(streams(session(host), lines=7, follow=follow)["n1"])
+        list(streams(fake_session(host), lines=7, follow=follow)["n1"])
     read, followed = host.asked
     assert read.args[read.args.index("-n") :][:2] == ("-n", "7")
     assert "--follow" not in read.args
@@ -54,19 +54,19 @@ def test_how_much_and_how_long() -> None:
 def test_a_log_that_is_no_journal() -> None:
     """Who logs to a file alone is named with it; who logs to both is not."""
     file = "/var/log/etcd/etcd.log"
-    one, two, three = cluster().nodes
+    one, two, three = cluster_spec().nodes
     nodes = (
         replace(one, settings={"log-outputs": file}),
         replace(two, settings={"log-outputs": f"stderr,{file}"}),
     )
-    opened = session(Canned("n1"), spec=replace(cluster(), nodes=(*nodes, three)))
+    opened = fake_session(CannedHost("n1"), spec=replace(cluster_spec(), nodes=(*nodes, three)))
     (told,) = elsewhere(opened, ["n1", "n2", "n3"])
     assert told.startswith(f"n1: etcd logs to {file} on that host")
 
 
 def test_the_node_of_logs() -> None:
     """Only that node; a wrong or unreachable one is said."""
-    opened = session(Canned("n1"), Canned("n2"), unreachable={"n3": GONE})
+    opened = fake_session(CannedHost("n1"), CannedHost("n2"), unreachable={"n3": GONE})
     assert list(streams(opened, node="n2")) == ["n2"]
     with pytest.raises(UsageError, match="there is no node n9"):
         streams(opened, node="n9")
@@ -74,4 +74,4 @@ def test_the_node_of_logs() -> None:
         streams(opened, node="n3")
     assert list(caught.value.by_host) == ["n3"]
     with pytest.raises(Unreachable):
-        streams(session(unreachable={"n3": GONE}))
+        streams(fake_session(unreachable={"n3": GONE}))

@@ -24,15 +24,15 @@ from etcdctl_remote.operations.status.health import health
 from etcdctl_remote.operations.status.status import status
 from etcdctl_remote.remote.host import Result
 from tests.shells import runs
-from tests.unit.operations.here import Canned, Local, cluster, said, session
+from tests.simulation.fake_hosts import CannedHost, LocalHost, cluster_spec, command_result, fake_session
 
-HEALTHY = said('[{"endpoint":"https://10.0.0.1:2379","health":true,"took":"1.383097ms"}]')
-ALARMED = said(
+HEALTHY = command_result('[{"endpoint":"https://10.0.0.1:2379","health":true,"took":"1.383097ms"}]')
+ALARMED = command_result(
     '[{"endpoint":"x","health":false,"took":"3.05ms","error":"Active Alarm(s): NOSPACE "}]',
     '{"level":"warn","msg":"x"}\nError: unhealthy cluster\n',
     1,
 )
-MISSING = said("", "etcdctl is not installed on this host: run `deploy`\n", 127)
+MISSING = command_result("", "etcdctl is not installed on this host: run `deploy`\n", 127)
 GONE = Unreachable("n3: no route to host", "is it up?")
 
 
@@ -41,12 +41,12 @@ GONE = Unreachable("n3: no route to host", "is it up?")
 
 def test_every_endpoint_has_a_line() -> None:
     """Healthy, unhealthy, not installed, out of reach: in the inventory's order, none left out."""
-    spec = cluster(4)
+    spec = cluster_spec(4)
     hosts = [
-        Canned(name, {"health": answer})
+        CannedHost(name, {"health": answer})
         for name, answer in (("n4", MISSING), ("n2", ALARMED), ("n1", HEALTHY))
     ]
-    found = health(session(*hosts, unreachable={"n3": GONE}, spec=spec))
+    found = health(fake_session(*hosts, unreachable={"n3": GONE}, spec=spec))
     assert found.endpoints == (
         EndpointHealth("n1", "https://10.0.0.1:2379", True, 1.383097, ""),
         EndpointHealth("n2", "https://10.0.0.2:2379", False, 3.05, "Active Alarm(s): NOSPACE "),
@@ -66,12 +66,12 @@ def test_every_endpoint_has_a_line() -> None:
 @pytest.mark.parametrize(
     ("answer", "error"),
     [
-        (said("[]", "Error: nobody\n", 1), "nobody"),
-        (said("null"), "no answer"),
-        (said('[{"health":'), "no answer"),
-        (said("[{}]"), "no answer"),
-        (said("", "{broken", 1), "no answer"),
-        (said("\x00\xff[", "Error: \x1b[31mred", 1), "[31mred"),
+        (command_result("[]", "Error: nobody\n", 1), "nobody"),
+        (command_result("null"), "no answer"),
+        (command_result('[{"health":'), "no answer"),
+        (command_result("[{}]"), "no answer"),
+        (command_result("", "{broken", 1), "no answer"),
+        (command_result("\x00\xff[", "Error: \x1b[31mred", 1), "[31mred"),
         (TimedOut("n1: health: nothing came in 15 s"), "health: nothing came in 15 s"),
         (ConnectionLost("n1: the link broke"), "the link broke"),
     ],
@@ -79,7 +79,9 @@ def test_every_endpoint_has_a_line() -> None:
 def test_what_is_no_answer_is_unhealthy(answer: Result | Problem, error: str) -> None:
     """One member's nonsense is its own: the other endpoint's health is told all the same."""
     found = health(
-        session(Canned("n1", {"health": answer}), Canned("n2", {"health": HEALTHY}), spec=cluster(2))
+        fake_session(
+            CannedHost("n1", {"health": answer}), CannedHost("n2", {"health": HEALTHY}), spec=cluster_spec(2)
+        )
     )
     first, second = found.endpoints
     assert (first.healthy, first.took_ms, first.error) == (False, None, error)
@@ -90,34 +92,34 @@ def test_hosts_that_let_nobody_ask() -> None:
     """Where it is all of them, nothing is known of etcd: exit 3, and the way out; else only their own line tells."""
     barred = {"health": LoginFailed("n1: sudo asks for a password", "allow NOPASSWD")}
     with pytest.raises(Unreachable, match="the health check could not run on any host") as caught:
-        health(session(Canned("n1", barred), unreachable={"n2": GONE}, spec=cluster(2)))
+        health(fake_session(CannedHost("n1", barred), unreachable={"n2": GONE}, spec=cluster_spec(2)))
     assert caught.value.hosts["n1"] == "sudo asks for a password"
     assert caught.value.hint == "is it up?; allow NOPASSWD"
     first, second = health(
-        session(Canned("n1", barred), Canned("n2", {"health": HEALTHY}), spec=cluster(2))
+        fake_session(CannedHost("n1", barred), CannedHost("n2", {"health": HEALTHY}), spec=cluster_spec(2))
     ).endpoints
     assert (first.asked, first.error, second.healthy) == (False, "sudo asks for a password", True)
 
 
 def test_health_only_reads() -> None:
     """So it works on a connection that refuses everything else; on the member's own endpoint."""
-    host = Canned("n2", {"health": HEALTHY})
-    health(session(host, spec=cluster(2), unreachable={"n1": GONE}))
+    host = CannedHost("n2", {"health": HEALTHY})
+    health(fake_session(host, spec=cluster_spec(2), unreachable={"n1": GONE}))
     (asked,) = host.asked
     assert not asked.writes
     assert "--endpoints=https://10.0.0.2:2379" in asked.args
     assert asked.args[-3:] == ("-w", "json", "endpoint")
 
 
-def answering(cluster_id: int, *errors: str) -> Canned:
+def answering(cluster_id: int, *errors: str) -> CannedHost:
     """A member that answers a read, and tells its status."""
     told = [{"Status": {"header": {"cluster_id": cluster_id, "member_id": 1}, "errors": list(errors)}}]
-    return Canned("n1", {"health": said(f"{HEALTHY.text}\n\n@@status\n{json.dumps(told)}\n")})
+    return CannedHost("n1", {"health": command_result(f"{HEALTHY.text}\n\n@@status\n{json.dumps(told)}\n")})
 
 
 def test_an_alarm_is_no_health() -> None:
     """A read goes through while nothing can be written: etcdctl 3.4 calls that healthy."""
-    found = health(session(answering(7, "memberID:7  alarm:NOSPACE "), spec=cluster(1)))
+    found = health(fake_session(answering(7, "memberID:7  alarm:NOSPACE "), spec=cluster_spec(1)))
     assert not found.healthy
     assert found.endpoints[0].error == "active alarm: NOSPACE; see `status`"
 
@@ -125,10 +127,12 @@ def test_an_alarm_is_no_health() -> None:
 def test_members_of_different_clusters_are_no_health() -> None:
     """Each answers for its own; the message says who is where."""
     second = replace(answering(0xB), name="n2")
-    found = health(session(answering(0xA), second, spec=cluster(2)))
+    found = health(fake_session(answering(0xA), second, spec=cluster_spec(2)))
     assert [endpoint.healthy for endpoint in found.endpoints] == [False, False]
     assert found.endpoints[0].error == "the members are in different clusters (a: n1; b: n2)"
-    assert health(session(answering(0xA), replace(answering(0xA), name="n2"), spec=cluster(2))).healthy
+    assert health(
+        fake_session(answering(0xA), replace(answering(0xA), name="n2"), spec=cluster_spec(2))
+    ).healthy
 
 
 @runs("etcdctl/health")
@@ -139,14 +143,14 @@ def test_health_asks_for_both(tmp_path: Path) -> None:
         f"#!/bin/sh\nfor last; do :; done\n[ $last = health ] && echo '{HEALTHY.text}' || echo null\n"
     )
     program.chmod(0o755)
-    assert health(session(Local("n1"), spec=cluster(1, Layout(bin=str(tmp_path))))).healthy
+    assert health(fake_session(LocalHost("n1"), spec=cluster_spec(1, Layout(bin=str(tmp_path))))).healthy
 
 
 @pytest.mark.parametrize("operation", [health, status])
 def test_nobody_in_reach(operation: Callable[[Session], object]) -> None:
     """Every host's reason, and the exit code of unreachable hosts."""
     with pytest.raises(Unreachable) as caught:
-        operation(session(unreachable={"n1": GONE, "n2": Unreachable("refused")}))
+        operation(fake_session(unreachable={"n1": GONE, "n2": Unreachable("refused")}))
     assert caught.value.hosts == {"n1": "n3: no route to host", "n2": "refused"}
     assert caught.value.hint == "is it up?"
 
@@ -157,9 +161,9 @@ def test_nobody_in_reach(operation: Callable[[Session], object]) -> None:
 def test_status_of_hosts_that_say_nothing() -> None:
     """Garbage and errors are unknown; an unreachable node has its row."""
     found = status(
-        session(
-            Canned("n1", {"observe": said("nonsense\n@@end\n")}),
-            Canned("n2", {"observe": TimedOut("late")}),
+        fake_session(
+            CannedHost("n1", {"observe": command_result("nonsense\n@@end\n")}),
+            CannedHost("n2", {"observe": TimedOut("late")}),
             unreachable={"n3": GONE},
         )
     )
@@ -167,8 +171,8 @@ def test_status_of_hosts_that_say_nothing() -> None:
     assert found.members[2].error == "no route to host"
     assert found.tolerates is None, "two may serve on without n1"
     assert found.leader is None
-    blank = {"observe": said("\n@@end\n")}
-    found = status(session(Canned("n1", blank), Canned("n2", blank), unreachable={"n3": GONE}))
+    blank = {"observe": command_result("\n@@end\n")}
+    found = status(fake_session(CannedHost("n1", blank), CannedHost("n2", blank), unreachable={"n3": GONE}))
     assert found.tolerates == -1
 
 
@@ -176,7 +180,10 @@ def test_a_broken_certificate_does_not_spoil_the_status() -> None:
     """Its days are unknown; everything else is told."""
     broken = on_disk("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
     found = status(
-        session(Canned("n1", {"observe": said("\n@@end\n"), "read certificates": broken}), spec=cluster(1))
+        fake_session(
+            CannedHost("n1", {"observe": command_result("\n@@end\n"), "read certificates": broken}),
+            spec=cluster_spec(1),
+        )
     )
     assert found.members[0].cert_days is None
 
@@ -184,10 +191,10 @@ def test_a_broken_certificate_does_not_spoil_the_status() -> None:
 def test_days_to_the_first_expiry() -> None:
     """Of the node's own leaves the one that ends first."""
     answers = {
-        "observe": said("\n@@end\n"),
+        "observe": command_result("\n@@end\n"),
         "read certificates": on_disk(*(certificate(days) for days in (300, 20, 90))),
     }
-    found = status(session(Canned("n1", answers), spec=cluster(1)))
+    found = status(fake_session(CannedHost("n1", answers), spec=cluster_spec(1)))
     assert found.members[0].cert_days == 19
 
 
@@ -196,7 +203,7 @@ def on_disk(*pems: str) -> Result:
     named = dict(zip(("server.crt", "peer.crt", "etcdctl.crt"), pems, strict=False))
     stat = "".join(f"{name}|644|root|root\n" for name in named)
     coded = "".join(f"{name}|{base64.b64encode(pem.encode()).decode()}\n" for name, pem in named.items())
-    return said(f"\n@@stat\n{stat}\n@@certificates\n{coded}\n@@end\n")
+    return command_result(f"\n@@stat\n{stat}\n@@certificates\n{coded}\n@@end\n")
 
 
 def certificate(days: int) -> str:
@@ -246,7 +253,7 @@ def etcdctl(opened: Session, arguments: str, node: str = "") -> Result:
 @runs("etcdctl/run")
 def test_output_and_exit_code_are_passed_on(echoing: Layout) -> None:
     """As they are, failure or not."""
-    found = etcdctl(session(Local("n1"), spec=cluster(1, echoing)), "get /a --prefix")
+    found = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, echoing)), "get /a --prefix")
     assert (found.exit, found.stderr) == (7, b"to-stderr\n")
     assert words(found) == ["get", "/a", "--prefix"]
 
@@ -260,14 +267,14 @@ ARGUMENT = st.text(
 @settings(deadline=None, max_examples=40)
 def test_no_shell_reads_the_arguments(echoing: Layout, given: list[str]) -> None:
     """Whatever is quoted arrives as it was meant: nothing is expanded, run or split again."""
-    found = etcdctl(session(Local("n1"), spec=cluster(1, echoing)), shlex.join(given))
+    found = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, echoing)), shlex.join(given))
     assert words(found) == given
 
 
 def test_arguments_are_never_pasted_into_the_script() -> None:
     """They are arguments of the script, one each."""
-    host = Canned("n1")
-    etcdctl(session(host, spec=cluster(1)), "put k '$(reboot)'")
+    host = CannedHost("n1")
+    etcdctl(fake_session(host, spec=cluster_spec(1)), "put k '$(reboot)'")
     (asked,) = host.asked
     assert asked.script == scripts.load("etcdctl/run")
     assert asked.args[-3:] == ("put", "k", "$(reboot)")
@@ -286,8 +293,8 @@ def test_arguments_are_never_pasted_into_the_script() -> None:
 )
 def test_flags_that_are_given_win(arguments: str, dropped: str) -> None:
     """etcdctl would take the last one anyway, or refuse both; after `--` nothing is a flag."""
-    host = Canned("n1")
-    etcdctl(session(host, spec=cluster(1)), arguments)
+    host = CannedHost("n1")
+    etcdctl(fake_session(host, spec=cluster_spec(1)), arguments)
     own = host.asked[0].args[2 : -len(shlex.split(arguments))]
     assert {flag.split("=")[0] for flag in own} == {"--endpoints", "--cacert", "--cert", "--key"} - set(
         dropped.split()
@@ -299,9 +306,9 @@ def test_flags_that_are_given_win(arguments: str, dropped: str) -> None:
 )
 def test_arguments_that_are_none(arguments: str, why: str) -> None:
     """Wrong usage, before anything is run."""
-    host = Canned("n1")
+    host = CannedHost("n1")
     with pytest.raises(UsageError, match=why):
-        etcdctl(session(host), arguments)
+        etcdctl(fake_session(host), arguments)
     assert not host.asked
 
 
@@ -324,9 +331,9 @@ def test_arguments_that_are_none(arguments: str, why: str) -> None:
 )
 def test_what_has_a_gate_does_not_go_past_it(arguments: str, asked: str, task: str) -> None:
     """However it is spelled; the way out is the task, and the node itself in an emergency."""
-    host = Canned("n1")
+    host = CannedHost("n1")
     with pytest.raises(UsageError, match=f"`{asked}` would bypass the safety check and the lock") as caught:
-        etcdctl(session(host), arguments)
+        etcdctl(fake_session(host), arguments)
     assert caught.value.hint.startswith(f"use the task `{task}` instead")
     assert f"`sudo /usr/local/bin/etcdctl.sh {asked} …`" in caught.value.hint
     assert "hunter2" not in f"{caught.value} {caught.value.hint}"
@@ -350,15 +357,15 @@ def test_what_has_a_gate_does_not_go_past_it(arguments: str, asked: str, task: s
 )
 def test_everything_else_is_passed_on(arguments: str) -> None:
     """Keys and values may be called as they like."""
-    host = Canned("n1")
-    etcdctl(session(host), arguments)
+    host = CannedHost("n1")
+    etcdctl(fake_session(host), arguments)
     assert host.asked[0].args[-len(arguments.split()) :] == tuple(arguments.split())
 
 
 def test_a_password_on_the_line_is_not_in_an_error() -> None:
     """What was asked is not said: it may hold --user root:secret."""
-    host = Canned("n1")
-    etcdctl(session(host), "--user root:hunter2 member list")
+    host = CannedHost("n1")
+    etcdctl(fake_session(host), "--user root:hunter2 member list")
     assert "hunter2" not in host.asked[0].about
 
 
@@ -388,21 +395,21 @@ def test_the_journal_gets_the_first_word_only(arguments: str, noted: str) -> Non
 def test_a_node_whose_etcd_is_down_names_another(arguments: str, hint: bytes) -> None:
     """Nothing is run a second time elsewhere; where others were asked, nothing is guessed."""
     seen = b"dial tcp 10.0.0.1:2379: connect: connection refused\n"
-    down, other = Canned("n1", {"etcdctl": said("", seen.decode(), 1)}), Canned("n2")
-    found = etcdctl(session(down, other), arguments)
+    down, other = CannedHost("n1", {"etcdctl": command_result("", seen.decode(), 1)}), CannedHost("n2")
+    found = etcdctl(fake_session(down, other), arguments)
     assert (found.exit, found.stderr) == (1, seen + hint)
     assert not other.asked
 
 
 def test_where_no_etcdctl_is(tmp_path: Path) -> None:
     """As `health` says it, not as a shell does."""
-    found = etcdctl(session(Local("n1"), spec=cluster(1, Layout(bin=str(tmp_path)))), "get k")
+    found = etcdctl(fake_session(LocalHost("n1"), spec=cluster_spec(1, Layout(bin=str(tmp_path)))), "get k")
     assert (found.exit, found.stderr) == (127, b"etcdctl is not installed on this host: run `deploy`\n")
 
 
 def test_which_node(tmp_path: Path) -> None:
     """The one asked for, or the inventory's first that can be reached; never another one silently."""
-    opened = session(Canned("n3"), Canned("n2"), unreachable={"n1": GONE})
+    opened = fake_session(CannedHost("n3"), CannedHost("n2"), unreachable={"n1": GONE})
     assert choose(opened, "") == "n2"
     assert choose(opened, "n3") == "n3"
     with pytest.raises(Unreachable) as caught:
@@ -417,7 +424,7 @@ def test_which_node(tmp_path: Path) -> None:
 def test_no_node_at_all(node: str) -> None:
     """Exit code 3, not a traceback."""
     with pytest.raises(Unreachable):
-        etcdctl(session(unreachable={"n1": GONE}), "member list", node)
+        etcdctl(fake_session(unreachable={"n1": GONE}), "member list", node)
 
 
 def test_a_whole_command_line_of_etcdctl() -> None:

@@ -16,23 +16,23 @@ from etcdctl_remote.newer_patches import Published
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.operations.releases import upgrade as up
 from etcdctl_remote.operations.status.versions import looked_up
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.here import Canned, cluster, session
-from tests.unit.operations.lineage import Lineage, reloaded
-from tests.unit.operations.machine import Machine
-from tests.unit.operations.rotating import Town
-from tests.unit.operations.world import World
+from tests.simulation.cluster import ClusterWorld
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import Deployment
+from tests.simulation.fake_hosts import CannedHost, cluster_spec, fake_session
+from tests.simulation.machine import Machine
+from tests.simulation.releases import ReleaseWorld, reload_inventory
 
-Found = Callable[..., Town]
+Found = Callable[..., Deployment]
 
 CLEAN = "to fix all advisories in the built-in list: "
 SITE = Published("https://mirror.example")
 
 
-def test_the_way_out(at: Found) -> None:
+def test_the_way_out(deploy_release: Found) -> None:
     """What runs, what concerns it, and which command goes over which releases."""
-    town = at("3.4.23")
-    found = looked_up(town.session())
+    deployment = deploy_release("3.4.23")
+    found = looked_up(deployment.session())
     assert found.running == dict.fromkeys(("n1", "n2", "n3"), Version(3, 4, 23))
     assert found.way == (
         "to fix known security holes: `upgrade --to 3.5.37`",
@@ -42,9 +42,9 @@ def test_the_way_out(at: Found) -> None:
     document = versions_document(found, SITE)
     assert document["newest"] == {"3.4": "3.4.45", "3.5": "3.5.37", "3.6": "3.6.18", "3.7": "3.7.5"}
     assert "CVE-2026-73500" in str(versions_table(found, SITE))
-    agreed = consent(town.shown, dry_run=False, confirm=town.cluster.name)
-    up.upgrade(reloaded(town).session(), agreed, up.Request(Version(3, 7, 5)))
-    after = looked_up(reloaded(town).session())
+    agreed = unattended_consent(deployment.shown, dry_run=False, confirm=deployment.cluster.name)
+    up.upgrade(reload_inventory(deployment).session(), agreed, up.Request(Version(3, 7, 5)))
+    after = looked_up(reload_inventory(deployment).session())
     assert (after.hits, after.way) == ((), ())
 
 
@@ -57,13 +57,15 @@ def test_the_way_out(at: Found) -> None:
     ],
 )
 def test_an_advisory_of_the_newest_of_a_line_has_a_way_out(
-    at: Found, running: tuple[str, ...], way: str
+    deploy_release: Found, running: tuple[str, ...], way: str
 ) -> None:
     """Also where only the next line has the fix."""
-    town = at(running[0])
-    assert isinstance(town.world, Lineage)
-    town.world.runs = {name: Version.parse(v) for name, v in zip(town.world.runs, running, strict=True)}
-    found = looked_up(town.session())
+    deployment = deploy_release(running[0])
+    assert isinstance(deployment.world, ReleaseWorld)
+    deployment.world.runs = {
+        name: Version.parse(v) for name, v in zip(deployment.world.runs, running, strict=True)
+    }
+    found = looked_up(deployment.session())
     assert [hit.advisory.name for hit in found.hits] == ["#18667"]
     assert found.way[-1] == way
 
@@ -76,44 +78,44 @@ def test_an_advisory_of_the_newest_of_a_line_has_a_way_out(
         ("3.6.12", "3.6.13", "`upgrade --to 3.6.13` (or `downgrade --to 3.6.12`)"),
     ],
 )
-def test_a_paused_upgrade_is_gone_on_with(at: Found, start: str, target: str, said: str) -> None:
+def test_a_paused_upgrade_is_gone_on_with(deploy_release: Found, start: str, target: str, said: str) -> None:
     """Or given up, as `deploy` says; no other line advises to take it back."""
-    town = at(start)
-    agreed = consent(town.shown, confirm="demo")
-    up.upgrade(town.session(), agreed, up.Request(Version.parse(target), pause=True))
-    first, *others = looked_up(reloaded(town).session()).way
+    deployment = deploy_release(start)
+    agreed = unattended_consent(deployment.shown, confirm="demo")
+    up.upgrade(deployment.session(), agreed, up.Request(Version.parse(target), pause=True))
+    first, *others = looked_up(reload_inventory(deployment).session()).way
     assert first == (
         f"the inventory asks for {start}, but members run {start} and {target}: {said} brings all members to one version"
     )
     assert not [line for line in others if "downgrade" in line]
     with pytest.raises(Refused, match=re.escape(f"{said} brings all members to one version")):
-        town.deploy()
+        deployment.deploy()
 
 
-def test_a_line_that_is_younger_than_the_program(at: Found) -> None:
+def test_a_line_that_is_younger_than_the_program(deploy_release: Found) -> None:
     """Nothing is known of its releases, and that is said."""
-    town = at("3.7.5")
-    assert isinstance(town.world, Lineage)
-    town.world.runs["n2"] = Version(3, 8, 0)
-    assert looked_up(town.session()).way[-1] == (
+    deployment = deploy_release("3.7.5")
+    assert isinstance(deployment.world, ReleaseWorld)
+    deployment.world.runs["n2"] = Version(3, 8, 0)
+    assert looked_up(deployment.session()).way[-1] == (
         "etcdctl-remote does not know the minor version of etcd 3.8.0; a newer etcdctl-remote may"
     )
 
 
 @pytest.mark.parametrize("all_of_them", [False, True])
-def test_what_is_no_release_is_shown_as_it_is(at: Found, all_of_them: bool) -> None:
+def test_what_is_no_release_is_shown_as_it_is(deploy_release: Found, all_of_them: bool) -> None:
     """A release candidate that somebody put there: nothing is known of it, and what to do comes first."""
-    town, odd = at("3.6.18"), "3.7.0-rc.1"
+    deployment, odd = deploy_release("3.6.18"), "3.7.0-rc.1"
     names = ("n1", "n2", "n3") if all_of_them else ("n2",)
-    original = town.world._host
+    original = deployment.world._host
 
     def seen(machine: Machine, dialled: bool) -> HostState:
         host = original(machine, dialled)
         assert host.endpoint
         return replace(host, endpoint=replace(host.endpoint, version=odd)) if host.node in names else host
 
-    town.world._host = seen  # type: ignore[method-assign]
-    found = looked_up(town.session())
+    deployment.world._host = seen  # type: ignore[method-assign]
+    found = looked_up(deployment.session())
     assert [node.odd for node in found.nodes if node.runs is None] == [odd] * len(names)
     assert [line.partition(",")[0] for line in found.way] == [f"{name} runs etcd {odd}" for name in names]
     assert not {name for hit in found.hits for name in hit.nodes}.intersection(names)
@@ -121,18 +123,22 @@ def test_what_is_no_release_is_shown_as_it_is(at: Found, all_of_them: bool) -> N
     assert isinstance(document, list)
     assert [node["runs"] for node in document if node["node"] in names] == [odd] * len(names)
     assert odd in str(versions_table(found, SITE))
-    agreed = consent(town.shown, dry_run=True)
+    agreed = unattended_consent(deployment.shown, dry_run=True)
     with pytest.raises(Refused) as caught:
-        up.upgrade(reloaded(town).session(), agreed, up.Request(Version(3, 7, 5)))
+        up.upgrade(reload_inventory(deployment).session(), agreed, up.Request(Version(3, 7, 5)))
     assert set(caught.value.hosts) == set(names)
 
 
 @pytest.mark.parametrize("lost", [False, True])
 def test_where_nobody_is_seen_nothing_is_claimed(lost: bool) -> None:
     """Exit 3: neither table nor document says of a node that was never seen what it runs."""
-    hosts = [Canned(f"n{i}", {"": ConnectionLost(f"n{i}: the link broke")}) for i in (1, 2, 3)]
+    hosts = [CannedHost(f"n{i}", {"": ConnectionLost(f"n{i}: the link broke")}) for i in (1, 2, 3)]
     gone = {f"n{i}": Unreachable(f"n{i}: no route to host", "is it up?") for i in (1, 2, 3)}
-    opened = session(*hosts, spec=cluster(3)) if lost else session(unreachable=gone, spec=cluster(3))
+    opened = (
+        fake_session(*hosts, spec=cluster_spec(3))
+        if lost
+        else fake_session(unreachable=gone, spec=cluster_spec(3))
+    )
     with pytest.raises(Unreachable) as caught:
         looked_up(opened)
     assert sorted(caught.value.hosts) == ["n1", "n2", "n3"]
@@ -140,26 +146,32 @@ def test_where_nobody_is_seen_nothing_is_claimed(lost: bool) -> None:
 
 def test_who_is_not_seen_is_in_no_advisory() -> None:
     """Nothing runs on those that are: the wanted release is judged, of them alone."""
-    town = Town(cluster(3), World({name: Machine(name, "") for name in ("n1", "n2", "n3")}))
-    town.lose("n2")
-    found = looked_up(town.session())
+    deployment = Deployment(
+        cluster_spec(3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
+    )
+    deployment.lose("n2")
+    found = looked_up(deployment.session())
     assert found.running == {}
     assert {name for hit in found.hits for name in hit.nodes} == {"n1", "n3"}
     assert [node.error for node in found.nodes] == ["", "no route to host", ""]
     assert found.way == (), "n2 may run"
-    stopped = Town(cluster(3), World({name: Machine(name, "") for name in ("n1", "n2", "n3")}))
+    stopped = Deployment(
+        cluster_spec(3), ClusterWorld({name: Machine(name, "") for name in ("n1", "n2", "n3")})
+    )
     assert looked_up(stopped.session()).way[-1] == (
         f"{CLEAN}set `version` to 3.7.5 in the inventory (no member runs)"
     )
 
 
 @pytest.mark.parametrize(("runs", "clean"), [("3.7.5", True), ("3.7.6", False), ("3.8.0", False)])
-def test_a_version_newer_than_the_table_is_never_called_clean(at: Found, runs: str, clean: bool) -> None:
+def test_a_version_newer_than_the_table_is_never_called_clean(
+    deploy_release: Found, runs: str, clean: bool
+) -> None:
     """Also if only one member runs it."""
-    town = at("3.7.5")
-    assert isinstance(town.world, Lineage)
-    town.world.runs["n2"] = Version.parse(runs)
-    found = looked_up(town.session())
+    deployment = deploy_release("3.7.5")
+    assert isinstance(deployment.world, ReleaseWorld)
+    deployment.world.runs["n2"] = Version.parse(runs)
+    found = looked_up(deployment.session())
     text, document = str(versions_table(found, SITE)), versions_document(found, SITE)
     assert ("no advisory" in text) is clean
     assert (f"etcd {runs} is newer than the built-in list" in text) is not clean
@@ -167,9 +179,9 @@ def test_a_version_newer_than_the_table_is_never_called_clean(at: Found, runs: s
     assert f"list of {date.fromisoformat(str(document['table_date']))}" in text
 
 
-def test_the_answer_of_the_release_site_is_shown(at: Found) -> None:
+def test_the_answer_of_the_release_site_is_shown(deploy_release: Found) -> None:
     """A site that did not answer is never taken for one without news."""
-    found = looked_up(at("3.7.5").session())
+    found = looked_up(deploy_release("3.7.5").session())
     assert "no newer patch was found at https://mirror.example" in str(versions_table(found, SITE))
     partly = replace(SITE, newer=(Version(3, 7, 7),), error="the server answered 503")
     assert versions_document(found, partly)["published"] == {

@@ -17,101 +17,105 @@ from etcdctl_remote.operations.upkeep.revision_times import Mark
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.journal import beside
 from etcdctl_remote.plan.step import Plan
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.databases import REVISION, Database, Stored, session, stored
-from tests.unit.operations.rotating import Found, Town
-from tests.unit.operations.test_laptop_clock import told
+from tests.simulation.clocks import set_node_clocks
+from tests.simulation.consent import unattended_consent
+from tests.simulation.databases import REVISION, Database, DatabaseWorld, add_databases, database_session
+from tests.simulation.deployment import Deployment, DeploymentFactory
 
 NOW = datetime(2026, 12, 20, 12, tzinfo=UTC)
 DAY = timedelta(days=1)
 
 
-def grown(town: Town) -> Stored:
-    return stored(town, **{name: Database(50, 10, 40) for name in town.world.machines})
+def grown(deployment: Deployment) -> DatabaseWorld:
+    return add_databases(deployment, **{name: Database(50, 10, 40) for name in deployment.world.machines})
 
 
-def run(town: Town, wanted: CompactRequest, *, owner: str = "", confirm: str = "") -> Plan:
-    return compact(session(town, owner), consent(town.shown, confirm=confirm), wanted)
+def run(deployment: Deployment, wanted: CompactRequest, *, owner: str = "", confirm: str = "") -> Plan:
+    return compact(
+        database_session(deployment, owner), unattended_consent(deployment.shown, confirm=confirm), wanted
+    )
 
 
-def test_to_a_revision(found: Found) -> None:
+def test_to_a_revision(make_deployment: DeploymentFactory) -> None:
     """Every member has removed it by then; a second run does nothing; keys and files stay as they are."""
-    town = found()
-    world = grown(town)
-    todo = run(town, CompactRequest(900))
+    deployment = make_deployment()
+    world = grown(deployment)
+    todo = run(deployment, CompactRequest(900))
     assert [step.host for stage in todo.stages for step in stage.steps] == ["n1", "n2", "n3"]
     assert world.compacted == 900
     assert [(each.file, each.keys, each.history) for each in world.databases.values()] == [(50, 10, 0)] * 3
-    assert run(town, CompactRequest(900)).notes == ("the history before revision 900 is already compacted",)
-    assert not run(town, CompactRequest(1))
+    assert run(deployment, CompactRequest(900)).notes == (
+        "the history before revision 900 is already compacted",
+    )
+    assert not run(deployment, CompactRequest(1))
 
 
-def test_not_beyond_where_the_cluster_is(found: Found) -> None:
+def test_not_beyond_where_the_cluster_is(make_deployment: DeploymentFactory) -> None:
     """A mistyped number, or an index of raft's, is no revision."""
-    town = found()
-    world = grown(town)
+    deployment = make_deployment()
+    world = grown(deployment)
     with pytest.raises(UsageError, match=f"the cluster is only at revision {REVISION}"):
-        run(town, CompactRequest(REVISION + 1))
+        run(deployment, CompactRequest(REVISION + 1))
     assert world.compacted == 0
 
 
-def test_whose_owner_compacts_is_asked_for(found: Found) -> None:
+def test_whose_owner_compacts_is_asked_for(make_deployment: DeploymentFactory) -> None:
     """A kube-apiserver does; --yes is not enough to go ahead of it."""
-    town = found()
-    world = grown(town)
+    deployment = make_deployment()
+    world = grown(deployment)
     with pytest.raises(UsageError, match="nobody to ask"):
-        run(town, CompactRequest(900), owner="850")
+        run(deployment, CompactRequest(900), owner="850")
     assert world.compacted == 0
-    notes = run(town, CompactRequest(900), owner="850", confirm="demo").notes
+    notes = run(deployment, CompactRequest(900), owner="850", confirm="demo").notes
     assert "a kube-apiserver uses this cluster (compact_rev_key exists)" in notes[0]
     assert world.compacted == 900
 
 
-def test_a_kube_apiserver_that_has_not_compacted_yet_is_seen(found: Found) -> None:
+def test_a_kube_apiserver_that_has_not_compacted_yet_is_seen(make_deployment: DeploymentFactory) -> None:
     """By its objects: in the first minutes there is nothing else."""
-    town = found()
-    world = grown(town)
-    young = session(town, registry=True)
+    deployment = make_deployment()
+    world = grown(deployment)
+    young = database_session(deployment, registry=True)
     with pytest.raises(UsageError, match="nobody to ask"):
-        compact(young, consent(town.shown), CompactRequest(900))
+        compact(young, unattended_consent(deployment.shown), CompactRequest(900))
     assert world.compacted == 0
-    notes = compact(young, consent(town.shown, confirm="demo"), CompactRequest(900)).notes
+    notes = compact(young, unattended_consent(deployment.shown, confirm="demo"), CompactRequest(900)).notes
     assert "a kube-apiserver uses this cluster (/registry/ exists)" in notes[0]
 
 
-def test_an_age_has_to_have_been_seen(found: Found) -> None:
+def test_an_age_has_to_have_been_seen(make_deployment: DeploymentFactory) -> None:
     """Nobody noted it: it is refused, and noted now, so that a later run knows."""
-    town = found()
-    world = grown(town)
+    deployment = make_deployment()
+    world = grown(deployment)
     with pytest.raises(Refused, match="there is no record of which revision was current 1d ago") as caught:
-        run(town, CompactRequest(older_than=DAY))
+        run(deployment, CompactRequest(older_than=DAY))
     assert "except a dry run records the current revision, and so does a drilled backup" in caught.value.hint
-    journal = beside(town.cluster.source)
+    journal = beside(deployment.cluster.source)
     lines = [json.loads(line) for line in journal.read_text().splitlines()]
     yesterday = (datetime.now(UTC) - DAY - timedelta(minutes=1)).isoformat()
     journal.write_text(
         "".join(f"{json.dumps({**line, 'at': yesterday, 'revision': 700})}\n" for line in lines)
     )
-    todo = run(town, CompactRequest(older_than=DAY))
+    todo = run(deployment, CompactRequest(older_than=DAY))
     assert todo.title.startswith("compact demo to revision 700, reached by ")
     assert world.compacted == 700
 
 
-def test_an_age_by_a_wrong_clock(found: Found, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_age_by_a_wrong_clock(make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch) -> None:
     """Years ahead all is old enough: refused. To a revision it goes, and notes no time for later runs."""
-    town = found()
-    world = grown(town)
-    run(town, CompactRequest(1))
-    noted = beside(town.cluster.source).read_text().count('"event": "revision"')
-    told(town, monkeypatch, *(-9e7,) * 3)
+    deployment = make_deployment()
+    world = grown(deployment)
+    run(deployment, CompactRequest(1))
+    noted = beside(deployment.cluster.source).read_text().count('"event": "revision"')
+    set_node_clocks(deployment, monkeypatch, *(-9e7,) * 3)
     with pytest.raises(
         Refused, match="this clock decides which history is old enough; nothing was discarded"
     ):
-        run(town, CompactRequest(older_than=DAY))
+        run(deployment, CompactRequest(older_than=DAY))
     assert world.compacted == 0
-    run(town, CompactRequest(900))
+    run(deployment, CompactRequest(900))
     assert world.compacted == 900
-    assert beside(town.cluster.source).read_text().count('"event": "revision"') == noted
+    assert beside(deployment.cluster.source).read_text().count('"event": "revision"') == noted
 
 
 def manifest(folder: Path, taken: datetime, revision: int | None, cluster_id: int = 0xC1) -> None:
@@ -126,9 +130,9 @@ def manifest(folder: Path, taken: datetime, revision: int | None, cluster_id: in
     (folder / f"{name}.json").write_bytes(found.encode())
 
 
-def test_backups_tell_what_an_age_means(found: Found) -> None:
+def test_backups_tell_what_an_age_means(make_deployment: DeploymentFactory) -> None:
     """Those of this very cluster that were opened once; a revision is as old as the end of its snapshot."""
-    cluster = found().cluster
+    cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
     manifest(folder, NOW - 3 * DAY, 100)
@@ -144,9 +148,9 @@ def test_backups_tell_what_an_age_means(found: Found) -> None:
     assert "the backup demo-" in revision_times.before(marks, DAY, NOW).by
 
 
-def test_what_others_lay_into_a_folder_discards_nothing(found: Found) -> None:
+def test_what_others_lay_into_a_folder_discards_nothing(make_deployment: DeploymentFactory) -> None:
     """Once there is a key that signs backups: another one's may claim any revision for any day."""
-    cluster = found().cluster
+    cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
     manifest(folder, NOW - 3 * DAY, 100)
@@ -160,9 +164,9 @@ def test_what_others_lay_into_a_folder_discards_nothing(found: Found) -> None:
     assert revision_times.known(cluster, 0xC1) == (mark,)
 
 
-def test_no_revision_is_older_than_a_lower_one(found: Found) -> None:
+def test_no_revision_is_older_than_a_lower_one(make_deployment: DeploymentFactory) -> None:
     """A clock was three years behind when the newest backup was taken: it is as old as the one before, at most."""
-    cluster = found().cluster
+    cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
     manifest(folder, NOW - 2 * DAY, 200)
@@ -171,9 +175,9 @@ def test_no_revision_is_older_than_a_lower_one(found: Found) -> None:
     assert revision_times.before(revision_times.known(cluster, 0xC1), DAY, NOW).revision == 200
 
 
-def test_a_cluster_that_was_restored_by_hand(found: Found) -> None:
+def test_a_cluster_that_was_restored_by_hand(make_deployment: DeploymentFactory) -> None:
     """It may keep its id, and begins again at a lower revision: what was noted before that says nothing."""
-    cluster = found().cluster
+    cluster = make_deployment().cluster
     folder = Path(cluster.backup.to[0])
     folder.mkdir()
     for days, revision in ((5, 100), (4, 900), (3, 120), (1, 150)):

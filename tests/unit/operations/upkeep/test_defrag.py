@@ -12,10 +12,10 @@ from etcdctl_remote.operations.upkeep.defrag import Thresholds, defrag
 from etcdctl_remote.operations.upkeep.defrag_steps import DefragLimits, observe_databases, steps
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.plan.steps.upkeep import Defragment, RemoveCopies
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.databases import Database, Stored, session, stored
-from tests.unit.operations.rotating import Found, Town
-from tests.unit.operations.world import Crash
+from tests.simulation.cluster import Crash
+from tests.simulation.consent import unattended_consent
+from tests.simulation.databases import Database, DatabaseWorld, add_databases, database_session
+from tests.simulation.deployment import Deployment, DeploymentFactory
 
 
 def ragged(**more: int) -> Database:
@@ -23,49 +23,53 @@ def ragged(**more: int) -> Database:
     return Database(**{"file": 400, "keys": 100, **more})  # type: ignore[arg-type]
 
 
-def run(town: Town, *nodes: str, budget: float = 10, confirm: str = "", dry_run: bool = False) -> Plan:
-    agreed = consent(town.shown, confirm=confirm, dry_run=dry_run)
-    return defrag(session(town), agreed, Thresholds(), budget, nodes)
+def run(
+    deployment: Deployment, *nodes: str, budget: float = 10, confirm: str = "", dry_run: bool = False
+) -> Plan:
+    agreed = unattended_consent(deployment.shown, confirm=confirm, dry_run=dry_run)
+    return defrag(database_session(deployment), agreed, Thresholds(), budget, nodes)
 
 
 def turns(todo: Plan) -> list[str]:
     return [step.host for stage in todo.stages for step in stage.steps if isinstance(step, Defragment)]
 
 
-def files(world: Stored) -> dict[str, int]:
+def files(world: DatabaseWorld) -> dict[str, int]:
     return {name: database.file for name, database in world.databases.items()}
 
 
 @pytest.mark.parametrize("size", [1, 2, 3, 5])
-def test_everybody_shrinks_the_leader_last(found: Found, size: int) -> None:
+def test_everybody_shrinks_the_leader_last(make_deployment: DeploymentFactory, size: int) -> None:
     """Never more than one is away, nobody leads meanwhile who need not, and a second run does nothing."""
-    town = found(size)
-    world = stored(town, **{f"n{n}": ragged() for n in range(1, size + 1)})
+    deployment = make_deployment(size)
+    world = add_databases(deployment, **{f"n{n}": ragged() for n in range(1, size + 1)})
     leader = world.leader
-    todo = run(town, confirm="demo")
+    todo = run(deployment, confirm="demo")
     assert turns(todo)[-1] == leader
     assert set(files(world).values()) == {100}
     assert world.lowest_alive == size - 1
     assert world.leading == (["n1"] if size == 1 else [])
-    assert "n1: 400 MiB → 100 MiB; unavailable for 1.0 s" in town.told
-    assert not run(town)
+    assert "n1: 400 MiB → 100 MiB; unavailable for 1.0 s" in deployment.told
+    assert not run(deployment)
 
 
 @pytest.mark.parametrize(
     ("version", "sync"),
     [("3.5.16+dfsg", True), ("3.6.17", True), ("3.6.18", False), ("3.7.4", True), ("3.7.5", False)],
 )
-def test_the_directory_is_synced_where_etcd_does_not(found: Found, version: str, sync: bool) -> None:
-    town = found(3)
-    stored(town, n1=ragged(), n2=ragged(), n3=ragged()).version = version
-    assert [step.sync for step in steps(run(town, dry_run=True))] == [sync] * 3
+def test_the_directory_is_synced_where_etcd_does_not(
+    make_deployment: DeploymentFactory, version: str, sync: bool
+) -> None:
+    deployment = make_deployment(3)
+    add_databases(deployment, n1=ragged(), n2=ragged(), n3=ragged()).version = version
+    assert [step.sync for step in steps(run(deployment, dry_run=True))] == [sync] * 3
 
 
-def test_only_who_is_worth_it(found: Found) -> None:
+def test_only_who_is_worth_it(make_deployment: DeploymentFactory) -> None:
     """By share and size, or because free pages alone fill the quota; the plan says why the others are not."""
-    town = found(5)
-    world = stored(
-        town,
+    deployment = make_deployment(5)
+    world = add_databases(
+        deployment,
         n1=Database(90, 10),
         n2=Database(1000, 600),
         n3=ragged(),
@@ -73,7 +77,7 @@ def test_only_who_is_worth_it(found: Found) -> None:
         n5=Database(2000, 1800),
     )
     world.quota = 2048
-    todo = run(town, budget=60)
+    todo = run(deployment, budget=60)
     assert turns(todo) == ["n3", "n4"]
     assert (
         "n1: 90 MiB, 88 % of it free: not worth defragmenting (needs at least 100 MiB and 45 % free)"
@@ -82,18 +86,18 @@ def test_only_who_is_worth_it(found: Found) -> None:
     assert files(world) == {"n1": 90, "n2": 1000, "n3": 100, "n4": 1500, "n5": 2000}
 
 
-def test_only_those_that_are_named(found: Found) -> None:
+def test_only_those_that_are_named(make_deployment: DeploymentFactory) -> None:
     """And of those only who is worth it."""
-    town = found()
-    stored(town, n1=ragged(), n2=ragged())
-    assert turns(run(town, "n2", "n3")) == ["n2"]
+    deployment = make_deployment()
+    add_databases(deployment, n1=ragged(), n2=ragged())
+    assert turns(run(deployment, "n2", "n3")) == ["n2"]
 
 
-def test_data_that_was_removed_under_a_member(found: Found) -> None:
+def test_data_that_was_removed_under_a_member(make_deployment: DeploymentFactory) -> None:
     """It serves on from what it holds open, and has no place for a copy: it is to be replaced, not defragmented."""
-    town = found()
-    world = stored(town, n1=ragged(), n2=ragged())
-    opened = session(town)
+    deployment = make_deployment()
+    world = add_databases(deployment, n1=ragged(), n2=ragged())
+    opened = database_session(deployment)
     now = world.observe()
     now = replace(now, hosts={**now.hosts, "n2": replace(now.hosts["n2"], data=Data.ABSENT)})
     with pytest.raises(Refused, match="the data of n2 was removed while etcd was running") as caught:
@@ -105,124 +109,126 @@ def test_data_that_was_removed_under_a_member(found: Found) -> None:
     assert list(observe_databases(opened, now, ["n1"], DefragLimits(())).beside) == ["n1"]
 
 
-def test_above_the_budget_nobody_is_touched(found: Found) -> None:
+def test_above_the_budget_nobody_is_touched(make_deployment: DeploymentFactory) -> None:
     """The message has the estimate, how it was got, and what to do."""
-    town = found()
-    world = stored(town, n1=ragged(), n2=ragged(file=2000, keys=900))
+    deployment = make_deployment()
+    world = add_databases(deployment, n1=ragged(), n2=ragged(file=2000, keys=900))
     with pytest.raises(Refused, match="longer than the allowed 10 s") as caught:
-        run(town)
+        run(deployment)
     assert caught.value.hosts == {"n2": "900 MiB to copy: up to 25 s"}
     assert "the slowest speed seen with any etcd" in caught.value.hint
     assert "`defrag --budget 25`" in caught.value.hint
     assert files(world) == {"n1": 400, "n2": 2000, "n3": 1}
 
 
-def test_the_first_one_tells_how_long_the_others_take(found: Found) -> None:
+def test_the_first_one_tells_how_long_the_others_take(make_deployment: DeploymentFactory) -> None:
     """It was much longer than thought: the next is not begun. The journal tells the next run, too."""
-    town = found()
-    world = stored(town, n1=ragged(), n2=ragged(), n3=ragged())
+    deployment = make_deployment()
+    world = add_databases(deployment, n1=ragged(), n2=ragged(), n3=ragged())
     world.speed = 5.0
     with pytest.raises(Refused, match="longer than the allowed 10 s") as caught:
-        run(town)
+        run(deployment)
     assert "the last run on n2 (20 s for 100 MiB), times 1.5" in caught.value.hint
     assert files(world) == {"n1": 400, "n2": 100, "n3": 400}
     with pytest.raises(Refused, match="longer than the allowed 10 s"):
-        run(town)
-    run(town, budget=40)
+        run(deployment)
+    run(deployment, budget=40)
     assert set(files(world).values()) == {100}
 
 
-def test_killed_after_each_step_the_rest_is_done(found: Found) -> None:
+def test_killed_after_each_step_the_rest_is_done(make_deployment: DeploymentFactory) -> None:
     """Whoever has shrunk is left alone."""
     steps = 4
     for cut in range(steps):
-        town = found()
-        world = stored(town, n1=ragged(), n2=ragged(), n3=ragged())
+        deployment = make_deployment()
+        world = add_databases(deployment, n1=ragged(), n2=ragged(), n3=ragged())
         world.budget = cut
         with pytest.raises(Crash):
-            run(town)
+            run(deployment)
         world.budget = None
         half = [name for name, size in files(world).items() if size == 400]
-        assert sorted(turns(run(town))) == half
+        assert sorted(turns(run(deployment))) == half
         assert set(files(world).values()) == {100}
 
 
-def test_the_gate_closes_when_another_goes(found: Found) -> None:
+def test_the_gate_closes_when_another_goes(make_deployment: DeploymentFactory) -> None:
     """Two of three are needed, and one is away already: nobody is touched."""
-    town = found()
-    world = stored(town, n1=ragged(), n2=ragged(), n3=ragged())
+    deployment = make_deployment()
+    world = add_databases(deployment, n1=ragged(), n2=ragged(), n3=ragged())
     world.stop("n3")
     with pytest.raises(
         Refused, match="without n2, only 1 of 3 voters would be available, but a quorum needs 2"
     ):
-        run(town)
+        run(deployment)
     assert files(world) == {"n1": 400, "n2": 400, "n3": 400}
 
 
-def test_there_has_to_be_room_for_the_copy(found: Found) -> None:
+def test_there_has_to_be_room_for_the_copy(make_deployment: DeploymentFactory) -> None:
     """Looked for on all before the first; what a cut-off run left counts, as it goes first."""
-    town = found()
-    world = stored(town, n1=ragged(room=100), n2=ragged(room=120, left=300))
+    deployment = make_deployment()
+    world = add_databases(deployment, n1=ragged(room=100), n2=ragged(room=120, left=300))
     with pytest.raises(
         Refused, match="has 100 MiB free, but the database copy and the log need up to 164 MiB"
     ):
-        run(town)
+        run(deployment)
     assert files(world)["n2"] == 400
-    todo = run(town, "n2")
+    todo = run(deployment, "n2")
     assert [type(step) for stage in todo.stages for step in stage.steps] == [RemoveCopies, Defragment]
     assert world.databases["n2"].left == 0
 
 
-def test_copies_that_were_left_go_also_where_nothing_else_is_to_do(found: Found) -> None:
+def test_copies_that_were_left_go_also_where_nothing_else_is_to_do(
+    make_deployment: DeploymentFactory,
+) -> None:
     """etcd 3.7 never removes them."""
-    town = found()
-    world = stored(town, n2=Database(5, 5, left=800))
-    todo = run(town)
+    deployment = make_deployment()
+    world = add_databases(deployment, n2=Database(5, 5, left=800))
+    todo = run(deployment)
     assert [str(step) for step in todo.stages[0].steps] == [
         "remove the files left by an interrupted defragmentation (800 MiB)"
     ]
     assert world.databases["n2"].left == 0
-    assert not run(town)
+    assert not run(deployment)
 
 
-def test_releases_that_may_part_are_refused(found: Found) -> None:
+def test_releases_that_may_part_are_refused(make_deployment: DeploymentFactory) -> None:
     """Killed in it, a member of 3.5.0 to 3.5.5 may lose its place in the log."""
-    town = found()
-    world = stored(town, n1=ragged())
+    deployment = make_deployment()
+    world = add_databases(deployment, n1=ragged())
     world.version = "3.5.5"
     with pytest.raises(Refused, match="#14685"):
-        run(town)
+        run(deployment)
     world.version = "3.5.6"
-    assert turns(run(town)) == ["n1"]
+    assert turns(run(deployment)) == ["n1"]
 
 
 @pytest.mark.parametrize("added", ["+dfsg", "-rc.1", "-1+deb12u1"])
-def test_what_a_distributor_adds_to_a_release(found: Found, added: str) -> None:
+def test_what_a_distributor_adds_to_a_release(make_deployment: DeploymentFactory, added: str) -> None:
     """It is that release all the same; and a member that names none is no reason against others."""
-    town = found()
-    world = stored(town, n1=ragged())
+    deployment = make_deployment()
+    world = add_databases(deployment, n1=ragged())
     world.version = f"3.5.5{added}"
     with pytest.raises(Refused, match="#14685") as caught:
-        run(town)
+        run(deployment)
     assert caught.value.hosts["n1"] == f"etcd 3.5.5{added}"
     world.version = f"3.5.16{added}"
-    assert turns(run(town, dry_run=True)) == ["n1"]
+    assert turns(run(deployment, dry_run=True)) == ["n1"]
     world.version = ""
-    assert turns(run(town)) == ["n1"]
+    assert turns(run(deployment)) == ["n1"]
 
 
-def test_a_dry_run_touches_nothing(found: Found) -> None:
-    town = found()
-    world = stored(town, n1=ragged(), n2=ragged(left=7))
-    todo = run(town, dry_run=True)
+def test_a_dry_run_touches_nothing(make_deployment: DeploymentFactory) -> None:
+    deployment = make_deployment()
+    world = add_databases(deployment, n1=ragged(), n2=ragged(left=7))
+    todo = run(deployment, dry_run=True)
     assert (turns(todo), files(world)["n1"], world.databases["n2"].left) == (["n2", "n1"], 400, 7)
 
 
-def test_who_does_not_serve_is_left_out(found: Found) -> None:
+def test_who_does_not_serve_is_left_out(make_deployment: DeploymentFactory) -> None:
     """With the reason; the others are none the worse where enough are left."""
-    town = found(5)
-    world = stored(town, n2=ragged(), n4=ragged())
+    deployment = make_deployment(5)
+    world = add_databases(deployment, n2=ragged(), n4=ragged())
     world.stop("n4")
-    todo = run(town, confirm="demo")
+    todo = run(deployment, confirm="demo")
     assert (turns(todo), todo.left_out, todo.incomplete) == (["n2"], ("n4",), True)
     assert "n4 is skipped: etcd is inactive (dead, success)" in todo.notes

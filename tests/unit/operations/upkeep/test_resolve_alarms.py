@@ -12,23 +12,28 @@ from etcdctl_remote.operations.upkeep.defrag_steps import DefragLimits, DefragSt
 from etcdctl_remote.operations.upkeep.resolve_alarms import judged, plan, refuse_short, resolve
 from etcdctl_remote.plan.quorum_view import quorum_view
 from etcdctl_remote.plan.step import Plan
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.databases import Database, Stored, session, stored
-from tests.unit.operations.rotating import Found, Town
-from tests.unit.operations.world import Crash
+from tests.simulation.cluster import Crash
+from tests.simulation.consent import unattended_consent
+from tests.simulation.databases import Database, DatabaseWorld, add_databases, database_session
+from tests.simulation.deployment import Deployment, DeploymentFactory
 
 ORDER = ["Compact", "Defragment", "MoveLeader", "DisarmAlarms", "ProveWrites"]
 
 
-def full(town: Town, keys: int = 500) -> Stored:
+def full(deployment: Deployment, keys: int = 500) -> DatabaseWorld:
     """Nobody can write: history fills the databases."""
-    world = stored(town, **{name: Database(2050, keys, 2050 - keys) for name in town.world.machines})
+    world = add_databases(
+        deployment, **{name: Database(2050, keys, 2050 - keys) for name in deployment.world.machines}
+    )
     world.alarms = [(world.id("n1"), "NOSPACE")]
     return world
 
 
-def run(town: Town, confirm: str = "", *, dry_run: bool = False, owner: str = "") -> Plan:
-    return resolve(session(town, owner), consent(town.shown, confirm=confirm, dry_run=dry_run))
+def run(deployment: Deployment, confirm: str = "", *, dry_run: bool = False, owner: str = "") -> Plan:
+    return resolve(
+        database_session(deployment, owner),
+        unattended_consent(deployment.shown, confirm=confirm, dry_run=dry_run),
+    )
 
 
 def kinds(todo: Plan) -> list[str]:
@@ -36,109 +41,111 @@ def kinds(todo: Plan) -> list[str]:
 
 
 @pytest.mark.parametrize("size", [1, 3, 5])
-def test_a_full_database_takes_writes_again(found: Found, size: int) -> None:
+def test_a_full_database_takes_writes_again(make_deployment: DeploymentFactory, size: int) -> None:
     """The history goes, which is said; each shrinks, one at a time; then the alarm is disarmed, and that is proven."""
-    town = found(size)
-    world = full(town)
-    todo = run(town, "demo")
+    deployment = make_deployment(size)
+    world = full(deployment)
+    todo = run(deployment, "demo")
     assert kinds(todo) == [kind for kind in ORDER if size > 1 or kind != "MoveLeader"]
     assert any("must list their keys again" in note for note in todo.notes)
     assert (world.alarms, {each.file for each in world.databases.values()}) == ([], {500})
     assert world.lowest_alive == size - 1
-    assert run(town).notes == ("no alarm is active",)
+    assert run(deployment).notes == ("no alarm is active",)
 
 
-def test_killed_after_each_step_the_rest_is_done(found: Found) -> None:
+def test_killed_after_each_step_the_rest_is_done(make_deployment: DeploymentFactory) -> None:
     """Where all have shrunk nothing is defragmented again, and the history of later is left alone."""
     steps = 3 + 4 + 1 + 3
     for cut in range(steps):
-        town = found()
-        world = full(town)
+        deployment = make_deployment()
+        world = full(deployment)
         world.budget = cut
         with pytest.raises(Crash):
-            run(town)
+            run(deployment)
         world.budget = None
         small = all(each.file == 500 for each in world.databases.values())
-        rest = run(town)
+        rest = run(deployment)
         assert not small or kinds(rest) in (["DisarmAlarms", "ProveWrites"], [])
         assert (world.alarms, {each.file for each in world.databases.values()}) == ([], {500})
 
 
-def test_where_a_kube_apiserver_compacts_it_is_asked_about(found: Found) -> None:
+def test_where_a_kube_apiserver_compacts_it_is_asked_about(make_deployment: DeploymentFactory) -> None:
     """Its clients have to list anew: --yes is not enough for that."""
-    town = found()
-    world = full(town)
+    deployment = make_deployment()
+    world = full(deployment)
     with pytest.raises(UsageError, match="nobody to ask"):
-        run(town, owner="850")
+        run(deployment, owner="850")
     assert world.alarms
-    assert any("a kube-apiserver uses this cluster" in note for note in run(town, "demo", owner="850").notes)
+    assert any(
+        "a kube-apiserver uses this cluster" in note for note in run(deployment, "demo", owner="850").notes
+    )
     assert world.alarms == []
 
 
-def test_too_many_keys_leave_the_alarm(found: Found) -> None:
+def test_too_many_keys_leave_the_alarm(make_deployment: DeploymentFactory) -> None:
     """Nobody disarms what the next write would raise again; the others are spared a silence that helps nobody."""
-    town = found()
-    world = full(town, keys=2049)
+    deployment = make_deployment()
+    world = full(deployment, keys=2049)
     with pytest.raises(Failed, match="the keys fill the whole quota") as caught:
-        run(town)
+        run(deployment)
     assert caught.value.hosts == {"n2": "2 GiB of 2 GiB"}
     assert "raise `settings.quota-backend-bytes` and run `deploy`" in caught.value.hint
     assert world.alarms
     assert {name: each.file for name, each in world.databases.items()} == {"n1": 2050, "n2": 2049, "n3": 2050}
     for each in world.databases.values():
         each.keys = 10
-    run(town)
+    run(deployment)
     assert world.alarms == []
 
 
-def test_with_a_greater_quota_no_history_is_lost(found: Found) -> None:
+def test_with_a_greater_quota_no_history_is_lost(make_deployment: DeploymentFactory) -> None:
     """All are far below it: the alarm is all that is left."""
-    town = found()
-    world = full(town)
+    deployment = make_deployment()
+    world = full(deployment)
     for each in world.databases.values():
         each.file = 300
-    assert kinds(run(town)) == ["DisarmAlarms", "ProveWrites"]
+    assert kinds(run(deployment)) == ["DisarmAlarms", "ProveWrites"]
     assert world.databases["n1"].history
 
 
-def test_members_that_hold_the_same_are_let_write_again(found: Found) -> None:
+def test_members_that_hold_the_same_are_let_write_again(make_deployment: DeploymentFactory) -> None:
     """A false alarm, or one of a member that was replaced."""
-    town = found()
-    world = stored(town)
+    deployment = make_deployment()
+    world = add_databases(deployment)
     for accused in (0, 77, world.id("n2")):
         world.alarms = [(accused, "CORRUPT")]
-        todo = run(town)
+        todo = run(deployment)
         assert (kinds(todo), world.alarms) == (["DisarmAlarms", "ProveWrites"], [])
-    assert "n1, n2, n3 hold the same data: same HashKV at the same revision" in town.told
+    assert "n1, n2, n3 hold the same data: same HashKV at the same revision" in deployment.told
 
 
-def test_whose_data_differs_is_named_and_nothing_disarmed(found: Found) -> None:
+def test_whose_data_differs_is_named_and_nothing_disarmed(make_deployment: DeploymentFactory) -> None:
     """With the task that replaces it."""
-    town = found()
-    world = stored(town)
+    deployment = make_deployment()
+    world = add_databases(deployment)
     world.databases["n3"].holds = "something else"
     world.alarms = [(world.id("n3"), "CORRUPT")]
     with pytest.raises(Refused, match="hold different data; no alarm was disarmed") as caught:
-        run(town)
+        run(deployment)
     assert caught.value.hint.startswith("run `replace-node --name n3 --confirm demo`")
     assert len(caught.value.hosts) == 3
     assert (world.alarms, world.done) == ([(world.id("n3"), "CORRUPT")], [])
 
 
-def test_nobodys_alarm_is_given_to_who_differs(found: Found) -> None:
+def test_nobodys_alarm_is_given_to_who_differs(make_deployment: DeploymentFactory) -> None:
     """While none names a member the gate lets nobody be replaced: of two that differ the first, then the other."""
-    town = found(5)
-    world = stored(town)
+    deployment = make_deployment(5)
+    world = add_databases(deployment)
     world.databases["n3"].holds, world.databases["n4"].holds = "something else", "or that"
     world.alarms = [(0, "CORRUPT")]
     with pytest.raises(Refused) as caught:
-        run(town, dry_run=True)
+        run(deployment, dry_run=True)
     assert caught.value.hint.startswith(
         "without --dry-run, this task first reports the member with the wrong data"
     )
     assert world.alarms == [(0, "CORRUPT")]
     with pytest.raises(Refused, match="no alarm was disarmed") as caught:
-        run(town)
+        run(deployment)
     assert caught.value.hint.startswith(
         "run `replace-node --name n3 --confirm demo` to copy the data from the other members; then"
     )
@@ -147,90 +154,90 @@ def test_nobodys_alarm_is_given_to_who_differs(found: Found) -> None:
     assert quorum_view(world.observe({})).untold == ""
 
 
-def test_a_leader_whose_data_differs_goes_first(found: Found) -> None:
+def test_a_leader_whose_data_differs_goes_first(make_deployment: DeploymentFactory) -> None:
     """Whoever is replaced before it would copy what it holds."""
-    town = found(5)
-    world = stored(town)
+    deployment = make_deployment(5)
+    world = add_databases(deployment)
     world.leader = "n4"
     world.databases["n3"].holds, world.databases["n4"].holds = "something else", "or that"
     world.alarms = [(0, "CORRUPT")]
     with pytest.raises(Refused) as caught:
-        run(town)
+        run(deployment)
     assert caught.value.hint.startswith("run `replace-node --name n4 --confirm demo`")
 
 
-def test_without_a_majority_nobody_is_accused(found: Found) -> None:
+def test_without_a_majority_nobody_is_accused(make_deployment: DeploymentFactory) -> None:
     """Two that differ from each other: nobody knows who is right."""
-    town = found(2)
-    world = stored(town)
+    deployment = make_deployment(2)
+    world = add_databases(deployment)
     world.databases["n2"].holds = "something else"
     world.alarms = [(0, "CORRUPT")]
     with pytest.raises(Refused) as caught:
-        run(town, "demo")
+        run(deployment, "demo")
     assert caught.value.hint.startswith("check each member")
     assert "because no majority agrees" in caught.value.hint
     assert world.alarms == [(0, "CORRUPT")]
 
 
-def test_who_is_silent_takes_the_name(found: Found) -> None:
+def test_who_is_silent_takes_the_name(make_deployment: DeploymentFactory) -> None:
     """The one whose data differs was stopped: the others agree, and he must not run again as he is."""
-    town = found()
-    world = stored(town)
+    deployment = make_deployment()
+    world = add_databases(deployment)
     world.alarms = [(0, "CORRUPT")]
     world.databases["n3"].holds = "something else"
     world.stop("n3")
     with pytest.raises(UsageError, match="nobody to ask"):
-        run(town)
-    assert any("n3 did not respond and could not be compared" in note for note in town.shown[-1].notes)
+        run(deployment)
+    assert any("n3 did not respond and could not be compared" in note for note in deployment.shown[-1].notes)
     assert world.alarms
-    assert any("`replace-node --name n3 --confirm demo`" in note for note in run(town, "demo").notes)
+    assert any("`replace-node --name n3 --confirm demo`" in note for note in run(deployment, "demo").notes)
     assert world.alarms == []
 
 
-def test_the_accused_has_to_be_seen(found: Found) -> None:
+def test_the_accused_has_to_be_seen(make_deployment: DeploymentFactory) -> None:
     """An alarm of a member that does not answer is not disarmed: it is replaced first."""
-    town = found()
-    world = stored(town)
+    deployment = make_deployment()
+    world = add_databases(deployment)
     world.alarms = [(world.id("n3"), "CORRUPT")]
     world.stop("n3")
     with pytest.raises(Refused, match="n3 raised the alarm CORRUPT and does not respond") as caught:
-        run(town, "demo")
+        run(deployment, "demo")
     assert "`replace-node --name n3 --confirm demo`" in caught.value.hint
 
 
-def test_one_that_is_away_keeps_the_others_from_shrinking(found: Found) -> None:
+def test_one_that_is_away_keeps_the_others_from_shrinking(make_deployment: DeploymentFactory) -> None:
     """It is started, or taken off the list where its host is lost for good; then two can be defragmented."""
-    town = found()
-    world = full(town)
+    deployment = make_deployment()
+    world = full(deployment)
     world.stop("n3")
     with pytest.raises(Refused, match="n3 does not respond") as caught:
-        run(town, "demo")
+        run(deployment, "demo")
     assert caught.value.hint == "run `start`; then run `alarms.resolve`"
     now = world.observe({})
     gone = replace(now, hosts={n: h for n, h in now.hosts.items() if n != "n3"}, unreachable={"n3": "late"})
     at = DefragState(gone, {}, DefragLimits(()))
     with pytest.raises(Refused, match="n3 does not respond") as caught:
-        refuse_short(town.cluster, gone, plan(town.cluster, at, judged(town.cluster, gone)))
+        refuse_short(deployment.cluster, gone, plan(deployment.cluster, at, judged(deployment.cluster, gone)))
     assert caught.value.hint.endswith("`remove-node --name n3`); then run `alarms.resolve`")
     assert (world.alarms, world.done) == ([(world.id("n1"), "NOSPACE")], [])
 
 
-def test_both_at_once(found: Found) -> None:
+def test_both_at_once(make_deployment: DeploymentFactory) -> None:
     """etcd compacts nothing while it takes data for corrupt: that alarm goes first, then there is room to make."""
-    town = found()
-    world = full(town)
+    deployment = make_deployment()
+    world = full(deployment)
     world.alarms.append((0, "CORRUPT"))
-    todo = run(town)
+    todo = run(deployment)
     assert kinds(todo)[0] == "DisarmAlarms"
     assert (world.alarms, world.databases["n1"].file) == ([], 500)
 
 
-def test_they_are_listed_with_what_to_do(found: Found) -> None:
+def test_they_are_listed_with_what_to_do(make_deployment: DeploymentFactory) -> None:
     """By member; one that is gone by its id."""
-    town = found()
-    world = stored(town)
+    deployment = make_deployment()
+    world = add_databases(deployment)
     world.alarms = [(world.id("n2"), "NOSPACE"), (0, "CORRUPT"), (0xFF, "CORRUPT")]
-    seen = alarms(session(town))
+    seen = alarms(database_session(deployment))
     assert [(each.kind, each.who) for each in seen.standing] == [
         ("NOSPACE", "n2"),
         ("CORRUPT", "the cluster"),
@@ -238,4 +245,4 @@ def test_they_are_listed_with_what_to_do(found: Found) -> None:
     ]
     assert all("`alarms.resolve`" in each.fix for each in seen.standing)
     world.stop_all()
-    assert not replace(alarms(session(town))).told
+    assert not replace(alarms(database_session(deployment))).told

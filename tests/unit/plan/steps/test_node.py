@@ -33,7 +33,7 @@ from etcdctl_remote.plan.steps.node import (
 from etcdctl_remote.remote import units
 from etcdctl_remote.remote.host import Host
 from tests.shells import runs
-from tests.unit.operations.here import Canned, Local, said
+from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result
 
 pytestmark = runs()
 
@@ -54,7 +54,7 @@ def host(folder: Path, **programs: str) -> Host:
     def below(arg: str) -> str:
         return f"{folder}{arg}" if arg.startswith(("/opt", "/var", "/etc")) else arg
 
-    local = Local("n1", path=f"{stubs}:/usr/bin:/bin:/usr/sbin:/sbin", rename=below)
+    local = LocalHost("n1", path=f"{stubs}:/usr/bin:/bin:/usr/sbin:/sbin", rename=below)
     return cast("Host", local)
 
 
@@ -462,7 +462,7 @@ def test_a_unit_that_systemd_complains_of_is_mended_in_the_inventory() -> None:
     """The way out is told; a full disk keeps its own."""
     unit = FileSpec("/etc/systemd/system/etcd.service", b"")
     for status, hint in ((units.MISFIT, "fix it under `service`"), (28, "free some space")):
-        there = Canned("n1", {"write": said(stderr="what was seen", exit=status)})
+        there = CannedHost("n1", {"write": command_result(stderr="what was seen", exit=status)})
         with pytest.raises(CommandFailed, match="what was seen") as caught:
             InstallUnit("n1", unit).run(cast("Host", there), quiet)
         assert hint in caught.value.hint

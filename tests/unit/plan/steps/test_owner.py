@@ -20,8 +20,8 @@ from etcdctl_remote.plan.steps.upkeep import RemoveCopies
 from etcdctl_remote.preflight import disk
 from etcdctl_remote.remote import files
 from tests.shells import runs
+from tests.simulation.fake_hosts import LocalHost
 from tests.unit.memory import in_memory
-from tests.unit.operations.here import Local
 from tests.unit.plan.released import MOVE_ASIDE
 
 pytestmark = [
@@ -66,7 +66,7 @@ def mounted(place: Path) -> Any:
     (place / "bin").mkdir()
     (place / "bin/mountpoint").write_text("#!/bin/sh\n")
     (place / "bin/mountpoint").chmod(0o755)
-    return Local("n1", path=f"{place}/bin:{Local.path}")
+    return LocalHost("n1", path=f"{place}/bin:{LocalHost.path}")
 
 
 def test_a_mount_point_after_the_first_release(data: Path) -> None:
@@ -76,7 +76,7 @@ def test_a_mount_point_after_the_first_release(data: Path) -> None:
     (data / "link").symlink_to(data.parent / "theirs")
     host = mounted(data.parent)
     words = (str(data), "", f"{data}/moved-aside.1", "")
-    path = f"{data.parent}/bin:{Local.path}"
+    path = f"{data.parent}/bin:{LocalHost.path}"
     subprocess.run(["sh", "-c", MOVE_ASIDE, "sh", *words], check=True, env={"PATH": path})
     assert (data / "moved-aside.1").owner() == "root"
     (data / "member").mkdir()
@@ -98,7 +98,7 @@ def test_a_link_where_data_is_to_be_kept(data: Path) -> None:
 
 def test_what_was_prepared_is_removed(data: Path) -> None:
     """Inside as he, and the directory itself as what is root's; a link goes, not what it leads to."""
-    host: Any = Local("n1")
+    host: Any = LocalHost("n1")
     (data / "restored").symlink_to(data.parent / "theirs")
     Remove("n1", "remove", (f"{data}/restored", f"{data.parent}/none/restored")).run(host, quiet)
     assert [path.name for path in data.iterdir()] == ["member"]
@@ -113,13 +113,13 @@ def test_certificates_in_a_directory_of_his(data: Path) -> None:
         (data / name).mkdir()
         (data / name / "server.key").write_text("root's")
     (data / "0123456789abcdee").symlink_to(data.parent / "theirs")
-    Remove("n1", "remove", (), certificates=str(data)).run(Local("n1"), quiet)  # type: ignore[arg-type]
+    Remove("n1", "remove", (), certificates=str(data)).run(LocalHost("n1"), quiet)  # type: ignore[arg-type]
     assert sorted(path.name for path in data.iterdir()) == ["member", "theirs"]
 
 
 def test_copies_that_are_left_over(data: Path) -> None:
     """A name with a line break in it names one file, and root works in no folder by a link."""
-    snap, host = data / "member/snap", Local("n1")
+    snap, host = data / "member/snap", LocalHost("n1")
     for name in ("db.tmp.1\nsecret", "db.tmp.2"):
         (snap / name).write_text("x")
         os.utime(snap / name, (time.time() - 60,) * 2)
@@ -132,7 +132,7 @@ def test_copies_that_are_left_over(data: Path) -> None:
 @runs("files/write")
 def test_a_directory_in_one_of_his(data: Path) -> None:
     """One log's in another's, say, or a disk that was just mounted there; by a link he gets nobody else's."""
-    host: Any = Local("n1")
+    host: Any = LocalHost("n1")
     (data / "link").symlink_to(data.parent / "theirs")
     (data / "disk").mkdir()
     for name in ("logs", "disk"):
@@ -158,7 +158,7 @@ def test_folders_of_roots_among_his(data: Path) -> None:
     (data / "inner/backups").mkdir(parents=True, mode=0o700)
     (data / "inner/backups/a.db").touch()
     os.chown(data / "inner", ETCD, ETCD)
-    Remove("n1", "delete", (f"{data}/inner", f"{data}/moved-aside.1")).run(Local("n1"), quiet)  # type: ignore[arg-type]
+    Remove("n1", "delete", (f"{data}/inner", f"{data}/moved-aside.1")).run(LocalHost("n1"), quiet)  # type: ignore[arg-type]
     assert [path.name for path in data.iterdir()] == ["moved-aside.2"]
 
 
@@ -178,7 +178,7 @@ def test_the_latency_of_a_disk_that_is_his(data: Path) -> None:
 @runs("data/move_aside", "files/remove", "files/write")
 def test_a_link_of_roots_keeps_leading_to_its_directory(data: Path) -> None:
     """Also a relative one that leads to another link. The work is done in the directory, as its owner."""
-    host: Any = Local("n1")
+    host: Any = LocalHost("n1")
     link = data.parent / "link"
     (data.parent / "between").symlink_to(f"{data}/")
     link.symlink_to("between")
@@ -192,7 +192,7 @@ def test_a_link_of_roots_keeps_leading_to_its_directory(data: Path) -> None:
 
 def test_a_link_of_roots_to_a_link_of_another_user_is_not_followed(data: Path) -> None:
     """That user has replaced the link's target. Root's directory is not given away, emptied or moved."""
-    host: Any = Local("n1")
+    host: Any = LocalHost("n1")
     link, identity = data.parent / "link", data.parent / "secret"
     (data / "etcd").symlink_to(data.parent / "theirs")
     link.symlink_to(data / "etcd")

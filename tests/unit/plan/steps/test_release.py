@@ -25,8 +25,7 @@ from etcdctl_remote.plan.steps.release import (
 from etcdctl_remote.plan.steps.snapshot import TrailerCheck, said
 from etcdctl_remote.remote.host import Command
 from tests.shells import runs
-from tests.unit.operations.here import Canned, Local
-from tests.unit.operations.here import said as ended
+from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result
 
 pytestmark = runs()
 
@@ -141,7 +140,7 @@ def test_a_host_without_room_for_it_is_left_alone(tmp_path: Path) -> None:
     etcdctl.write_text(f'#!/bin/sh\nfor last; do :; done\ncp {pages} "$last"\n')
     etcdctl.chmod(0o755)
     own = str(tmp_path / "own")
-    host: Any = Local("n1", rename=lambda arg: own if arg == Layout.OWN else arg)
+    host: Any = LocalHost("n1", rename=lambda arg: own if arg == Layout.OWN else arg)
     full = SaveSnapshot("n1", (str(etcdctl),), tmp_path / "a.db", size=10**15)
     with pytest.raises(Failed, match=rf"{own} has \d+ bytes free, and 1200000000000000 are needed"):
         full.run(host, no_progress)
@@ -161,7 +160,7 @@ def test_one_that_cannot_be_opened_is_not_sent(tmp_path: Path, tool: str) -> Non
         )
         script.chmod(0o755)
     step = SaveSnapshot("n1", (str(tmp_path / "etcdctl"),), tmp_path / "a.db")
-    host: Any = Local("n1", rename=lambda arg: str(tmp_path / "own") if arg == Layout.OWN else arg)
+    host: Any = LocalHost("n1", rename=lambda arg: str(tmp_path / "own") if arg == Layout.OWN else arg)
     with pytest.raises(
         Failed, match=r"the saved snapshot cannot be read: Error: invalid database .*; nothing was stopped"
     ):
@@ -207,7 +206,9 @@ def test_trailer() -> None:
 
 def test_v2_data_is_refused() -> None:
     step = CheckV2Store("n1", "etcd", "/opt/etcd/v3.5.33/etcdutl", "/var/lib/etcd", "/wal/wal")
-    host = Canned("n1", {"check for v2": ended("", "Error: detected custom v2 content in WAL records\n", 1)})
+    host = CannedHost(
+        "n1", {"check for v2": command_result("", "Error: detected custom v2 content in WAL records\n", 1)}
+    )
     with pytest.raises(
         Refused, match=r"n1: etcd 3\.6 would not start .*: detected custom v2 content in WAL records"
     ):
@@ -241,14 +242,14 @@ def asked(folder: Path) -> list[str]:
 )
 @runs("releases/enable_downgrade")
 def test_a_downgrade_is_enabled_once(tmp_path: Path, status: str, calls: list[str]) -> None:
-    EnableDowngrade("n1", "3.6", fake(tmp_path, status)).run(Local("n1"), no_progress)  # type: ignore[arg-type]
+    EnableDowngrade("n1", "3.6", fake(tmp_path, status)).run(LocalHost("n1"), no_progress)  # type: ignore[arg-type]
     assert asked(tmp_path) == calls
 
 
 @pytest.mark.parametrize(("status", "count"), [(UNDER_WAY, 2), ('[{"Status":{}}]', 1)])
 @runs("releases/cancel_downgrade")
 def test_a_downgrade_is_cancelled_if_there_is_one(tmp_path: Path, status: str, count: int) -> None:
-    CancelDowngrade("n1", fake(tmp_path, status)).run(Local("n1"), no_progress)  # type: ignore[arg-type]
+    CancelDowngrade("n1", fake(tmp_path, status)).run(LocalHost("n1"), no_progress)  # type: ignore[arg-type]
     assert len(asked(tmp_path)) == count
 
 
@@ -261,7 +262,7 @@ def test_a_snapshot_beyond_an_index_is_awaited(tmp_path: Path) -> None:
     beyond = place / "0000000000000009-00000000000000ff.snap"
     later = Timer(0.3, beyond.touch)
     later.start()
-    AwaitSnapshot("n1", str(tmp_path), 0xFE).run(Local("n1"), no_progress)  # type: ignore[arg-type]
+    AwaitSnapshot("n1", str(tmp_path), 0xFE).run(LocalHost("n1"), no_progress)  # type: ignore[arg-type]
     assert beyond.exists()
 
 

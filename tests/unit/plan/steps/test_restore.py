@@ -21,8 +21,8 @@ from etcdctl_remote.errors import CommandFailed, Failed, Refused
 from etcdctl_remote.plan.steps.restore import Places, PrepareData, PutBack, SwapData
 from etcdctl_remote.remote.host import Command
 from tests.shells import runs
+from tests.simulation.fake_hosts import CannedHost, LocalHost
 from tests.unit.memory import in_memory
-from tests.unit.operations.here import Canned, Local
 from tests.unit.plan.released import PREPARE, SWAP
 
 ETCD = "daemon" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
@@ -82,7 +82,7 @@ class Disks:
         self.program("etcdutl", RESTORING)
         (self.place / "backup").write_text("the backup")
         self.written = set[str]()
-        self.host: Any = Local("n1", path=f"{self.place}/bin:{Local.path}")
+        self.host: Any = LocalHost("n1", path=f"{self.place}/bin:{LocalHost.path}")
 
     def program(self, name: str, text: str) -> None:
         path = self.place / "bin" / name
@@ -348,7 +348,7 @@ def test_a_large_snapshot_over_a_slow_line(tmp_path: Path) -> None:
     snapshot = tmp_path / "large"
     with snapshot.open("wb") as file:
         file.truncate(8 << 30)
-    host: Any = Canned("n1")
+    host: Any = CannedHost("n1")
     PrepareData("n1", snapshot, ETCD, "/data", "", ("etcdutl",)).run(host, quiet)
     drill_there(host, snapshot)
     assert min(command.timeout for command in host.asked) > 3 * (8 << 33) / 10e6

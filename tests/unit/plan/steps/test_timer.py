@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.plan.steps.timer import LONGEST, ForgetTimer, TakeBackup
 from tests.shells import runs
-from tests.unit.operations.here import Canned, Local, said
+from tests.simulation.fake_hosts import CannedHost, LocalHost, command_result
 
 pytestmark = runs()
 
@@ -27,7 +27,7 @@ esac
 
 def test_nobody_waits_for_it_after_us() -> None:
     """It may take hours, and is the node's own: what keeps the next run out is over at once."""
-    host = Canned("n1", {"take a backup": said("it is the turn of n2\n")})
+    host = CannedHost("n1", {"take a backup": command_result("it is the turn of n2\n")})
     told: Any = TakeBackup("n1").run(host, lambda done, total: None)  # type: ignore[arg-type]
     assert told == "it is the turn of n2"
     assert all(command.timeout < 120 for command in host.asked if command.writes)
@@ -44,7 +44,7 @@ def test_it_is_waited_for(tmp_path: Any, result: str) -> None:
     ):
         (tmp_path / name).write_text(text)
         (tmp_path / name).chmod(0o755)
-    host: Any = Local("n1", path=f"{tmp_path}:{Local.path}")
+    host: Any = LocalHost("n1", path=f"{tmp_path}:{LocalHost.path}")
     step = TakeBackup("n1")
     if result == "success":
         assert step.run(host, lambda done, total: None) == "so it is"
@@ -80,7 +80,7 @@ def test_what_lies_among_backups_is_removed_by_their_owner(tmp_path: Path) -> No
     for name in names:
         (folder / name).touch()
     (tmp_path / "backup.sh").touch()
-    host: Any = Local("n1", path=f"{tmp_path}:{Local.path}")
+    host: Any = LocalHost("n1", path=f"{tmp_path}:{LocalHost.path}")
     ForgetTimer("n1", (str(tmp_path / "backup.sh"),), str(folder)).run(host, lambda done, total: None)
     assert sorted(path.name for path in folder.iterdir()) == names[:2]
     assert log.read_text().splitlines() == ["0 backup.sh", "0 stamp-etcd-backup.timer", f"65534 {names[2]}"]

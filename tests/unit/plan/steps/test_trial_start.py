@@ -6,7 +6,7 @@ import pytest
 
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.plan.steps.trial_start import CLIENTS, MEMBERS, OTHERS, TrialStart
-from tests.unit.operations.here import Canned, said
+from tests.simulation.fake_hosts import CannedHost, command_result
 
 STEP = TrialStart("n1", "3.7.1", "etcd", "[Service]\n", "/opt/etcd/v3.7.1", "n1", "10.0.0.1", ("--x=1",))
 REFUSED = '{"level":"warn","msg":"rejected connection","error":"tls: no cipher suite supported by both"}\n'
@@ -50,7 +50,9 @@ REFUSED = '{"level":"warn","msg":"rejected connection","error":"tls: no cipher s
 def test_a_release_that_does_not_take_its_settings(code: int, text: str, told: str, hint: str) -> None:
     """With what it said, and what helps."""
     with pytest.raises(Refused) as caught:
-        STEP.run(Canned("n1", {"check that etcd": said("", text, code)}), lambda done, total: None)  # type: ignore[arg-type]
+        STEP.run(
+            CannedHost("n1", {"check that etcd": command_result("", text, code)}), lambda done, total: None
+        )  # type: ignore[arg-type]
     assert told in caught.value.message
     assert caught.value.message.endswith("; nothing was stopped")
     assert hint in (caught.value.hint or "")

@@ -23,7 +23,7 @@ from etcdctl_remote.plan.steps.upkeep import (
     RemoveCopies,
 )
 from tests.shells import runs
-from tests.unit.operations.here import Local
+from tests.simulation.fake_hosts import LocalHost
 
 pytestmark = runs()
 
@@ -47,7 +47,7 @@ def calls(folder: Path) -> list[str]:
     return [line.removeprefix("--endpoints=x ") for line in (folder / "calls").read_text().splitlines()]
 
 
-HERE: Any = Local("n1")
+HERE: Any = LocalHost("n1")
 
 
 def run(step: Any) -> None:

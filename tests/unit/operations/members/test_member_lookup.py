@@ -18,11 +18,11 @@ from etcdctl_remote.operations.members.new_hosts import refuse_unfit_nodes
 from etcdctl_remote.operations.members.target import find
 from etcdctl_remote.operations.rollout import membership
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
-from tests.unit.operations.members.test_remove import planned
-from tests.unit.operations.members.test_replace import planned as replacing
-from tests.unit.operations.rollout.test_planner import wish
-from tests.unit.operations.roster import Entry, Peopled, founded
-from tests.unit.operations.world import Machine, run
+from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import Machine, run
+from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
+from tests.unit.operations.members.removal_plans import plan_removal
+from tests.unit.operations.members.replacement_plans import plan_replacement
 
 
 def named(cluster: ClusterSpec, who: str, **changes: str | None) -> ClusterSpec:
@@ -33,10 +33,10 @@ def named(cluster: ClusterSpec, who: str, **changes: str | None) -> ClusterSpec:
     return replace(cluster, nodes=nodes)
 
 
-def rebuilt(tmp_path: Path) -> tuple[DesiredState, Peopled]:
+def rebuilt(tmp_path: Path) -> tuple[DesiredState, MembershipWorld]:
     """n5 is dead for good; a bare host has its name, another address, and stands in the inventory."""
-    want = wish(tmp_path, 5)
-    world = founded(want)
+    want = desired_cluster(tmp_path, 5)
+    world = membership_world(want)
     world.stop("n5")
     del world.who["n5"]
     world.machines["n5"] = Machine("n5", "https://10.0.0.77:2380")
@@ -48,7 +48,7 @@ def rebuilt(tmp_path: Path) -> tuple[DesiredState, Peopled]:
 def test_a_host_made_anew_elsewhere_is_replaced(tmp_path: Path) -> None:
     """The dead member of its name goes: there are five voters again, not six."""
     want, world = rebuilt(tmp_path)
-    run(replacing(want, world.observe(), "n5", ""), world)
+    run(plan_replacement(want, world.observe(), "n5", ""), world)
     assert sorted(e.name for e in world.roster.values()) == ["n1", "n2", "n3", "n4", "n5"]
     assert world.entry("n5") is not None
     assert {e.peer for e in world.voters()} >= {"https://10.0.0.77:2380"}
@@ -60,7 +60,7 @@ def test_a_host_made_anew_elsewhere_is_removed(tmp_path: Path) -> None:
     now, node = world.observe(), want.cluster.node("n5")
     reason = membership.confirmed(now, partial(listed_as, want.cluster, now, node), but="n5")
     assert "at https://10.0.0.5:2380 is still in the member list" in (reason or "")
-    run(planned(want, now, "n5"), world)
+    run(plan_removal(want, now, "n5"), world)
     assert len(world.roster) == 4
     now = world.observe()
     assert membership.confirmed(now, partial(listed_as, want.cluster, now, node), but="n5") is None
@@ -78,8 +78,8 @@ def test_a_host_made_anew_elsewhere_is_not_added(tmp_path: Path) -> None:
 
 def test_a_dead_node_under_another_name_is_not_just_forgotten(tmp_path: Path) -> None:
     """Nobody can tell which member it was: one of those of no node, perhaps."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.stop("n3")
     now = world.observe()
     cluster = named(want.cluster, "n3", name="db3", address=None)
@@ -92,8 +92,8 @@ def test_a_dead_node_under_another_name_is_not_just_forgotten(tmp_path: Path) ->
 
 def test_a_copied_disk_makes_nobody_a_member(tmp_path: Path) -> None:
     """n6 is a copy of n1: neither it nor n1 goes in the name of the other."""
-    want, wide = wish(tmp_path, 5), wish(tmp_path, 6)
-    now = founded(want).observe()
+    want, wide = desired_cluster(tmp_path, 5), desired_cluster(tmp_path, 6)
+    now = membership_world(want).observe()
     first = now.hosts["n1"]
     idle = replace(first.unit, active="inactive", sub="dead", pid=0)
     copied = replace(first, node="n6", unit=idle, endpoint=None, members=None)
@@ -107,8 +107,8 @@ def test_a_copied_disk_makes_nobody_a_member(tmp_path: Path) -> None:
 
 def test_an_id_alone_is_not_enough(tmp_path: Path) -> None:
     """A host that reports the id of a member of another name at another address."""
-    want = wish(tmp_path)
-    now = founded(want).observe()
+    want = desired_cluster(tmp_path)
+    now = membership_world(want).observe()
     cluster = named(want.cluster, "n3", name="db3", address="10.0.0.33")
     host = replace(
         now.hosts["n3"], node="db3", marker=Marker("demo", 1, now.hosts["n3"].member_id or 0, "db3")
@@ -121,11 +121,11 @@ def test_an_id_alone_is_not_enough(tmp_path: Path) -> None:
 
 def test_a_namesake_goes_first_and_by_its_id(tmp_path: Path) -> None:
     """A ghost that bears a node's name: nobody is removed by that name."""
-    want = wish(tmp_path)
-    world = founded(want)
-    world.roster[0x77] = Entry(0x77, "n3", "https://10.9.9.9:2380")
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
+    world.roster[0x77] = MemberEntry(0x77, "n3", "https://10.9.9.9:2380")
     with pytest.raises(Refused) as caught:
-        planned(want, world.observe(), "n3")
+        plan_removal(want, world.observe(), "n3")
     assert "member 77 at https://10.9.9.9:2380 is also named n3" in caught.value.hosts["n3"]
     assert "`remove-node --name 77`" in caught.value.hosts["n3"]
     assert find(want.cluster, world.observe(), "77").node is None

@@ -29,10 +29,10 @@ from etcdctl_remote.plan.steps.upkeep import (
 )
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
-from tests.unit.operations.here import said
-from tests.unit.operations.machine import Machine
-from tests.unit.operations.rotating import Town, Worldly
-from tests.unit.operations.world import World
+from tests.simulation.cluster import ClusterWorld
+from tests.simulation.deployment import Deployment, SimulatedSession
+from tests.simulation.fake_hosts import command_result
+from tests.simulation.machine import Machine
 
 MIB = 1 << 20
 
@@ -57,7 +57,7 @@ class Database:
 
 
 @dataclass
-class Stored(World):
+class DatabaseWorld(ClusterWorld):
     """Members with databases."""
 
     databases: dict[str, Database] = field(default_factory=dict)
@@ -122,11 +122,11 @@ REVISION = 1000
 
 
 @dataclass(frozen=True)
-class Telling:
+class DatabaseHost:
     """A host that tells of its database."""
 
     name: str
-    world: Stored
+    world: DatabaseWorld
     owner: str = ""
     """To which revision a kube-apiserver says that it has compacted."""
     registry: bool = False
@@ -136,10 +136,12 @@ class Telling:
         database = self.world.databases[self.name]
         match command.about.split():
             case ["check", "free", "space", *_]:
-                return said("\n".join(map(str, (database.room * MIB, *filter(None, [database.left * MIB])))))
+                return command_result(
+                    "\n".join(map(str, (database.room * MIB, *filter(None, [database.left * MIB]))))
+                )
             case ["compute", "the", "hash", *_]:
                 told = {"header": {"revision": REVISION}, "hash": zlib.crc32(database.holds.encode())}
-                return said(json.dumps([{"HashKV": told}]))
+                return command_result(json.dumps([{"HashKV": told}]))
             case ["read", _]:
                 return self._read(command.args)
         raise AssertionError(command.about)
@@ -151,16 +153,20 @@ class Telling:
                 self.name, "read", 1, "Error: etcdserver: mvcc: required revision has been compacted"
             )
         if "--prefix" in words:
-            return said(json.dumps({"header": {}, "kvs": [{"key": "L3JlZ2lzdHJ5L3g="}] * self.registry}))
+            return command_result(
+                json.dumps({"header": {}, "kvs": [{"key": "L3JlZ2lzdHJ5L3g="}] * self.registry})
+            )
         value = base64.b64encode(self.owner.encode()).decode()
-        return said(json.dumps({"header": {}, "kvs": [{"value": value}]} if self.owner else {"header": {}}))
+        return command_result(
+            json.dumps({"header": {}, "kvs": [{"value": value}]} if self.owner else {"header": {}})
+        )
 
 
 @dataclass(frozen=True, kw_only=True)
-class Keeping(Worldly):
+class DatabaseSession(SimulatedSession):
     """A session that tells how long steps took, as the executor does."""
 
-    world: Stored
+    world: DatabaseWorld
 
     def execute(self, plan: Plan, seen: ClusterState | None = None) -> None:
         super().execute(plan, seen)
@@ -169,17 +175,19 @@ class Keeping(Worldly):
             self.announce(StepDone(step.host, str(step), took))
 
 
-def stored(town: Town, **databases: Database) -> Stored:
-    """Give the members of a town databases."""
-    world = {each.name: getattr(town.world, each.name) for each in fields(World)}
-    given = {name: databases.get(name, Database(1, 1)) for name in town.world.machines}
-    town.world = Stored(**world, databases=given)
-    return town.world
+def add_databases(deployment: Deployment, **databases: Database) -> DatabaseWorld:
+    """Give the members of a deployment databases."""
+    world = {each.name: getattr(deployment.world, each.name) for each in fields(ClusterWorld)}
+    given = {name: databases.get(name, Database(1, 1)) for name in deployment.world.machines}
+    deployment.world = DatabaseWorld(**world, databases=given)
+    return deployment.world
 
 
-def session(town: Town, owner: str = "", *, registry: bool = False) -> Keeping:
-    """Open a session on a town with databases."""
-    world: Any = town.world
-    hosts: dict[str, Any] = {name: Telling(name, world, owner, registry) for name in world.machines}
-    journal = Journal(beside(town.cluster.source))
-    return Keeping(town.cluster, Fleet(hosts), journal, UserInterface(tell=town.told.append), world=world)
+def database_session(deployment: Deployment, owner: str = "", *, registry: bool = False) -> DatabaseSession:
+    """Open a session on a deployment with databases."""
+    world: Any = deployment.world
+    hosts: dict[str, Any] = {name: DatabaseHost(name, world, owner, registry) for name in world.machines}
+    journal = Journal(beside(deployment.cluster.source))
+    return DatabaseSession(
+        deployment.cluster, Fleet(hosts), journal, UserInterface(tell=deployment.told.append), world=world
+    )

@@ -1,4 +1,4 @@
-"""A deployed cluster in the world, its real store, and sessions that work on both."""
+"""A simulated cluster with its inventory and a real certificate store, and sessions that work on both."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ from etcdctl_remote.plan.journal import Journal, beside
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
-from tests.unit.operations.carrying import Name
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.here import said
-from tests.unit.operations.machine import PKI
-from tests.unit.operations.rollout.test_planner import bare
-from tests.unit.operations.world import World, run
+from tests.simulation.builders import blank_world
+from tests.simulation.cluster import ClusterWorld, run
+from tests.simulation.consent import unattended_consent
+from tests.simulation.execution import NamedHost
+from tests.simulation.fake_hosts import command_result
+from tests.simulation.machine import PKI
 
 INVENTORY = """
 cluster: demo
@@ -48,14 +48,14 @@ ALL = Due(None)
 FORCED = Due(None, force=True)
 
 
-def spec(folder: Path, size: int = 3, pki: str = "", settings: str = "") -> ClusterSpec:
+def parse_inventory(folder: Path, size: int = 3, pki: str = "", settings: str = "") -> ClusterSpec:
     nodes = ", ".join(f"n{i}: 10.0.0.{i}" for i in range(1, size + 1))
     text = INVENTORY.format(nodes=nodes, pki=pki, settings=settings)
     return reader.parse(text, folder / "inventory.yaml")
 
 
 @dataclass(frozen=True)
-class Hashing(Name):
+class HashingHost(NamedHost):
     """A host whose etcd says what it holds."""
 
     parted: Mapping[str, str]
@@ -66,17 +66,17 @@ class Hashing(Name):
         if command.args[-2:] == ("user", "list"):
             if self.name in self.rootless:
                 raise CommandFailed(self.name, command.about, 1, "Error: etcdserver: user name not found")
-            return said("")
+            return command_result("")
         assert "hashkv" in command.args
         told = {"header": {"revision": 1}, "hash": zlib.crc32(self.parted.get(self.name, "").encode())}
-        return said(json.dumps([{"HashKV": told}]))
+        return command_result(json.dumps([{"HashKV": told}]))
 
 
 @dataclass(frozen=True, kw_only=True)
-class Worldly(Session):
+class SimulatedSession(Session):
     """A session whose hosts live in the world."""
 
-    world: World
+    world: ClusterWorld
 
     def observe(
         self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
@@ -98,11 +98,11 @@ class Worldly(Session):
 
 
 @dataclass
-class Town:
+class Deployment:
     """The laptop and its hosts."""
 
     cluster: ClusterSpec
-    world: World
+    world: ClusterWorld
     shown: list[Plan] = field(default_factory=list)
     told: list[str] = field(default_factory=list)
     lost: dict[str, Problem] = field(default_factory=dict)
@@ -121,22 +121,22 @@ class Town:
         assert found
         return found
 
-    def session(self) -> Worldly:
+    def session(self) -> SimulatedSession:
         hosts: dict[str, Any] = {
-            name: Hashing(name, self.parted, self.rootless)
+            name: HashingHost(name, self.parted, self.rootless)
             for name in self.world.machines
             if name not in self.lost
         }
         ui = UserInterface(tell=self.told.append)
         journal = Journal(beside(self.cluster.source))
-        return Worldly(self.cluster, Fleet(hosts), journal, ui, self.lost, world=self.world)
+        return SimulatedSession(self.cluster, Fleet(hosts), journal, ui, self.lost, world=self.world)
 
     def rotate(self, due: Due = ALL, *, back: bool = False, dry_run: bool = False, confirm: str = "") -> Plan:
-        agreed = consent(self.shown, dry_run=dry_run, confirm=confirm)
+        agreed = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm)
         return roll_back(self.session(), agreed) if back else rotate(self.session(), agreed, due)
 
     def replace_ca(self, *, dry_run: bool = False, confirm: str = "", **task: Any) -> Plan:
-        agreed = consent(self.shown, dry_run=dry_run, confirm=confirm)
+        agreed = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm)
         return replace_ca(self.session(), agreed, Task(**task))
 
     def deploy(self) -> Plan:
@@ -182,31 +182,31 @@ class Town:
         assert self.world.lowest_alive >= len(self.world.machines) // 2 + 1
 
 
-def town(
+def new_deployment(
     folder: Path, size: int = 3, *, pki: str = "", settings: str = "", born: datetime | None = None
-) -> Town:
+) -> Deployment:
     """A cluster that was deployed when it was `born`, and has a write."""
     now = datetime.now(UTC)
-    cluster = spec(folder, size, pki, settings)
+    cluster = parse_inventory(folder, size, pki, settings)
     store = Store.beside(cluster)
     store.save(store.prepare(cluster, born or now))
     generation = store.prepare(cluster, born or now)
     want = DesiredState(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
-    world = bare(want)
+    world = blank_world(want)
     world.clock = born or now
     run(planner.plan(want, world.observe()), world)
     world.write("first")
     world.clock = now
     world.done.clear()
     world.forget()
-    return Town(cluster, world)
+    return Deployment(cluster, world)
 
 
-def ago(days: int) -> datetime:
+def days_ago(days: int) -> datetime:
     return datetime.now(UTC) - timedelta(days=days)
 
 
-def shown_in(world: World) -> Any:
+def simulated_handshake(world: ClusterWorld) -> Any:
     """Stand in for `wire.shown`: new connections in the world instead of over SSH."""
 
     def shown(host: Any, address: str, port: int, own: Credential, path: str) -> tuple[Served, str]:
@@ -215,32 +215,32 @@ def shown_in(world: World) -> Any:
     return shown
 
 
-def damage(world: World, node: str, file: str) -> None:
+def remove_pki_file(world: ClusterWorld, node: str, file: str) -> None:
     """Somebody removed a file of the certificates in use."""
     machine = world.machines[node]
     del machine.paths[f"{PKI}/{machine.paths[f'{PKI}/current'].target}/{file}"]
 
 
-def scribble(world: World, node: str, file: str, **change: Any) -> None:
+def change_pki_file(world: ClusterWorld, node: str, file: str, **change: Any) -> None:
     machine = world.machines[node]
     path = f"{PKI}/{machine.paths[f'{PKI}/current'].target}/{file}"
     machine.paths[path] = replace(machine.paths[path], **change)
 
 
-def hosts(todo: Plan) -> list[str]:
+def step_hosts(todo: Plan) -> list[str]:
     return [step.host for stage in todo.stages for step in stage.steps]
 
 
-def state(town: Town) -> State | None:
+def ca_state(deployment: Deployment) -> State | None:
     """How far the replacement of its CAs is; None where none is under way."""
-    rotation = town.held.rotation
+    rotation = deployment.held.rotation
     return rotation.state if rotation else None
 
 
-def restarts(town: Town, before: dict[str, int]) -> dict[str, int]:
+def restarts_since(deployment: Deployment, before: dict[str, int]) -> dict[str, int]:
     """How often each member has restarted since."""
-    return {name: count - before[name] for name, count in town.starts().items()}
+    return {name: count - before[name] for name, count in deployment.starts().items()}
 
 
-Found = Callable[..., Town]
-"""Founds a town."""
+DeploymentFactory = Callable[..., Deployment]
+"""The type of the fixtures `make_deployment` and `deploy_release`."""

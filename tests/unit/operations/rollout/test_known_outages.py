@@ -43,20 +43,20 @@ from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, RemoveMember
 from etcdctl_remote.plan.steps.node import RestartEtcd, StopEtcd
 from etcdctl_remote.remote.host import Command, Result
-from tests.unit.operations.members.test_remove import leaver
-from tests.unit.operations.rollout.test_planner import wish
-from tests.unit.operations.roster import Entry, Peopled, founded
-from tests.unit.operations.world import run
+from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import run
+from tests.simulation.membership import MemberEntry, MembershipWorld, membership_world
+from tests.unit.operations.members.removal_plans import leaving_member
 
 AT = datetime(2026, 11, 22, tzinfo=UTC)
 
 
-def nobody_led(world: Peopled) -> Sequence[str]:
+def nobody_led(world: MembershipWorld) -> Sequence[str]:
     """After which steps the cluster stood still."""
     return world.outages
 
 
-def voters_without_data(world: Peopled) -> Sequence[str]:
+def voters_without_data(world: MembershipWorld) -> Sequence[str]:
     """Who counts for the quorum, and can never serve again: its data was taken from under its entry."""
     return [
         name
@@ -72,10 +72,10 @@ HARMS = (nobody_led, voters_without_data)
 class Story:
     """A cluster, what a tool does to it, by which words it is refused, and what comes of it if it is not."""
 
-    world: Peopled
+    world: MembershipWorld
     stages: Sequence[Stage]
     said: str
-    harm: Callable[[Peopled], Sequence[str]] = nobody_led
+    harm: Callable[[MembershipWorld], Sequence[str]] = nobody_led
 
     def tell(self) -> None:
         """Carry it out."""
@@ -95,8 +95,8 @@ def at_once(names: Sequence[str]) -> Stage:
 
 def active_is_not_serving(tmp_path: Path) -> Story:
     """Row 1: the next one was stopped as soon as systemd called the last one active, 6 s before it served."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.slow = True
     return Story(
         world, hasty(restart.plan(want, world.observe(), ())), "only 1 of 3 voters would be available"
@@ -105,15 +105,15 @@ def active_is_not_serving(tmp_path: Path) -> Story:
 
 def all_in_one_batch(tmp_path: Path) -> Story:
     """Row 1: up to 30 were restarted side by side."""
-    world = founded(wish(tmp_path))
+    world = membership_world(desired_cluster(tmp_path))
     world.slow = True
     return Story(world, [at_once(["n1", "n2", "n3"])], "the cluster will be unavailable")
 
 
 def all_restart_for_a_new_one(tmp_path: Path) -> Story:
     """Row 2: adding a node changed `initial-cluster`, so every etcd that ran was restarted, all at once."""
-    want = wish(tmp_path, 4)
-    world = founded(wish(tmp_path), [want])
+    want = desired_cluster(tmp_path, 4)
+    world = membership_world(desired_cluster(tmp_path), [want])
     world.slow = True
     todo = add_node.plan(want, world.observe(), ["n4"])
     assert not [s for stage in todo.stages for s in stage.steps if isinstance(s, RestartEtcd | StopEtcd)]
@@ -122,8 +122,8 @@ def all_restart_for_a_new_one(tmp_path: Path) -> Story:
 
 def another_actor(tmp_path: Path) -> Story:
     """Row 3: while one member restarted, somebody else rebooted another host."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     todo = restart.plan(want, world.observe(), ("n1",))
     world.machines["n3"].halting = "a reboot is scheduled"
     return Story(world, hasty(todo), "n3 is shutting down")
@@ -131,7 +131,7 @@ def another_actor(tmp_path: Path) -> Story:
 
 def another_path(tmp_path: Path) -> Story:
     """Row 4: one place checked the quorum, and another rolled out without asking it."""
-    world = founded(wish(tmp_path))
+    world = membership_world(desired_cluster(tmp_path))
     world.stop("n3")
     return Story(
         world, [Stage("By the way", (RestartEtcd("n1"),))], "the plan has no safety check for 'restart n1'"
@@ -140,19 +140,19 @@ def another_path(tmp_path: Path) -> Story:
 
 def a_ghost_in_the_list(tmp_path: Path) -> Story:
     """Row 5: members that nobody runs were left out of the count."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     todo = restart.plan(want, world.observe(), ())
     for id in (0xD1, 0xD2):
-        world.roster[id] = Entry(id, f"old{id:x}", f"https://10.0.9.{id}:2380")
+        world.roster[id] = MemberEntry(id, f"old{id:x}", f"https://10.0.9.{id}:2380")
     world.settle()
     return Story(world, hasty(todo), "is a voter but is not in the inventory")
 
 
 def a_voter_that_never_started(tmp_path: Path) -> Story:
     """Row 6: added and never started, it counts: the cluster has less to spare than it seems."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     todo = restart.plan(want, world.observe(), ())
     world.enlist("https://10.0.9.1:2380", learner=False)
     return Story(world, hasty(todo), "is a voter that never started")
@@ -170,8 +170,8 @@ def a_learner_that_is_gone(tmp_path: Path) -> Story:
 
 def lost_in_the_election(tmp_path: Path) -> Story:
     """Row 8: the leader was told to remove itself; the election lost that, and its host was cleared all the same."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.leader, world.forgets = "n1", True
     todo = without(want, world.observe(), "n1")
     (remove,) = (stage for stage in todo.stages if isinstance(stage.steps[0], RemoveMember))
@@ -186,8 +186,8 @@ def lost_in_the_election(tmp_path: Path) -> Story:
 
 def the_host_first(tmp_path: Path) -> Story:
     """Row 9: hosts were deleted, and their members were to be removed afterwards; by then 2 of 3 were gone."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     now = world.observe()
     stages = [
         stage
@@ -200,8 +200,8 @@ def the_host_first(tmp_path: Path) -> Story:
 
 def half_a_removal(tmp_path: Path) -> Story:
     """Row 10: who was looked for was not found in the list, nobody minded, and the host was cleared."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     todo = without(want, world.observe(), "n3")
     stages = [
         replace(
@@ -220,13 +220,13 @@ def missed(step: RemoveMember) -> RemoveMember:
 
 def without(want: DesiredState, now: ClusterState, name: str) -> Plan:
     """The plan to remove a node."""
-    return remove_node.plan(leaver(want, now, name), now)
+    return remove_node.plan(leaving_member(want, now, name), now)
 
 
-def learning(tmp_path: Path) -> tuple[DesiredState, Peopled]:
+def learning(tmp_path: Path) -> tuple[DesiredState, MembershipWorld]:
     """A cluster of one, and a learner that has caught up with it."""
-    want = wish(tmp_path, 2)
-    world = founded(wish(tmp_path, 1), [want])
+    want = desired_cluster(tmp_path, 2)
+    world = membership_world(desired_cluster(tmp_path, 1), [want])
     todo = add_node.plan(want, world.observe(), ["n2"])
     run(replace(todo, stages=tuple(s for s in todo.stages if not s.title.startswith("Promote"))), world)
     return want, world
@@ -295,8 +295,8 @@ def test_two_hosts_cleared_first_are_past_mending(tmp_path: Path, monkeypatch: p
 
 def test_another_way_to_a_restart_is_no_way(tmp_path: Path) -> None:
     """Row 4: nor by a gate that was asked something else."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     before = {name: machine.starts for name, machine in world.machines.items()}
     for gate in (None, lambda now: None, permit(Intent(Act.RESTART, "n2")), permit(Intent(Act.STOP, "n1"))):
         with pytest.raises(Refused, match="the plan has no safety check for 'restart n1'"):
@@ -308,8 +308,11 @@ def test_who_never_started_is_told_apart_from_who_lags(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Row 7: etcd says "in sync with leader" of both; the operator is to know which it is, and what to do."""
-    want = wish(tmp_path, 2)
-    world, url = founded(wish(tmp_path, 1), [want]), want.cluster.peer_url(want.cluster.node("n2"))
+    want = desired_cluster(tmp_path, 2)
+    world, url = (
+        membership_world(desired_cluster(tmp_path, 1), [want]),
+        want.cluster.peer_url(want.cluster.node("n2")),
+    )
     world.enlist(url, learner=True)
     with pytest.raises(Refused, match="n2 was added and never started"):
         promote.plan(want.cluster, world.observe(), "n2")
@@ -323,8 +326,8 @@ def test_who_never_started_is_told_apart_from_who_lags(
 
 def test_a_leader_goes_after_a_hand_over(tmp_path: Path) -> None:
     """Row 8: so the removal is lost in no election; without it, it is."""
-    want = wish(tmp_path)
-    world = founded(want)
+    want = desired_cluster(tmp_path)
+    world = membership_world(want)
     world.leader, world.forgets = "n1", True
     todo = without(want, world.observe(), "n1")
     run(todo, world)
@@ -337,7 +340,7 @@ class Etcdctl:
     """A host whose etcdctl changes the world's list."""
 
     name: str
-    world: Peopled
+    world: MembershipWorld
     deaf: bool = False
     """Whether it overhears `--learner`, as a tool would that does not say it."""
 
@@ -361,8 +364,8 @@ def test_one_added_to_a_cluster_of_one_and_never_started(tmp_path: Path, deaf: b
 
     No gate could help here: of one member, one is there. What we send to etcd has to be right.
     """
-    want = wish(tmp_path, 2)
-    world = founded(wish(tmp_path, 1), [want])
+    want = desired_cluster(tmp_path, 2)
+    world = membership_world(desired_cluster(tmp_path, 1), [want])
     steps = [s for stage in add_node.plan(want, world.observe(), ["n2"]).stages for s in stage.steps]
     (add,) = (step for step in steps if isinstance(step, JoinAsLearner))
     add.run(Etcdctl("n2", world, deaf), lambda done, total: None)  # type: ignore[arg-type]

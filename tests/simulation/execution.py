@@ -1,4 +1,4 @@
-"""What carries a plan out in a world instead of on hosts: its steps, its fleet."""
+"""Steps, hosts and a fleet that apply a plan to a world instead of running it over SSH."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ from etcdctl_remote.plan.step import Plan, Progress, Step
 from etcdctl_remote.remote.host import Command
 
 if TYPE_CHECKING:
-    from tests.unit.operations.world import World
+    from tests.simulation.cluster import ClusterWorld
 
 
 @dataclass(frozen=True)
-class InWorld:
+class SimulatedStep:
     """A step that happens in the world instead of on a host."""
 
     step: Step
-    world: World
+    world: ClusterWorld
 
     @property
     def host(self) -> str:
@@ -37,24 +37,24 @@ class InWorld:
 
 
 @dataclass(frozen=True)
-class Name:
+class NamedHost:
     """A host of which only the name matters."""
 
     name: str
 
 
 @dataclass(frozen=True)
-class Deleting(Name):
+class FileDeletingHost(NamedHost):
     """A host on which a task deletes files outside of a plan."""
 
-    world: World
+    world: ClusterWorld
 
     def run(self, command: Command) -> None:
         for path in command.args:
             self.world.machines[self.name].paths.pop(path, None)
 
 
-class WorldFleet:
+class SimulatedFleet:
     """Runs the work of each host one after the other, in a given order of hosts."""
 
     def __init__(self, order: Callable[[Collection[str]], Sequence[str]], hosts: Collection[str]) -> None:
@@ -64,13 +64,13 @@ class WorldFleet:
     def each(
         self, work: Callable[[Any], Any], hosts: Collection[str] = (), doing: str = ""
     ) -> dict[str, Any]:
-        return {name: work(Name(name)) for name in self.order(hosts)}
+        return {name: work(NamedHost(name)) for name in self.order(hosts)}
 
 
-def in_world(plan: Plan, world: World) -> Plan:
+def simulated_plan(plan: Plan, world: ClusterWorld) -> Plan:
     """The same plan with every step happening in the world."""
     stages = tuple(
-        replace(stage, steps=tuple(InWorld(step, world) for step in stage.steps), deadline=0.0)
+        replace(stage, steps=tuple(SimulatedStep(step, world) for step in stage.steps), deadline=0.0)
         for stage in plan.stages
     )
     return replace(plan, stages=stages)

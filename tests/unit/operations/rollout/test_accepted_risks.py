@@ -17,8 +17,8 @@ from etcdctl_remote.plan.permit import permit, risks, within
 from etcdctl_remote.plan.quorum_gate import Act, Intent, Risk
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
-from tests.unit.operations.lineage import founded
-from tests.unit.operations.rotating import Town, Worldly
+from tests.simulation.deployment import Deployment, SimulatedSession
+from tests.simulation.releases import release_deployment
 
 THIN = Stage(
     "Restart n1",
@@ -28,25 +28,25 @@ THIN = Stage(
 
 
 @pytest.fixture
-def two(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Town:
+def two(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Deployment:
     """Two members: none can restart without an outage."""
     monkeypatch.setattr(stability, "SETTLE", 0.0)
     monkeypatch.setattr(stability, "INTERVAL", 0.0)
-    return founded(tmp_path, "3.6.14", size=2)
+    return release_deployment(tmp_path, "3.6.14", size=2)
 
 
-def slower(town: Town) -> DesiredState:
+def slower(deployment: Deployment) -> DesiredState:
     """What is left after a run: one member has another setting."""
-    first, *others = town.cluster.nodes
+    first, *others = deployment.cluster.nodes
     nodes = (replace(first, settings={**first.settings, "heartbeat-interval": "200"}), *others)
-    return DesiredState(replace(town.cluster, nodes=nodes), town.session().prepare(), {})
+    return DesiredState(replace(deployment.cluster, nodes=nodes), deployment.session().prepare(), {})
 
 
 def test_a_plan_keeps_what_was_agreed_to_and_nothing_else() -> None:
     assert risks(within(Plan("a", (THIN,)), [Risk.SPARE, Risk.OUTAGE])) == (Risk.SPARE,)
 
 
-def test_what_is_left_after_a_run_costs_no_outage_unasked(two: Town) -> None:
+def test_what_is_left_after_a_run_costs_no_outage_unasked(two: Deployment) -> None:
     """It says so, and restarts nobody; where that was agreed to, it is done."""
     before = two.starts()
     with pytest.raises(Refused, match="this risk was not in the confirmed plan"):
@@ -56,13 +56,15 @@ def test_what_is_left_after_a_run_costs_no_outage_unasked(two: Town) -> None:
     assert two.starts()["n1"] == before["n1"] + 1
 
 
-def test_putting_back_costs_no_more_than_was_agreed_to(two: Town, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_putting_back_costs_no_more_than_was_agreed_to(
+    two: Deployment, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """However much it would cost by then."""
     two.world.stop("n1")
     done: list[Plan] = []
     monkeypatch.setattr(put_back, "plan", lambda *args: Plan("put n1 back", (THIN,)))
     monkeypatch.setattr(put_back, "_tried", lambda *args: True)
-    monkeypatch.setattr(Worldly, "execute", lambda self, todo: done.append(todo))
+    monkeypatch.setattr(SimulatedSession, "execute", lambda self, todo: done.append(todo))
     road = ReleaseChange(two.cluster, two.held, agreed=(Risk.SPARE,))
     version = Version(3, 6, 14)
     change = put_back.Fallback(version, version, road.spec(version, two.world.observe(), "n1"))

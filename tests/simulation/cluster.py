@@ -1,4 +1,4 @@
-"""A fake with physics: hosts that hold files, members that need a quorum, data that can be lost.
+"""The simulated cluster: hosts that hold files, members that need a quorum, data that can be lost.
 
 Steps are applied to the world instead of being run over SSH. What etcd and systemd would do
 is modelled where planners depend on it: readiness needs a majority, a process keeps the
@@ -48,8 +48,8 @@ from etcdctl_remote.plan.steps.node import (
 )
 from etcdctl_remote.plan.steps.timer import ForgetTimer, InstallTimer, TakeBackup
 from etcdctl_remote.plan.steps.trial_start import TrialStart
-from tests.unit.operations.carrying import InWorld, WorldFleet, in_world
-from tests.unit.operations.machine import DATA, IDENTITY, MARKER, Machine, can_meet
+from tests.simulation.execution import SimulatedFleet, SimulatedStep, simulated_plan
+from tests.simulation.machine import DATA, IDENTITY, MARKER, Machine, can_link
 
 
 class Crash(BaseException):
@@ -57,7 +57,7 @@ class Crash(BaseException):
 
 
 @dataclass
-class World:
+class ClusterWorld:
     """All hosts, and what the cluster has acknowledged."""
 
     machines: dict[str, Machine]
@@ -112,7 +112,7 @@ class World:
         """Make the links that can be made; those that stand need no new handshake."""
         for one, other in itertools.combinations(self.members(), 2):
             pair = frozenset((one.name, other.name))
-            if pair not in self.links and can_meet(one, other, self.clock):
+            if pair not in self.links and can_link(one, other, self.clock):
                 self.links.add(pair)
 
     def cut_links(self) -> None:
@@ -183,7 +183,7 @@ class World:
         self.strangers += [
             f"{one.name} to {other.name} after: {step.host}: {step}"
             for one, other in itertools.combinations(self.members(), 2)
-            if not can_meet(one, other, self.clock)
+            if not can_link(one, other, self.clock)
         ]
 
     def _note(self, step: Step) -> None:
@@ -346,7 +346,7 @@ class World:
 
 
 @dataclass
-class Turned:
+class SimulatedClock:
     """A clock that goes on while somebody waits, and at no other time: nothing is late on a slow machine."""
 
     now: float = 0.0
@@ -361,7 +361,7 @@ class Turned:
 
 def run(
     plan: Plan,
-    world: World,
+    world: ClusterWorld,
     order: Callable[[Collection[str]], Sequence[str]] = sorted,
     observe: Callable[[Collection[str]], ClusterState] | None = None,
 ) -> None:
@@ -373,14 +373,14 @@ def run(
         return Problem(reason)
 
     refuse_unpermitted(plan)
-    fleet: Any = WorldFleet(order, tuple(world.machines))
+    fleet: Any = SimulatedFleet(order, tuple(world.machines))
     look = observe or (lambda dials: world.observe({}, dials))
 
     def disturbs(step: Step) -> object:
-        assert isinstance(step, InWorld)
+        assert isinstance(step, SimulatedStep)
         return disturbance(step.step)
 
-    time = Turned()
+    time = SimulatedClock()
     executor = Executor(
         fleet,
         lambda dials: replace(look(dials), taken_at=time()),
@@ -390,7 +390,7 @@ def run(
         clock=time,
         sleep=time.sleep,
     )
-    executor.execute(in_world(plan, world))
+    executor.execute(simulated_plan(plan, world))
 
 
-__all__ = ["DATA", "IDENTITY", "MARKER", "Crash", "Machine", "Stage", "World", "run"]
+__all__ = ["DATA", "IDENTITY", "MARKER", "ClusterWorld", "Crash", "Machine", "Stage", "run"]

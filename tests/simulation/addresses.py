@@ -1,4 +1,4 @@
-"""A world in which hosts get other addresses: who was started for another one is found by nobody."""
+"""A world in which hosts get new addresses: a member that was started for its old one is unreachable."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ from etcdctl_remote.operations.rollout import apply
 from etcdctl_remote.operations.rollout import stability as settle
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.plan.step import Plan
-from tests.unit.operations.certificates.test_store import consent
-from tests.unit.operations.machine import Machine
-from tests.unit.operations.restoring import Archive
-from tests.unit.operations.rotating import Town, town
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import Deployment, new_deployment
+from tests.simulation.machine import Machine
+from tests.simulation.snapshots import SnapshotWorld
 
 
 @dataclass
-class Scattered(Archive):
+class AddressWorld(SnapshotWorld):
     """Machines whose `peer` is where they really are."""
 
     terms: dict[str, int] = field(default_factory=dict)
@@ -54,10 +54,10 @@ class Scattered(Archive):
         return found
 
 
-def scattered(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> Town:
+def moved_deployment(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> Deployment:
     """A cluster all of whose hosts came up with other addresses, and an inventory that has them."""
-    found = town(folder, size)
-    world = found.world = Scattered(**vars(found.world))
+    found = new_deployment(folder, size)
+    world = found.world = AddressWorld(**vars(found.world))
     monkeypatch.setattr(settle, "SETTLE", 0.0)
     monkeypatch.setattr(settle, "INTERVAL", 0.0)
     monkeypatch.setattr(recover, "verify_members", lambda *given: None)
@@ -67,11 +67,11 @@ def scattered(folder: Path, monkeypatch: pytest.MonkeyPatch, size: int = 3) -> T
     for module in (recover, readdress_rebuild, resume):
         monkeypatch.setattr(module, "read_logs", lambda session, now: world.logs(now))
     monkeypatch.setattr(other_members, "refuse_running", lambda *given: None)
-    go(found)
+    change_addresses(found)
     return found
 
 
-def go(found: Town) -> None:
+def change_addresses(found: Deployment) -> None:
     """Have all hosts come up elsewhere."""
     nodes = tuple(
         replace(node, address=node.bind.replace("10.0.0.", "10.1.0.")) for node in found.cluster.nodes
@@ -84,12 +84,12 @@ def go(found: Town) -> None:
         found.world.start(node.name)
 
 
-def readdress(found: Town, folder: Path, *, dry_run: bool = False) -> Plan:
+def readdress(found: Deployment, folder: Path, *, dry_run: bool = False) -> Plan:
     """What the advice says: `readdress --confirm demo`."""
-    agreed = consent(found.shown, dry_run=dry_run, confirm="demo")
-    return readdress_rolling.readdress_rolling(opened(found), agreed, folder, "")
+    agreed = unattended_consent(found.shown, dry_run=dry_run, confirm="demo")
+    return readdress_rolling.readdress_rolling(proven_session(found), agreed, folder, "")
 
 
-def opened(found: Town) -> Session:
+def proven_session(found: Deployment) -> Session:
     """A session whose hosts have shown by what lies on them whose they are."""
     return replace(found.session(), proven=True)

@@ -15,7 +15,7 @@ from etcdctl_remote.operations import session as sessions
 from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Host
-from tests.unit.operations.rollout.test_planner import deployed, wish
+from tests.simulation.builders import deployed_world, desired_cluster
 
 
 class Said(MemberConnections):
@@ -33,8 +33,8 @@ class Looked:
     """A session with one host, and how it was looked at: with `etcdctl` or without."""
 
     def __init__(self, folder: Path, patch: pytest.MonkeyPatch, *, says: bool = True) -> None:
-        want = wish(folder)
-        self.whole = replace(deployed(want).observe().hosts["n1"], listed_by=(1, 2))
+        want = desired_cluster(folder)
+        self.whole = replace(deployed_world(want).observe().hosts["n1"], listed_by=(1, 2))
         endpoint = url(want.cluster.node("n1").bind, want.cluster.ports.client)
         self.installed = UnitConfig("", "", "", "", endpoint, "", ("n1=",) * 3)
         self.seen = replace(self.whole, installed=self.installed, endpoint=None, members=None, listed_by=None)

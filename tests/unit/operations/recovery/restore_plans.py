@@ -23,33 +23,35 @@ from etcdctl_remote.operations.rollout.verify import paths
 from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.plan.step import Plan
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.operations.restoring import Archive
-from tests.unit.operations.rotating import Worldly
-from tests.unit.operations.world import run
+from tests.simulation.builders import blank_world, deployed_world
+from tests.simulation.cluster import run
+from tests.simulation.deployment import SimulatedSession
+from tests.simulation.snapshots import SnapshotWorld
 
+BACKUP = FetchedBackup(Path("demo.db"), "demo.db")
 AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
 
 
-def left(node: str, index: int, term: int = 2) -> Survivor:
+def survivor(node: str, index: int, term: int = 2) -> Survivor:
     return Survivor(node, Tail(term, index, State(term, 0, 1), 100, 0, 7), "0.wal", AT, 1000)
 
 
-def reach(world: Archive, name: str, place: str) -> tuple[int, int]:
+def log_end(world: SnapshotWorld, name: str, place: str) -> tuple[int, int]:
     """How far a log goes: one that was just restored begins anew, with an entry for each member."""
     token, log = world.lying(name, place)
     return (len(world.machines), 1) if token else (8 + len(log or ()), 2)
 
 
-def logs(world: Archive, now: ClusterState) -> dict[str, Survivor]:
+def survivor_logs(world: SnapshotWorld, now: ClusterState) -> dict[str, Survivor]:
     """Read where the logs end that these members have."""
     return {
-        name: left(name, *reach(world, name, host.installed.data))
+        name: survivor(name, *log_end(world, name, host.installed.data))
         for name, host in now.hosts.items()
         if host.data is Data.MEMBER and host.installed
     }
 
 
-def seen(want: DesiredState, world: Archive) -> ClusterState:
+def observe_for_restore(want: DesiredState, world: SnapshotWorld) -> ClusterState:
     """What the operation asks for, and what it refuses."""
     now = world.observe(
         {name: (*known, want.cluster.paths.restore_note) for name, known in paths(want).items()}
@@ -58,7 +60,7 @@ def seen(want: DesiredState, world: Archive) -> ClusterState:
     return now
 
 
-def job(
+def rebuild_job(
     want: DesiredState, now: ClusterState, snapshot: Path, at: datetime = AT, task: str = "restore"
 ) -> Rebuild:
     """Set up a rebuild as the operations do, where no log can be read."""
@@ -67,29 +69,39 @@ def job(
 
 
 def plan_restore(want: DesiredState, now: ClusterState, backup: FetchedBackup, at: datetime = AT) -> Plan:
-    return restore.plan(job(want, now, backup.path, at), backup, None)
+    return restore.plan(rebuild_job(want, now, backup.path, at), backup, None)
 
 
-def opened(want: DesiredState, world: Archive) -> Session:
-    return Worldly(want.cluster, Fleet({}), None, UserInterface(), world=world)
+def simulated_session(want: DesiredState, world: SnapshotWorld) -> Session:
+    return SimulatedSession(want.cluster, Fleet({}), None, UserInterface(), world=world)
 
 
-def undoing(want: DesiredState, world: Archive, at: datetime) -> Plan:
+def plan_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> Plan:
     """Plan as `undo` does."""
-    cluster, now = want.cluster, seen(want, world)
+    cluster, now = want.cluster, observe_for_restore(want, world)
     note = read_note(cluster, now)
     if note and is_back(note, now):
-        return ended_by(opened(want, world), now, plan_start(cluster, now, want.generation))
+        return ended_by(simulated_session(want, world), now, plan_start(cluster, now, want.generation))
     before = old_members(cluster, now, note, moved_aside(cluster, note, world.observe)) if note else None
     if note is None or before is None:
         return undo_renames.plan(cluster, now, world.observe, at)
-    again = replace(job(want, now, Path(f"undone {at}.db"), at, note.task), earlier=note)
-    return plan(again, before, furthest(logs(world, before)))
+    again = replace(rebuild_job(want, now, Path(f"undone {at}.db"), at, note.task), earlier=note)
+    return plan(again, before, furthest(survivor_logs(world, before)))
 
 
-def undo(want: DesiredState, world: Archive, at: datetime) -> None:
+def run_undo(want: DesiredState, world: SnapshotWorld, at: datetime) -> None:
     """Carry it out, and start the members that renames put back."""
-    run(undoing(want, world, at), world)
-    assert read_note(want.cluster, seen(want, world)) is None
+    run(plan_undo(want, world, at), world)
+    assert read_note(want.cluster, observe_for_restore(want, world)) is None
     if any(world.holds()):
-        run(plan_start(want.cluster, seen(want, world), want.generation), world)
+        run(plan_start(want.cluster, observe_for_restore(want, world), want.generation), world)
+
+
+def world_with_backup(want: DesiredState, *, live: bool = True) -> SnapshotWorld:
+    """A cluster that has a backup of `first`, and went on; or blank hosts."""
+    world = SnapshotWorld(
+        **vars(deployed_world(want) if live else blank_world(want)), snapshots={BACKUP.path: ["first"]}
+    )
+    if live:
+        world.write("second")
+    return world

@@ -1,15 +1,17 @@
-"""A session whose hosts are this machine, or answer what they are told; no network."""
+"""Sessions without a network: hosts give canned answers or are this machine, or observations are replayed."""
 
 from __future__ import annotations
 
 import subprocess
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import CommandFailed, Problem
+from etcdctl_remote.observed.state import ClusterState
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Host, Result
@@ -19,20 +21,20 @@ Answer = Result | Exception
 Take = Callable[[bytes], None]
 
 
-def handed_on(result: Result, out: Take, err: Take) -> int:
+def stream_result(result: Result, out: Take, err: Take) -> int:
     """What a host streams, in one piece."""
     out(result.stdout)
     err(result.stderr)
     return result.exit
 
 
-def said(stdout: str = "", stderr: str = "", exit: int = 0) -> Result:
+def command_result(stdout: str = "", stderr: str = "", exit: int = 0) -> Result:
     """How a command ended."""
     return Result(exit, stdout.encode(), stderr.encode())
 
 
 @dataclass
-class Canned:
+class CannedHost:
     """A host that answers by what is asked: the first word of `about` that it knows."""
 
     name: str
@@ -44,7 +46,9 @@ class Canned:
         self, command: Command, stdin: object = b"", *, check: bool = True, sent: object = None
     ) -> Result:
         self.asked.append(command)
-        answer = next((self.answers[key] for key in self.answers if command.about.startswith(key)), said())
+        answer = next(
+            (self.answers[key] for key in self.answers if command.about.startswith(key)), command_result()
+        )
         if isinstance(answer, Exception):
             raise answer
         if check and answer.exit:
@@ -56,11 +60,11 @@ class Canned:
         yield from self.journal
 
     def stream(self, command: Command, stdin: object, out: Take, err: Take) -> int:
-        return handed_on(self.run(command, check=False), out, err)
+        return stream_result(self.run(command, check=False), out, err)
 
 
 @dataclass
-class Local:
+class LocalHost:
     """This machine as a host, without root: scripts really run in `sh`."""
 
     name: str
@@ -90,20 +94,39 @@ class Local:
         return Result(done.returncode, done.stdout, done.stderr)
 
     def stream(self, command: Command, stdin: object, out: Take, err: Take) -> int:
-        return handed_on(self.run(command, check=False), out, err)
+        return stream_result(self.run(command, check=False), out, err)
 
 
-def cluster(size: int = 3, paths: Layout | None = None) -> ClusterSpec:
+def cluster_spec(size: int = 3, paths: Layout | None = None) -> ClusterSpec:
     """An inventory of n1 … nN."""
     nodes = tuple(NodeSpec(f"n{i}", f"h{i}", address=f"10.0.0.{i}") for i in range(1, size + 1))
     return ClusterSpec("demo", Version(3, 6, 14), nodes, Path("inventory.yaml"), paths=paths or Layout())
 
 
-def session(
-    *hosts: Canned | Local | Host,
+def fake_session(
+    *hosts: CannedHost | LocalHost | Host,
     unreachable: Mapping[str, Problem] | None = None,
     spec: ClusterSpec | None = None,
 ) -> Session:
     """A session with these hosts connected."""
     fleet = Fleet({host.name: host for host in hosts})  # type: ignore[misc]
-    return Session(spec or cluster(), fleet, None, UserInterface(), unreachable or {})
+    return Session(spec or cluster_spec(), fleet, None, UserInterface(), unreachable or {})
+
+
+@dataclass(frozen=True, kw_only=True)
+class ReplaySession(Session):
+    """A session that sees one state after the other."""
+
+    states: Iterator[ClusterState]
+
+    def observe(
+        self, paths: Mapping[str, Sequence[str]] | None = None, dials: Collection[str] = ()
+    ) -> ClusterState:
+        return next(self.states)
+
+    def certificates(self):
+        return {}
+
+
+def replay_session(want: DesiredState, *states: ClusterState) -> ReplaySession:
+    return ReplaySession(want.cluster, Fleet({}), None, UserInterface(), states=iter(states))

@@ -10,6 +10,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
+from pathlib import Path
 
 from etcdctl_remote.desired.host.identity import Identity, cluster_id, member_id
 from etcdctl_remote.desired.host.spec import FileSpec
@@ -18,13 +19,14 @@ from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.planner import plan as deploy_plan
 from etcdctl_remote.plan.step import Step
 from etcdctl_remote.plan.steps.membership import JoinAsLearner, MoveMember, PromoteMember, RemoveMember
-from tests.unit.operations.world import Machine, World, run
+from tests.simulation.builders import desired_cluster
+from tests.simulation.cluster import ClusterWorld, Machine, run
 
 CHANGES = JoinAsLearner | MoveMember | PromoteMember | RemoveMember
 
 
 @dataclass
-class Entry:
+class MemberEntry:
     """One line of the member list."""
 
     id: int
@@ -35,10 +37,10 @@ class Entry:
 
 
 @dataclass
-class Peopled(World):
+class MembershipWorld(ClusterWorld):
     """A world in which members come and go."""
 
-    roster: dict[int, Entry] = field(default_factory=dict)
+    roster: dict[int, MemberEntry] = field(default_factory=dict)
     who: dict[str, int] = field(default_factory=dict)
     """Which member a machine's data is of."""
     lived: set[int] = field(default_factory=set)
@@ -56,14 +58,14 @@ class Peopled(World):
 
     # -- who there is --------------------------------------------------------------------------
 
-    def entry(self, name: str) -> Entry | None:
+    def entry(self, name: str) -> MemberEntry | None:
         return self.roster.get(self.who.get(name, 0))
 
     def votes(self, name: str) -> bool:
         found = self.entry(name)
         return found is not None and not found.learner
 
-    def voters(self) -> list[Entry]:
+    def voters(self) -> list[MemberEntry]:
         return [entry for entry in self.roster.values() if not entry.learner]
 
     def well(self) -> int:
@@ -179,17 +181,17 @@ class Peopled(World):
         marker = Identity(step.cluster, f"{self.cluster:x}", f"{mine.id:x}", step.host)
         self._write(machine, (FileSpec(step.identity, marker.encode()),))
 
-    def enlist(self, url: str, *, learner: bool) -> Entry:
+    def enlist(self, url: str, *, learner: bool) -> MemberEntry:
         """Add somebody to the list, as etcd does."""
         voters = len(self.voters())
         assert self.well() >= (quorum(voters + 1) if voters > 1 else 1), "etcdserver: unhealthy cluster"
         assert not any(entry.learner for entry in self.roster.values()), "too many learner members"
-        mine = Entry(next(self.numbers), "", url, learner=learner, started=False)
+        mine = MemberEntry(next(self.numbers), "", url, learner=learner, started=False)
         self.roster[mine.id] = mine
         self.settle()
         return mine
 
-    def _promote(self, entry: Entry) -> None:
+    def _promote(self, entry: MemberEntry) -> None:
         """By what its leader knows of its log; whether it still runs etcd does not ask."""
         machine = next((m for m in self.machines.values() if self.who.get(m.name) == entry.id), None)
         assert machine is not None, "can only promote a learner member which is in sync with leader"
@@ -240,9 +242,9 @@ class Peopled(World):
         return seen
 
 
-def founded(want: DesiredState, extra: Sequence[DesiredState] = ()) -> Peopled:
+def membership_world(want: DesiredState, extra: Sequence[DesiredState] = ()) -> MembershipWorld:
     """A deployed cluster with a write that was acknowledged; and the bare hosts of wider wishes."""
-    world = Peopled(
+    world = MembershipWorld(
         {node.name: Machine(node.name, want.cluster.peer_url(node)) for node in want.cluster.nodes}
     )
     run(deploy_plan(want, world.observe()), world)
@@ -250,7 +252,7 @@ def founded(want: DesiredState, extra: Sequence[DesiredState] = ()) -> Peopled:
     for node in want.cluster.nodes:
         url = want.cluster.peer_url(node)
         id = member_id([url], token)
-        world.roster[id], world.who[node.name] = Entry(id, node.name, url), id
+        world.roster[id], world.who[node.name] = MemberEntry(id, node.name, url), id
         world.lived.add(id)
     world.cluster = cluster_id(list(world.roster))
     for wider in extra:
@@ -259,3 +261,19 @@ def founded(want: DesiredState, extra: Sequence[DesiredState] = ()) -> Peopled:
     world.settle()
     world.write("first")
     return world
+
+
+def growing_cluster(tmp_path: Path, start: int, end: int) -> tuple[DesiredState, MembershipWorld]:
+    """A cluster of `start` members, and a wish for `end` of them."""
+    few = desired_cluster(tmp_path, start)
+    many = desired_cluster(tmp_path, end)
+    return many, membership_world(few, [many])
+
+
+def lose_data(world: MembershipWorld, name: str, *, all_of_it: bool = False) -> None:
+    """Its disk is gone, or the whole host was reinstalled."""
+    world.stop(name)
+    world.machines[name].log = None
+    if all_of_it:
+        world.machines[name] = Machine(name, world.machines[name].peer)
+        world.settle()

@@ -12,8 +12,8 @@ from etcdctl_remote.plan.steps.node import ASIDE
 from etcdctl_remote.plan.steps.recover import SnapshotFromData
 from etcdctl_remote.plan.steps.restore import IDENTITY as BESIDE
 from etcdctl_remote.plan.steps.restore import RAISE, PrepareData, PutBack, SwapData
-from tests.unit.operations.machine import DATA, IDENTITY, MARKER, Machine
-from tests.unit.operations.world import World
+from tests.simulation.cluster import ClusterWorld
+from tests.simulation.machine import DATA, IDENTITY, MARKER, Machine
 
 Held = tuple[str, list[str] | None]
 """The token of a cluster, and what a member's log has; None without data."""
@@ -21,7 +21,7 @@ Held = tuple[str, list[str] | None]
 LINK = PathState("link", target="identity")
 
 
-def begins(words: Sequence[str], revision: int) -> int:
+def restored_revision(words: Sequence[str], revision: int) -> int:
     """Return where etcd begins with what it restores from a snapshot of that revision."""
     flag = next((word for word in words if "-revision=" in word), "")
     if not flag:
@@ -32,7 +32,7 @@ def begins(words: Sequence[str], revision: int) -> int:
 
 
 @dataclass
-class Archive(World):
+class SnapshotWorld(ClusterWorld):
     """Hosts and snapshots. What a cluster has acknowledged is what its furthest member knows."""
 
     snapshots: dict[Path, list[str]] = field(default_factory=dict)
@@ -65,7 +65,9 @@ class Archive(World):
                 (token,) = (word.partition("=")[2] for word in words if "cluster-token=" in word)
                 log = list(self.snapshots[snapshot])
                 self.restored[step.host] = token, log
-                self.raised[token] = begins(words, self.raised.get(snapshot, 0) + len(log)) - len(log)
+                self.raised[token] = restored_revision(words, self.raised.get(snapshot, 0) + len(log)) - len(
+                    log
+                )
             case SwapData(places=places, mark=text):
                 key = step.host, places.kept
                 key = (step.host, places.made) if key in self.kept else key

@@ -29,10 +29,10 @@ from etcdctl_remote.plan.steps.release import (
     SaveSnapshot,
 )
 from etcdctl_remote.plan.steps.trial_start import TrialStart
-from tests.unit.operations.machine import Machine
-from tests.unit.operations.rollout.test_planner import bare
-from tests.unit.operations.rotating import INVENTORY, Town
-from tests.unit.operations.world import World, run
+from tests.simulation.builders import blank_world
+from tests.simulation.cluster import ClusterWorld, run
+from tests.simulation.deployment import INVENTORY, Deployment
+from tests.simulation.machine import Machine
 
 LINK = "/usr/local/bin/etcd"
 ASKING = (
@@ -47,7 +47,7 @@ ASKING = (
 
 
 @dataclass
-class Lineage(World):
+class ReleaseWorld(ClusterWorld):
     """Members of several releases."""
 
     runs: dict[str, Version] = field(default_factory=dict)
@@ -200,7 +200,7 @@ def _flags(machine: Machine) -> list[str]:
     return re.findall(r"^  --([a-z0-9-]+)=", text, re.MULTILINE)
 
 
-def founded(folder: Path, version: str, size: int = 3, settings: str = "") -> Town:
+def release_deployment(folder: Path, version: str, size: int = 3, settings: str = "") -> Deployment:
     """A cluster that was deployed with a release, its inventory on disk, and has a write."""
     nodes = ", ".join(f"n{i}: 10.0.0.{i}" for i in range(1, size + 1))
     text = INVENTORY.format(nodes=nodes, pki="", settings=settings).replace("3.6.14", version)
@@ -212,21 +212,21 @@ def founded(folder: Path, version: str, size: int = 3, settings: str = "") -> To
     want = DesiredState(
         cluster, store.prepare(cluster, now), {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)}
     )
-    world = Lineage(bare(want).machines, clock=now)
+    world = ReleaseWorld(blank_world(want).machines, clock=now)
     run(planner.plan(want, world.observe()), world)
     world.write("first")
     world.done.clear()
     world.forget()
-    return Town(cluster, world)
+    return Deployment(cluster, world)
 
 
-def reloaded(town: Town) -> Town:
+def reload_inventory(deployment: Deployment) -> Deployment:
     """What the next run of the program has: the inventory as it is now."""
-    town.cluster = reader.load(town.cluster.source)
-    return town
+    deployment.cluster = reader.load(deployment.cluster.source)
+    return deployment
 
 
-def given(
+def fake_archives(
     session: Any, releases: Any, now: ClusterState, dry_run: bool, why: Any = None
 ) -> dict[tuple[str, Version], Archive]:
     """Stand in for what fetches archives."""

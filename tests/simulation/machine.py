@@ -138,18 +138,18 @@ class Machine:
 
     def takes(self, port: str, certificate: str, clock: datetime | None) -> bool:
         """Whether the process takes this certificate in a new handshake."""
-        return self.trusts is None or taken(certificate, self.trusts[port], clock)
+        return self.trusts is None or is_trusted(certificate, self.trusts[port], clock)
 
     def answers(self, clock: datetime | None) -> bool:
         """Whether etcdctl on this host and its etcd take each other's certificates."""
         if self.trusts is None:
             return True
-        shown = taken(self.file("server.crt"), self.file("ca.crt"), clock)
+        shown = is_trusted(self.file("server.crt"), self.file("ca.crt"), clock)
         return shown and self.takes("client", self.file("etcdctl.crt"), clock)
 
 
 @cache
-def taken(certificate: str, bundle: str, clock: datetime | None) -> bool:
+def is_trusted(certificate: str, bundle: str, clock: datetime | None) -> bool:
     """Whether a CA of this bundle vouches for a certificate; at no time in particular without `clock`."""
     if not certificate:
         return False
@@ -165,7 +165,7 @@ def valid(certificate: x509.Certificate, clock: datetime | None) -> bool:
     return clock is None or certificate.not_valid_before_utc <= clock < certificate.not_valid_after_utc
 
 
-def can_meet(one: Machine, other: Machine, clock: datetime | None) -> bool:
+def can_link(one: Machine, other: Machine, clock: datetime | None) -> bool:
     """Whether two members can make a new link: each takes the other's peer certificate, and is of one cluster with it."""
     if one.token != other.token:
         return False

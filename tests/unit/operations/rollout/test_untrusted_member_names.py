@@ -35,13 +35,13 @@ from etcdctl_remote.operations.status import logs
 from etcdctl_remote.operations.upkeep import compact
 from etcdctl_remote.remote import fence
 from etcdctl_remote.remote.host import Host
+from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
 from tests.unit import hostile
 from tests.unit.desired import systemd
 from tests.unit.observed.test_observe import seen
-from tests.unit.operations.here import Canned, cluster, said, session
 
 UNIT = (seen("deployed").paths[Layout.UNIT].text or "").replace("10.212.158.1", "10.0.0.")
-CLUSTER = cluster()
+CLUSTER = cluster_spec()
 IDS = {"n1": 0xA1, "n2": 0xA2, "n3": 0xA3}
 OURS = [
     {"ID": id, "name": name, "peerURLs": [f"https://10.0.0.{name[1]}:2380"], "clientURLs": ["https://x:1"]}
@@ -139,7 +139,9 @@ def test_who_calls_itself_by_the_id_of_another() -> None:
 )
 def test_hashes(text: str) -> None:
     """Numbers, or Failed."""
-    host = cast(Host, Canned("n1", {"compute the hash": said(text.encode("utf-8", "replace").decode())}))
+    host = cast(
+        Host, CannedHost("n1", {"compute the hash": command_result(text.encode("utf-8", "replace").decode())})
+    )
     found, why = hostile.refused(lambda: data_checks.hashed(host, TOLD, 0), Failed)
     if found is None:
         assert "returned no hash" in why
@@ -157,7 +159,7 @@ def test_the_hash_of_a_member_that_was_never_compacted(before: str) -> None:
         '[{"Endpoint":"unix://localhost:0","HashKV":{"header":{"cluster_id":8986172062007614940,"member_id":'
         '1904773793635818400,"revision":3,"raft_term":2},"hash":3628877040,"compact_revision":-1,"hash_revision":2}}]\n'
     )
-    host = cast(Host, Canned("n1", {"compute the hash": said(before + text)}))
+    host = cast(Host, CannedHost("n1", {"compute the hash": command_result(before + text)}))
     assert data_checks.hashed(host, TOLD, 2) == data_checks.Hash(2, 0, 3628877040)
     assert data_checks.hashed(host, TOLD, data_checks.AT_NOW) == data_checks.Hash(3, 0, 3628877040)
 
@@ -166,8 +168,10 @@ def test_the_hash_of_a_member_that_was_never_compacted(before: str) -> None:
 @given(hostile.damaged('{"header":{"revision":5},"kvs":[{"key":"eA==","value":"NDI="}]}') | hostile.TEXT)
 def test_a_key_that_every_client_may_write(text: str) -> None:
     """In it kube-apiservers agree on who compacts: nothing of its value is in what is said."""
-    answer = said(text.encode("utf-8", "replace").decode())
-    opened = session(*(Canned(node.name, {"read compact_rev_key": answer}) for node in CLUSTER.nodes))
+    answer = command_result(text.encode("utf-8", "replace").decode())
+    opened = fake_session(
+        *(CannedHost(node.name, {"read compact_rev_key": answer}) for node in CLUSTER.nodes)
+    )
     told, why = hostile.refused(lambda: compact.apiserver(opened, state(listed())), Failed)
     if told is None:
         assert "unexpected output from `etcdctl get`" in why
@@ -190,7 +194,7 @@ def test_one_member_does_not_say_how_far_the_cluster_is() -> None:
 @given(hostile.damaged('{"__REALTIME_TIMESTAMP":"1795242735594963","MESSAGE":"started"}') | hostile.LINE)
 def test_journals(text: str) -> None:
     """Each line an entry with a time that a date can hold, or none."""
-    host = cast(Host, Canned("n1", journal=(text, *hostile.DEEP)))
+    host = cast(Host, CannedHost("n1", journal=(text, *hostile.DEEP)))
     for at, node, _ in logs.entries(host, 1, follow=False):
         assert node == "n1"
         assert 0 <= at < 10**16

@@ -1,0 +1,68 @@
+"""Build the desired state of n1 … nN, and a world for it: blank, half deployed or deployed."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+from etcdctl_remote.acquire import Archive
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
+from etcdctl_remote.operations.rollout.planner import plan
+from etcdctl_remote.pki.store import Store
+from etcdctl_remote.plan.step import Plan
+from tests.simulation.cluster import ClusterWorld, Machine, run
+
+INVENTORY = """
+cluster: demo
+version: "3.6.14"
+nodes: {{{nodes}}}
+settings: {{{settings}}}
+"""
+AGED = "has known vulnerabilities"
+"""The warning that the simulated cluster's fixed version gets once the table has newer patches."""
+
+
+def desired_cluster(tmp_path: Path, size: int = 3, settings: str = "") -> DesiredState:
+    """A wish for n1 … nN; the certificates are the same for the same folder."""
+    nodes = ", ".join(f"n{i}: 10.0.0.{i}" for i in range(1, size + 1))
+    text = INVENTORY.format(nodes=nodes, settings=settings)
+    cluster = reader.parse(text, tmp_path / "inventory.yaml")
+    store = Store(tmp_path / "certs")
+    generation = store.prepare(cluster, datetime(2026, 11, 21, tzinfo=UTC))
+    store.save(generation)
+    generation = store.prepare(cluster, datetime(2026, 11, 21, tzinfo=UTC))
+    cluster = replace(cluster, warnings=tuple(each for each in cluster.warnings if AGED not in each))
+    return DesiredState(cluster, generation, {"amd64": Archive(Path("etcd.tar.gz"), "0" * 64, 1)})
+
+
+def blank_world(want: DesiredState) -> ClusterWorld:
+    """Fresh hosts."""
+    return ClusterWorld(
+        {node.name: Machine(node.name, want.cluster.peer_url(node)) for node in want.cluster.nodes}
+    )
+
+
+def deployed_world(want: DesiredState) -> ClusterWorld:
+    """Hosts after a deploy, with a write that was acknowledged."""
+    world = blank_world(want)
+    run(plan(want, world.observe()), world)
+    world.write("first")
+    return world
+
+
+def first_stage_done(want: DesiredState) -> tuple[ClusterWorld, Plan]:
+    """Fresh hosts after the first stage of a deploy, and what is left of its plan."""
+    world = blank_world(want)
+    todo = plan(want, world.observe())
+    run(replace(todo, stages=todo.stages[:1]), world)
+    return world, replace(todo, stages=todo.stages[1:])
+
+
+def foreign_world(tmp_path: Path) -> ClusterWorld:
+    """Three hosts of another cluster, at the same addresses."""
+    (tmp_path / "other").mkdir()
+    theirs = desired_cluster(tmp_path / "other")
+    theirs = replace(theirs, cluster=replace(theirs.cluster, name="theirs"))
+    return deployed_world(theirs)

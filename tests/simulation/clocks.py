@@ -1,0 +1,26 @@
+"""Nodes of a simulated deployment whose clocks differ from the clock of this computer."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from etcdctl_remote.observed.state import ClusterState
+from tests.simulation.deployment import Deployment
+
+
+def set_node_clocks(deployment: Deployment, monkeypatch: pytest.MonkeyPatch, *ahead: float) -> None:
+    """Let the nodes say by how many seconds their clocks are ahead of the one here."""
+    observe = deployment.world.observe
+
+    def observed(*asked: Any) -> ClusterState:
+        now = observe(*asked)
+        hosts = {
+            name: replace(host, clock=1e9 + seconds, asked_at=1e9)
+            for (name, host), seconds in zip(now.hosts.items(), ahead, strict=True)
+        }
+        return replace(now, hosts=hosts)
+
+    monkeypatch.setattr(deployment.world, "observe", observed)

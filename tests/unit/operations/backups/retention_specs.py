@@ -1,0 +1,13 @@
+"""An inventory that says only how many backups to keep."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from etcdctl_remote.desired.inventory.model import BackupSpec, ClusterSpec, KeepSpec, Version
+
+KEEP_ONE = KeepSpec(1, 0, 0, 0, 0)
+
+
+def retention_spec(keep: KeepSpec = KEEP_ONE) -> ClusterSpec:
+    return ClusterSpec("demo", Version(3, 6, 14), (), Path("inventory.yaml"), backup=BackupSpec(keep=keep))

@@ -1,0 +1,85 @@
+"""Set up a revocation: a saved store, client certificates, and ports that refuse them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from etcdctl_remote.desired.inventory import reader
+from etcdctl_remote.observed.certificates.acceptance import Acceptance
+from etcdctl_remote.operations.certificates import revocation_check
+from etcdctl_remote.operations.certificates.issue import issue
+from etcdctl_remote.operations.certificates.revocation import RevokeOptions, found
+from etcdctl_remote.operations.rollout import apply
+from etcdctl_remote.operations.rollout.desired_state import DesiredState
+from etcdctl_remote.pki.applications import IssueOptions
+from etcdctl_remote.pki.authority import Authority, Credential
+from etcdctl_remote.pki.generation import Generation
+from etcdctl_remote.pki.issued import Issued
+from etcdctl_remote.pki.store import Store
+from tests.simulation.deployment import Deployment
+
+NOW = datetime(2026, 11, 21, 12, tzinfo=UTC)
+INVENTORY = """
+cluster: demo
+version: "{version}"
+nodes: {{n1: 10.0.0.1, n2: 10.0.0.2, n3: 10.0.0.3}}
+{extra}
+"""
+
+
+def desired_with_store(tmp_path: Path, version: str = "3.6.14", extra: str = "") -> DesiredState:
+    """What a deploy wants, with a saved store."""
+    cluster = reader.parse(INVENTORY.format(version=version, extra=extra), tmp_path / "inventory.yaml")
+    store = Store.beside(cluster)
+    store.save(store.prepare(cluster, NOW))
+    return DesiredState(
+        cluster, stored_generation(DesiredState(cluster, store.prepare(cluster, NOW), {})), {}
+    )
+
+
+def stored_generation(want: DesiredState) -> Generation:
+    kept = Store.beside(want.cluster).load()
+    assert kept is not None
+    return kept
+
+
+def issue_client(want: DesiredState, name: str = "app") -> Issued:
+    return issue(want.cluster, IssueOptions(name), NOW).certificate
+
+
+def revocation_targets(want: DesiredState, wanted: RevokeOptions, now: datetime = NOW) -> Any:
+    return found(Store.beside(want.cluster).root, stored_generation(want), wanted, now)
+
+
+def without_ca_key(want: DesiredState) -> tuple[DesiredState, Authority]:
+    """The same, without the key of the CA for clients; and the CA with it."""
+    kept = stored_generation(want)
+    ca = kept.authorities.client
+    bare = replace(kept.authorities, client=Authority(ca.certificate, None, ca.key_file))
+    return replace(want, generation=replace(kept, authorities=bare)), ca
+
+
+def skip_host_checks(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Leave out what is looked at on real hosts before a plan is carried out."""
+    monkeypatch.setattr(apply, "_refuse_unready", lambda *_: None)
+    monkeypatch.setattr(apply, "refuse_rejected_leaves", lambda *_: None)
+
+
+def refuse_clients(monkeypatch: pytest.MonkeyPatch, found: Deployment) -> set[int]:
+    """Have every port refuse all but the nodes' own certificates; the ports that were dialled with others."""
+    good = [one.certificate_pem for one in found.held.credentials.values()]
+    dialled_with: set[int] = set()
+
+    def taken(host: Any, address: str, port: int, own: Credential, protocol: str) -> Acceptance:
+        if own.certificate_pem in good:
+            return Acceptance(True, "answered")
+        dialled_with.add(port)
+        return Acceptance(False, "closed")
+
+    monkeypatch.setattr(revocation_check, "probe", taken)
+    return dialled_with

@@ -1,0 +1,22 @@
+"""Read from a plan which members it restarts or moves, and in which order."""
+
+from __future__ import annotations
+
+from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.plan.steps.membership import MoveMember
+from etcdctl_remote.plan.steps.node import RestartEtcd
+
+
+def restart_order(todo: Plan) -> list[str]:
+    """Hosts in the order in which they are restarted."""
+    return [step.host for stage in todo.stages for step in stage.steps if isinstance(step, RestartEtcd)]
+
+
+def moves_and_restarts(todo: Plan) -> list[tuple[str, str]]:
+    """Who is told to move, and who restarts, in their order."""
+    steps = [step for stage in todo.stages for step in stage.steps]
+    return [
+        (type(step).__name__, step.target if isinstance(step, MoveMember) else step.host)
+        for step in steps
+        if isinstance(step, MoveMember | RestartEtcd)
+    ]

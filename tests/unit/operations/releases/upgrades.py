@@ -1,0 +1,76 @@
+"""Run upgrades and downgrades on a simulated deployment, interrupt them, and check the result."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import pytest
+
+from etcdctl_remote.desired.inventory.model import Version
+from etcdctl_remote.operations.releases import downgrade as down
+from etcdctl_remote.operations.releases import upgrade as up
+from etcdctl_remote.plan.step import Plan
+from etcdctl_remote.plan.steps.node import RestartEtcd
+from tests.simulation.cluster import Crash
+from tests.simulation.consent import unattended_consent
+from tests.simulation.deployment import Deployment
+from tests.simulation.releases import ReleaseWorld, reload_inventory
+
+OLD, NEW = Version(3, 5, 37), Version(3, 6, 18)
+NEWEST = Version(3, 7, 5)
+
+
+def release_world(deployment: Deployment) -> ReleaseWorld:
+    assert isinstance(deployment.world, ReleaseWorld)
+    return deployment.world
+
+
+def upgrade(
+    deployment: Deployment, target: Version = NEWEST, *, pause: bool = False, dry_run: bool = False
+) -> Plan:
+    agreed = unattended_consent(deployment.shown, dry_run=dry_run, confirm=deployment.cluster.name)
+    return up.upgrade(reload_inventory(deployment).session(), agreed, up.Request(target, pause))
+
+
+def downgrade(deployment: Deployment, line: str) -> Plan:
+    from etcdctl_remote.desired.etcd.upgrade_path import line_of
+
+    agreed = unattended_consent(deployment.shown, confirm=deployment.cluster.name)
+    return down.downgrade(reload_inventory(deployment).session(), agreed, line_of(line))
+
+
+def assert_runs_release(deployment: Deployment, version: Version) -> None:
+    """All run it, with all that was acknowledged; there was a quorum all the time; nothing is left to do."""
+    there = release_world(deployment)
+    assert set(there.runs.values()) == {version}
+    assert there.agreed == version.line
+    assert there.downgrade == ""
+    assert all(machine.ready and machine.log == there.acknowledged for machine in there.machines.values())
+    assert there.lowest_alive is None or there.lowest_alive >= len(there.machines) // 2 + 1
+    assert f'version: "{version}"' in deployment.cluster.source.read_text()
+    there.done.clear()
+    assert not upgrade(deployment, version)
+    assert there.done == []
+    assert not reload_inventory(deployment).deploy()
+
+
+def hosts_with_step(deployment: Deployment, word: str) -> list[str]:
+    return [host for host, step in deployment.world.done if word in step]
+
+
+def kill_after_step(
+    deployment: Deployment, node: str, run: Callable[[], object], kind: type = RestartEtcd
+) -> None:
+    """Kill a run as soon as it has restarted this node, or taken another kind of step there."""
+    there = release_world(deployment)
+    original = there._do
+
+    def do(step: object) -> None:
+        original(step)  # type: ignore[arg-type]
+        if isinstance(step, kind) and step.host == node:  # type: ignore[attr-defined]
+            raise Crash
+
+    there._do = do  # type: ignore[method-assign]
+    with pytest.raises(Crash):
+        run()
+    there._do = original  # type: ignore[method-assign]
