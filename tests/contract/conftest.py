@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import shutil
-import signal
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path
 
@@ -14,36 +13,10 @@ from etcdctl_remote.observed import gateway
 from etcdctl_remote.observed.gateway import Gateway
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.ssh_host import SshHost
-from etcdctl_remote.remote.wire import Timeouts
-from etcdctl_remote.secret import Secret
+from tests.contract.connections import PATIENT, Connect, Start
 from tests.waiting import PATIENCE
 
-from .sshd import SSHD, Sshd, running, signal_all
-
-QUICK = Timeouts(connect=5.0, ask_after=0.5, lost_after=2.0)
-"""For peers that are silent for good: one that lives may be silent as long on a busy machine."""
-PATIENT = Timeouts(connect=PATIENCE, lost_after=PATIENCE)
-
-Start = Callable[..., Sshd]
-Connect = Callable[..., Fleet]
-
-
-def freeze(server: Sshd, host: SshHost) -> None:
-    """Have a peer say nothing any more, and soon lose patience with it; until now it could be as slow as it is."""
-    for session in server.sessions():
-        signal_all(session, signal.SIGSTOP)
-    host.link.patience = QUICK
-
-
-class Asked:
-    """Answers prompts, and remembers them."""
-
-    def __init__(self, answer: str) -> None:
-        self.answer, self.prompts = answer, list[str]()
-
-    def __call__(self, prompt: str) -> Secret:
-        self.prompts.append(prompt)
-        return Secret(self.answer.encode())
+from .sshd import SSHD, Sshd, running
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -72,7 +45,7 @@ def ssh_config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 @pytest.fixture
-def forbearing(monkeypatch: pytest.MonkeyPatch) -> None:
+def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
     """Over its gateway a member has time to answer: one that is only slow does not count as one that hangs."""
     monkeypatch.setattr(gateway, "DIAL_SECONDS", PATIENCE)
     monkeypatch.setattr(Gateway, "_patience", PATIENCE)

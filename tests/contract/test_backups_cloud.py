@@ -22,9 +22,9 @@ from etcdctl_remote.desired.inventory.places import parse
 from etcdctl_remote.errors import Failed, Refused, Unreachable
 from tests.waiting import PATIENCE
 
-from .amazon import LOCKED
-from .clouds import KEYS, azurite, moto
+from .object_stores import KEYS, azurite, moto
 from .relay import Relay
+from .s3_server import LOCKED
 
 NAME = "demo-20261220T101500Z.db"
 SIZE = 5 * PART + 12_345
@@ -66,7 +66,7 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(autouse=True)
-def nobody(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The tester's own clouds are left alone."""
     for name in [each for each in os.environ if each.startswith(("AWS_", "GOOGLE_", "AZURE_"))]:
         monkeypatch.delenv(name)

@@ -15,11 +15,11 @@ from etcdctl_remote.backups.listing import look
 from etcdctl_remote.backups.sftp import SftpFolder
 from etcdctl_remote.desired.inventory.places import parse
 from etcdctl_remote.errors import Failed, HostKeyRefused, Refused, Unreachable
-from tests.unit.backups.stored import NOW, manifest, store
+from tests.unit.backups.manifests import NOW, manifest, store
 
-from .conftest import Start
+from .connections import Start
+from .jump_hosts import jump_address, share_keys
 from .sshd import USER, Sshd, signal_all
-from .test_jump import hop, share
 
 NAME = "demo-20261220T101500Z.db"
 SIZE = 40_000_000
@@ -174,11 +174,11 @@ def test_an_unknown_host_key_is_refused(start: Start, ssh_config: Path, tmp_path
 def test_through_a_jump_host(start: Start, ssh_config: Path, tmp_path: Path) -> None:
     """The operator's own ProxyJump leads to a store, too."""
     server, bastion = start("nas", SUBSYSTEM), start("bastion")
-    share(server, bastion)
+    share_keys(server, bastion)
     known(
         ssh_config,
         server,
-        f"Host nas\n  HostName 127.0.0.1\n  Port {server.port}\n  ProxyJump {hop(bastion)}\n",
+        f"Host nas\n  HostName 127.0.0.1\n  Port {server.port}\n  ProxyJump {jump_address(bastion)}\n",
     )
     address = f"sftp://nas{server.folder}/backups"
     assert SftpFolder(address, parse(address)).sizes() == {}

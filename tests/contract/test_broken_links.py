@@ -22,11 +22,11 @@ from etcdctl_remote.remote.ssh_host import SshHost
 from etcdctl_remote.remote.wire import Timeouts
 from tests.waiting import PATIENCE, until
 
-from .conftest import PATIENT, QUICK, Connect, Start, freeze
+from .connections import PATIENT, QUICK, Connect, Start, freeze
+from .processes import is_sleeping, long_sleep
 from .sshd import Sshd
-from .test_commands import asleep, forever
 
-SLEEP = Command(forever(6), about="a long step", root=False, writes=False, timeout=PATIENCE)
+SLEEP = Command(long_sleep(6), about="a long step", root=False, writes=False, timeout=PATIENCE)
 
 
 NUMBERS = count(10)
@@ -34,10 +34,10 @@ NUMBERS = count(10)
 
 def under_way(do: Callable[[], object]) -> Command:
     """Return a long step of its own; something is done as soon as that is under way."""
-    step = replace(SLEEP, script=forever(next(NUMBERS)))
+    step = replace(SLEEP, script=long_sleep(next(NUMBERS)))
 
     def wait() -> None:
-        until(lambda: asleep(step.script))
+        until(lambda: is_sleeping(step.script))
         do()
 
     threading.Thread(target=wait, daemon=True).start()

@@ -2,86 +2,39 @@
 
 from __future__ import annotations
 
-import json
-import os
 import signal
-import socket
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
-from dataclasses import dataclass, replace
-from datetime import UTC, datetime
+from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PortsSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, PortsSpec, Version
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.operations.rollout import canary as operation
 from etcdctl_remote.operations.rollout.canary import PREFIX, Canary, with_canary
 from etcdctl_remote.operations.session import Session, UserInterface
-from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.canary import Report
 from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.remote.fleet import Fleet
-from etcdctl_remote.remote.tunnels import SshTunnel
-from etcdctl_remote.secret import Secret
 from tests.conftest import Release
-from tests.contract.test_pki_etcd import UNHURRIED, _flags
+from tests.contract.tls_member import (
+    NODES,
+    LoopbackHost,
+    TlsMember,
+    running_member,
+)
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 
 pytestmark = pytest.mark.contract
 
 RESTARTS = Plan("restart", (Stage("Restart n1", (RestartEtcd("n1"),)),))
-NODES = (NodeSpec("n1", "127.0.0.1", address="127.0.0.1", settings={"election-timeout": "500"}),)
-
-
-class Here:
-    """This machine as a host: what is dialled from it is dialled from here."""
-
-    name = "n1"
-
-    def dial(self, address: str, port: int, timeout: float) -> SshTunnel:
-        return SshTunnel(socket.create_connection((address, port), timeout))
-
-
-@dataclass
-class Etcd:
-    """A member with one node's certificates, and whoever is asked to watch it."""
-
-    programs: Path
-    place: Path
-    cluster: ClusterSpec
-    process: subprocess.Popen[bytes]
-
-    def session(self, heard: list[Event]) -> Session:
-        hosts = {"n1": Here()}
-        ui = UserInterface(listen=heard.append, canary=True)
-        return Session(self.cluster, Fleet(hosts), None, ui)  # type: ignore[arg-type]
-
-    def etcdctl(self, *words: str) -> str:
-        pki = self.place / "pki"
-        env = {
-            "PATH": os.environ["PATH"],
-            "ETCDCTL_API": "3",
-            "ETCDCTL_ENDPOINTS": f"https://127.0.0.1:{self.cluster.ports.client}",
-            "ETCDCTL_CACERT": str(pki / "ca.crt"),
-            "ETCDCTL_CERT": str(pki / "etcdctl.crt"),
-            "ETCDCTL_KEY": str(pki / "etcdctl.key"),
-            **UNHURRIED,
-        }
-        run = [str(self.programs / "etcdctl"), *words]
-        done = subprocess.run(run, env=env, capture_output=True, text=True, timeout=PATIENCE, check=False)
-        return done.stdout if done.returncode == 0 else ""
-
-    def left(self) -> list[str]:
-        """All keys there are, and all leases."""
-        leases = json.loads(self.etcdctl("lease", "list", "-w", "json")).get("leases") or []
-        return [*self.etcdctl("get", "", "--prefix", "--keys-only").split(), *map(str, leases)]
 
 
 def sung(canary: Canary, more: int = 5) -> None:
@@ -90,45 +43,13 @@ def sung(canary: Canary, more: int = 5) -> None:
     until(lambda: canary.acknowledged >= wanted)
 
 
-@contextmanager
-def running(programs: Path, place: Path, version: str, *flags: str) -> Iterator[Etcd]:
-    """Start a member whose certificates the laptop holds."""
-    ports = [free_port() for _ in range(3)]
-    cluster = ClusterSpec(
-        "demo", Version.parse(version), NODES, place / "inventory.yaml", ports=PortsSpec(ports[0], ports[1])
-    )
-    store = Store.beside(cluster)
-    generation = store.prepare(cluster, datetime.now(UTC))
-    store.save(generation)
-    pki = place / "pki"
-    pki.mkdir()
-    for name, content in generation.node_files("n1").items():
-        (pki / name).write_bytes(content.reveal if isinstance(content, Secret) else content)
-    with (place / "log").open("wb") as log:
-        process = subprocess.Popen(
-            [str(programs / "etcd"), *_flags(pki, place / "data", ports), *flags],
-            stdout=log,
-            stderr=log,
-            env={"PATH": os.environ["PATH"], "ETCD_UNSUPPORTED_ARCH": "arm64"},
-        )
-    found = Etcd(programs, place, cluster, process)
-    try:
-        until(lambda: found.etcdctl("endpoint", "status") or process.poll() is not None)
-        assert process.poll() is None, (place / "log").read_text()[-3000:]
-        yield found
-    finally:
-        process.send_signal(signal.SIGCONT)
-        process.kill()
-        process.wait(PATIENCE)
-
-
 @pytest.fixture(scope="module", params=FOR_TESTS)
 def etcd(
     request: pytest.FixtureRequest, programs: Release, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[Etcd]:
+) -> Iterator[TlsMember]:
     """One member of each release."""
     version = str(request.param)
-    with running(programs(version), tmp_path_factory.mktemp("etcd"), version) as found:
+    with running_member(programs(version), tmp_path_factory.mktemp("etcd"), version) as found:
         yield found
 
 
@@ -140,7 +61,7 @@ def seen(heard: list[Event]) -> Report:
 
 
 @pytest.fixture(autouse=True)
-def unhurried(monkeypatch: pytest.MonkeyPatch) -> None:
+def long_read_back(monkeypatch: pytest.MonkeyPatch) -> None:
     """There is time to read back what was written, on any machine."""
     monkeypatch.setattr(operation, "END", PATIENCE)
 
@@ -150,8 +71,8 @@ def so_far(canary: Canary) -> Report:
     return canary._tally.report(None, 1.0, "")
 
 
-@pytest.mark.usefixtures("forbearing")
-def test_a_quiet_run(etcd: Etcd) -> None:
+@pytest.mark.usefixtures("long_timeouts")
+def test_a_quiet_run(etcd: TlsMember) -> None:
     """Every write is found again, nothing stopped, and no key and no lease is left."""
     etcd.etcdctl("put", "mine", "stays")
     heard: list[Event] = []
@@ -167,7 +88,7 @@ def test_a_quiet_run(etcd: Etcd) -> None:
     assert etcd.left() == ["mine"]
 
 
-def test_all_are_read_back_page_by_page(etcd: Etcd, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_all_are_read_back_page_by_page(etcd: TlsMember, monkeypatch: pytest.MonkeyPatch) -> None:
     """Those of the last page as those of the first."""
     monkeypatch.setattr(operation, "PAGE", 3)
     heard: list[Event] = []
@@ -176,7 +97,7 @@ def test_all_are_read_back_page_by_page(etcd: Etcd, monkeypatch: pytest.MonkeyPa
     assert seen(heard).lost == 0
 
 
-def test_a_lost_write_is_told(etcd: Etcd) -> None:
+def test_a_lost_write_is_told(etcd: TlsMember) -> None:
     """A key that is gone, and one that has another value; the reader finds those that go in front of it."""
     heard: list[Event] = []
     with with_canary(etcd.session(heard), RESTARTS) as canary:
@@ -188,7 +109,7 @@ def test_a_lost_write_is_told(etcd: Etcd) -> None:
     assert seen(heard).lost == 2
 
 
-def test_a_process_that_hangs(etcd: Etcd) -> None:
+def test_a_process_that_hangs(etcd: TlsMember) -> None:
     """The gap, and the stop of the member, are as long as that took; then it goes on."""
     heard: list[Event] = []
     began = time.monotonic()
@@ -207,7 +128,7 @@ def test_a_process_that_hangs(etcd: Etcd) -> None:
     assert 1.2 <= (found.stops["n1"] or 0) < took
 
 
-def test_a_gap_that_lasts_to_the_end(etcd: Etcd, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_gap_that_lasts_to_the_end(etcd: TlsMember, monkeypatch: pytest.MonkeyPatch) -> None:
     """It counts; what cannot be read back is not called lost, and nobody is waited for longer than is set."""
     monkeypatch.setattr(operation, "END", 0.5)
     heard: list[Event] = []
@@ -226,7 +147,7 @@ def test_a_gap_that_lasts_to_the_end(etcd: Etcd, monkeypatch: pytest.MonkeyPatch
     until(lambda: etcd.etcdctl("endpoint", "status"))
 
 
-def test_what_the_cluster_does_not_let_us(etcd: Etcd) -> None:
+def test_what_the_cluster_does_not_let_us(etcd: TlsMember) -> None:
     """With etcd's auth on the gateway is nobody: it is said why, and nothing is written."""
     for words in ("user add root:x", "user grant-role root root", "auth enable"):
         assert etcd.etcdctl(*words.split())
@@ -254,7 +175,7 @@ def test_a_member_stops_as_quickly_as_without_it(
     def quickly(place: Path) -> bool:
         place.mkdir()
         with (
-            running(programs(version), place, version) as found,
+            running_member(programs(version), place, version) as found,
             with_canary(found.session([]), RESTARTS) as canary,
             suppress(subprocess.TimeoutExpired),
         ):
@@ -270,7 +191,7 @@ def test_a_member_stops_as_quickly_as_without_it(
 def test_a_gateway_that_is_off(programs: Release, tmp_path: Path) -> None:
     """The setting is named."""
     version = FOR_TESTS[0]
-    with running(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as found:
+    with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as found:
         heard: list[Event] = []
         with with_canary(found.session(heard), RESTARTS) as canary:
             until(lambda: "enable-grpc-gateway" in canary.trouble)
@@ -283,7 +204,7 @@ def test_nobody_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     heard: list[Event] = []
     session = Session(
         replace(cluster, ports=PortsSpec(free_port(), 2)),
-        Fleet({"n1": Here()}),  # type: ignore[dict-item]
+        Fleet({"n1": LoopbackHost()}),  # type: ignore[dict-item]
         None,
         UserInterface(listen=heard.append, canary=True),
     )

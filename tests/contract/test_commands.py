@@ -18,9 +18,10 @@ from etcdctl_remote.errors import CommandFailed, ConnectionLost, LoginFailed, Re
 from etcdctl_remote.remote import ssh_host
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.ssh_host import SshHost
+from tests.contract.processes import is_sleeping, long_sleep
 from tests.waiting import PATIENCE, until
 
-from .conftest import Connect, Start
+from .connections import Connect, Start
 from .sshd import Sshd
 
 ODD = 'it\'s "odd" $HOME `id` \\n %s !x * \t\n and ünïcode; end'
@@ -37,27 +38,6 @@ def host(server: Sshd, connect: Connect) -> SshHost:
 
 def command(script: str, *args: str, timeout: float = PATIENCE) -> Command:
     return Command(script, args, about="the test", root=False, writes=False, timeout=timeout)
-
-
-def still_running(text: str) -> bool:
-    """Whether any process of this machine has this in its arguments."""
-    for path in Path("/proc").glob("[0-9]*/cmdline"):
-        try:
-            if text.encode() in path.read_bytes():
-                return True
-        except OSError:
-            continue
-    return False
-
-
-def forever(number: int) -> str:
-    """Ten minutes of sleep, which nobody else on this machine asks for."""
-    return f"sleep 600.{number:02}{os.getpid()}s"
-
-
-def asleep(command: str) -> bool:
-    """Whether it sleeps, anywhere on this machine."""
-    return still_running(command.replace(" ", "\0"))
 
 
 def test_output_of_eight_megabytes_is_exact(host: SshHost, tmp_path: Path) -> None:
@@ -148,17 +128,17 @@ def test_failure_says_host_command_code_and_message(host: SshHost) -> None:
 def test_timeout_ends_the_remote_process_too(host: SshHost, monkeypatch: pytest.MonkeyPatch) -> None:
     """A command over its time is ended by the host itself: TimedOut, and nothing of it is left there."""
     monkeypatch.setattr(ssh_host, "GRACE", PATIENCE)
-    began, long = time.monotonic(), forever(1)
+    began, long = time.monotonic(), long_sleep(1)
     with pytest.raises(TimedOut, match="timed out after 1 s"):
         host.run(command(long, timeout=1.0))
     assert time.monotonic() - began < PATIENCE
-    until(lambda: not asleep(long))
+    until(lambda: not is_sleeping(long))
 
 
 def test_background_child_that_keeps_the_output_open(host: SshHost) -> None:
     """A daemon started by a command does not hold us up."""
-    daemon = int(host.run(command(f"{forever(2)} & echo $!")).text)
-    assert asleep(forever(2))
+    daemon = int(host.run(command(f"{long_sleep(2)} & echo $!")).text)
+    assert is_sleeping(long_sleep(2))
     os.kill(daemon, signal.SIGKILL)
 
 
@@ -188,11 +168,11 @@ def test_lines_come_as_they_are_written(host: SshHost, tmp_path: Path) -> None:
 
 def test_closed_stream_ends_its_command(host: SshHost) -> None:
     """Following stops on the host when we stop listening."""
-    stream = host.lines(command(f"echo going; {forever(3)}"))
+    stream = host.lines(command(f"echo going; {long_sleep(3)}"))
     assert next(stream) == "going"
-    until(lambda: asleep(forever(3)))
+    until(lambda: is_sleeping(long_sleep(3)))
     stream.close()  # type: ignore[attr-defined]
-    until(lambda: not asleep(forever(3)))
+    until(lambda: not is_sleeping(long_sleep(3)))
 
 
 def test_stream_that_fails_says_so(host: SshHost) -> None:
@@ -230,8 +210,8 @@ def test_a_stream_that_is_left_ends_its_command(host: SshHost, given: str) -> No
             raise KeyboardInterrupt
 
         with pytest.raises(KeyboardInterrupt):
-            host.stream(command(f"echo going; exec {forever(4)}"), stdin, leave, leave)
-        until(lambda: not asleep(forever(4)))
+            host.stream(command(f"echo going; exec {long_sleep(4)}"), stdin, leave, leave)
+        until(lambda: not is_sleeping(long_sleep(4)))
 
 
 def test_a_cut_link_ends_a_streamed_command(server: Sshd, host: SshHost) -> None:
@@ -242,8 +222,8 @@ def test_a_cut_link_ends_a_streamed_command(server: Sshd, host: SshHost) -> None
             os.kill(pid, signal.SIGKILL)
 
     with pytest.raises(ConnectionLost):
-        host.stream(command(f"trap '' TERM; echo going; {forever(5)}"), io.BytesIO(), cut, cut)
-    until(lambda: not asleep(forever(5)))
+        host.stream(command(f"trap '' TERM; echo going; {long_sleep(5)}"), io.BytesIO(), cut, cut)
+    until(lambda: not is_sleeping(long_sleep(5)))
 
 
 def test_a_stream_takes_input_of_any_size(host: SshHost) -> None:

@@ -17,22 +17,14 @@ import pytest
 from etcdctl_remote.backups.drill import NoRoom, Restored, Unrestorable, drill_locally
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
-from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.steps.snapshot import members
 from etcdctl_remote.secret import Secret
 from tests.conftest import NEWEST, Release
-from tests.contract.test_first_start import etcd, serves
-from tests.simulation.fake_hosts import cluster_spec
+from tests.contract.node_certificates import issue_node_files
+from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.waiting import PATIENCE, until
 
 pytestmark = pytest.mark.contract
-
-
-def files(place: Path, at: datetime) -> Mapping[str, bytes | Secret]:
-    """Issue a node's certificates at a time."""
-    place.mkdir()
-    spec = replace(cluster_spec(1), source=place / "inventory.yaml")
-    return Store.beside(spec).prepare(spec, at).node_files("n1")
 
 
 @dataclass
@@ -71,8 +63,8 @@ def made(
     """Save one snapshot for each release."""
     release, place = programs(str(request.param)), tmp_path_factory.mktemp("saved")
     (place / "data").mkdir(mode=0o700)
-    with etcd(release, place / "data") as (process, client):
-        assert serves(process, client)
+    with running_etcd(release, place / "data") as (process, client):
+        assert wait_for_leader(process, client)
         for words in (
             "put a 1",
             "put a 2",
@@ -85,7 +77,9 @@ def made(
             tool = (release / "etcdctl", f"--endpoints=http://{client}")
             subprocess.run([*tool, *words.split()], cwd=place, check=True, capture_output=True)
     (place / "drills").mkdir()
-    return Saved(release, place / "saved.db", place / "drills", files(place / "pki", datetime.now(UTC)))
+    return Saved(
+        release, place / "saved.db", place / "drills", issue_node_files(place / "pki", datetime.now(UTC))
+    )
 
 
 @pytest.fixture
@@ -164,7 +158,7 @@ def test_killed_for_want_of_memory(saved: Saved, tmp_path: Path, killed: str) ->
 @newest
 def test_certificates_that_have_expired(saved: Saved, tmp_path: Path) -> None:
     """The copy and we do not take each other's: that is told, instead of asking for ever."""
-    old = files(tmp_path / "old", datetime.now(UTC) - timedelta(days=4000))
+    old = issue_node_files(tmp_path / "old", datetime.now(UTC) - timedelta(days=4000))
     with pytest.raises(Failed, match="certificate has expired"):
         replace(saved, files=old).drill()
     assert saved.left() == []

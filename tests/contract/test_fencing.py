@@ -29,7 +29,7 @@ from etcdctl_remote.remote.lock import hold
 from etcdctl_remote.remote.wire import Timeouts
 from tests.waiting import PATIENCE, until
 
-from .conftest import PATIENT, Start
+from .connections import PATIENT, Start
 from .sshd import Sshd
 
 NAMES = ("n1", "n2", "n3")

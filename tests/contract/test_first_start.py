@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-import http.client
-import os
 import subprocess
 import time
-from collections.abc import Iterator
-from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -20,68 +16,26 @@ from etcdctl_remote.observed.data_directory import read_contents
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.plan.steps.node import SetAside
 from tests.conftest import Release
-from tests.ports import free_port
+from tests.contract.plain_member import SECONDS, SEGMENT, running_etcd, wait_for_leader
 from tests.shells import sh
 from tests.simulation.fake_hosts import LocalHost
 from tests.unit.observed.bolt import database
-from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.contract
 
-SECONDS = PATIENCE
-SEGMENT = "member/wal/0000000000000000-0000000000000000.wal"
 HEAD = 80
 """Bytes of the records that a log begins with."""
 SHORTEST = 16
 """Bytes that any record has at least, with its frame."""
 
 
-@contextmanager
-def etcd(programs: Path, data: Path, *more: str) -> Iterator[tuple[subprocess.Popen[bytes], str]]:
-    """Start a cluster of one, as `new`; whatever is left of it is killed."""
-    client, peer = (f"127.0.0.1:{free_port()}" for _ in range(2))
-    flags = (
-        "--name=n1",
-        f"--data-dir={data}",
-        f"--listen-client-urls=http://{client}",
-        f"--advertise-client-urls=http://{client}",
-        f"--listen-peer-urls=http://{peer}",
-        "--initial-advertise-peer-urls=http://127.0.0.1:1",
-        "--initial-cluster=n1=http://127.0.0.1:1",
-        "--initial-cluster-token=t",
-        "--heartbeat-interval=10",
-        "--election-timeout=100",
-        *more,
-    )
-    env = {"PATH": os.environ["PATH"], "ETCD_UNSUPPORTED_ARCH": "arm64"}
-    with (data.parent / "log").open("wb") as log:
-        process = subprocess.Popen([str(programs / "etcd"), *flags], stdout=log, stderr=log, env=env)
-    try:
-        yield process, client
-    finally:
-        process.kill()
-        process.wait()
-
-
 def comes_up(programs: Path, data: Path) -> bool:
     """Whether it elects itself in time; it is stopped then."""
-    with etcd(programs, data) as (process, client):
-        if up := serves(process, client):
+    with running_etcd(programs, data) as (process, client):
+        if up := wait_for_leader(process, client):
             process.terminate()
             process.wait(SECONDS)
     return up
-
-
-def serves(process: subprocess.Popen[bytes], client: str) -> bool:
-    """Wait until a member has a leader; False if it ends, or takes too long."""
-    end = time.monotonic() + SECONDS
-    while time.monotonic() < end and process.poll() is None:
-        connection = http.client.HTTPConnection(client, timeout=5)
-        with closing(connection), suppress(OSError, http.client.HTTPException):
-            connection.request("GET", "/health")
-            if b'"true"' in connection.getresponse().read():
-                return True
-    return False
 
 
 def set_aside_until(end: float, data: Path) -> None:
@@ -144,7 +98,7 @@ def member(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) ->
 def test_a_first_start_killed_on_its_way_is_known_for_one(member: tuple[Path, Path], seen: str) -> None:
     """Killed once this is there: never taken for somebody's data; cleared, etcd forms its cluster."""
     programs, data = member
-    with etcd(programs, data):
+    with running_etcd(programs, data):
         wait_for(data / seen)
     assert judged(data) in (Data.EMPTY, Data.NO_LOG, Data.MEMBER)
     set_aside(data)
@@ -155,10 +109,10 @@ def test_a_first_start_killed_on_its_way_is_known_for_one(member: tuple[Path, Pa
 def test_what_an_etcd_has_open_stays_where_it_is(member: tuple[Path, Path]) -> None:
     """Started by hand, so systemd knows of none; nor is it moved while systemd starts it again and again."""
     programs, data = member
-    with etcd(programs, data):
+    with running_etcd(programs, data):
         wait_for(data / "member/wal")
     leave_a_bare_log(data)
-    with etcd(programs, data) as (process, _):
+    with running_etcd(programs, data) as (process, _):
         end = time.monotonic() + SECONDS
         while subprocess.run(["flock", "-n", data / "member/snap/db", "true"], check=False).returncode == 0:
             assert time.monotonic() < end

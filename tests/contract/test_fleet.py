@@ -21,9 +21,9 @@ from etcdctl_remote.remote.host import Command, Host
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 
-from .conftest import PATIENT, Connect
+from .connections import PATIENT, Connect
+from .processes import is_sleeping, long_sleep
 from .sshd import Sshd
-from .test_commands import asleep, forever
 
 
 def command(script: str, *args: str) -> Command:
@@ -181,7 +181,7 @@ WORKS = ("remote", "local", "sending", "streaming", "done")
 
 def long(work: str) -> str:
     """What the hosts do meanwhile: what one test leaves behind is not taken for another's."""
-    return forever(70 + WORKS.index(work))
+    return long_sleep(70 + WORKS.index(work))
 
 
 @pytest.mark.parametrize("work", WORKS[:-1])
@@ -195,7 +195,7 @@ def test_interrupt_waits_for_no_work(server: Sshd, work: str) -> None:
         if work == "local":
             assert running.stdout.readline() == "working\n"
         else:
-            until(lambda: asleep(long(work)))
+            until(lambda: is_sleeping(long(work)))
         running.send_signal(signal.SIGINT)
         _, errors = running.communicate(timeout=PATIENCE)
     assert running.returncode == 130

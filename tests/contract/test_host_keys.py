@@ -11,7 +11,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Versio
 from etcdctl_remote.errors import HostKeyRefused
 from etcdctl_remote.remote.fleet import Fleet
 
-from .conftest import PATIENT, Connect, Start
+from .connections import PATIENT, Connect, Start
 from .sshd import Sshd, fingerprint, make_key, public
 
 

@@ -11,24 +11,12 @@ from etcdctl_remote.errors import ConnectionLost, HostKeyRefused, Unreachable
 from etcdctl_remote.remote import opening
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.ssh_host import SshHost
+from tests.contract.jump_hosts import jump_address, share_keys
 
-from .conftest import Connect, Start, freeze
+from .connections import Connect, Start, freeze
 from .sshd import USER, Sshd, make_key, public
 
 WHO = Command('echo "$1"', ("here",), writes=False, root=False)
-
-
-def share(*servers: Sshd) -> None:
-    """Let one key in everywhere, and let the client know all the servers."""
-    keys = "".join(public(server.key) + "\n" for server in servers)
-    known = "".join(server.known_hosts.read_text() for server in servers)
-    for server in servers:
-        (server.folder / "authorized_keys").write_text(keys)
-        server.known_hosts.write_text(known)
-
-
-def hop(server: Sshd) -> str:
-    return f"{USER}@127.0.0.1:{server.port}"
 
 
 def only_to(server: Sshd) -> str:
@@ -42,14 +30,14 @@ def chain(start: Start) -> tuple[Sshd, Sshd, Sshd]:
     target = start("target")
     second = start("second", only_to(target))
     first = start("first", only_to(second))
-    share(first, second, target)
+    share_keys(first, second, target)
     return first, second, target
 
 
 def test_two_hops_in_openssh_order(chain: tuple[Sshd, Sshd, Sshd], connect: Connect) -> None:
     """`jump: [first, second]` dials first, through it second, through that the node."""
     first, second, target = chain
-    fleet = connect(target, jump=(hop(first), hop(second)))
+    fleet = connect(target, jump=(jump_address(first), jump_address(second)))
     assert fleet.hosts["n1"].run(WHO).text == "here\n"
 
 
@@ -57,7 +45,7 @@ def test_the_reverse_order_fails(chain: tuple[Sshd, Sshd, Sshd], connect: Connec
     """The order is proven by its reverse not working; the error names the jump host."""
     first, second, target = chain
     with pytest.raises(Unreachable, match="jump host"):
-        connect(target, jump=(hop(second), hop(first)))
+        connect(target, jump=(jump_address(second), jump_address(first)))
 
 
 def test_proxy_jump_of_the_ssh_config(
@@ -67,7 +55,7 @@ def test_proxy_jump_of_the_ssh_config(
     first, second, target = chain
     ssh_config.write_text(
         f"Host bastion\n  HostName 127.0.0.1\n  Port {first.port}\n  User {USER}\n"
-        f"Host 127.0.0.1\n  ProxyJump bastion,{hop(second)}\n"
+        f"Host 127.0.0.1\n  ProxyJump bastion,{jump_address(second)}\n"
     )
     fleet = connect(target)
     assert fleet.hosts["n1"].run(WHO).text == "here\n"
@@ -76,7 +64,7 @@ def test_proxy_jump_of_the_ssh_config(
 def test_one_login_on_the_jump_host_for_all_nodes(chain: tuple[Sshd, Sshd, Sshd], connect: Connect) -> None:
     """Six nodes behind a bastion cost it one session."""
     _, second, target = chain
-    fleet = connect(target, *(f"n{number}" for number in range(6)), jump=(hop(second),))
+    fleet = connect(target, *(f"n{number}" for number in range(6)), jump=(jump_address(second),))
     assert len(fleet.each(lambda host: host.run(WHO).text)) == 6
     assert len(second.sessions()) == 1
     assert len(target.sessions()) == 6
@@ -92,7 +80,7 @@ def test_changed_key_on_the_jump_host_is_refused(
     )
     target.known_hosts.write_text(known)
     with pytest.raises(HostKeyRefused, match=f"{second.port} has changed"):
-        connect(target, jump=(hop(second),), host_keys="accept-new")
+        connect(target, jump=(jump_address(second),), host_keys="accept-new")
     assert target.sessions() == []
 
 
@@ -101,22 +89,22 @@ def test_unknown_key_on_the_jump_host_is_refused(chain: tuple[Sshd, Sshd, Sshd],
     _, second, target = chain
     target.known_hosts.write_text(f"{target.name} {public(target.host_key)}\n")
     with pytest.raises(HostKeyRefused, match=f"{second.port} is unknown"):
-        connect(target, jump=(hop(second),))
+        connect(target, jump=(jump_address(second),))
 
 
 def test_jump_host_that_does_not_forward(start: Start, connect: Connect) -> None:
     """A bastion with forwarding off is named as the cause."""
     target = start("target")
     bastion = start("bastion", "AllowTcpForwarding no")
-    share(bastion, target)
+    share_keys(bastion, target)
     with pytest.raises(Unreachable, match="sshd forbids forwarding"):
-        connect(target, jump=(hop(bastion),))
+        connect(target, jump=(jump_address(bastion),))
 
 
 def test_target_frozen_behind_a_living_jump_host(chain: tuple[Sshd, Sshd, Sshd], connect: Connect) -> None:
     """The bastion's answers do not count as the target's."""
     _, second, target = chain
-    host = connect(target, jump=(hop(second),)).hosts["n1"]
+    host = connect(target, jump=(jump_address(second),)).hosts["n1"]
     assert isinstance(host, SshHost)
     freeze(target, host)
     with pytest.raises(ConnectionLost, match="n1"):

@@ -24,7 +24,7 @@ from etcdctl_remote.remote.host import Command, Host
 from etcdctl_remote.remote.lock import Lock, beside, hold
 from tests.waiting import PATIENCE, until
 
-from .conftest import Connect
+from .connections import Connect
 from .sshd import Sshd
 
 SINCE = datetime(2026, 11, 5, 12, 30, tzinfo=UTC)

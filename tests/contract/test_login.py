@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.errors import LoginFailed, UsageError
 from etcdctl_remote.remote.host import Command
 
-from .conftest import Asked, Connect, Start
+from .connections import Connect, RecordingPrompt, Start
 from .sshd import Sshd, fingerprint, make_key, public
 
 HELLO = Command("echo hello", root=False, writes=False)
@@ -50,7 +50,7 @@ def test_passphrase_is_asked_once_for_all_hosts(server: Sshd, connect: Connect, 
     """Five hosts, one question, which names the key."""
     key = make_key(tmp_path / "locked", passphrase="open sesame")
     let_in(server, key)
-    asked = Asked("open sesame")
+    asked = RecordingPrompt("open sesame")
     fleet = connect(server, *(f"n{number}" for number in range(5)), key=key, password=asked)
     assert len(fleet.hosts) == 5
     assert asked.prompts == [f"passphrase of {key}"]
@@ -60,7 +60,7 @@ def test_wrong_passphrase(server: Sshd, connect: Connect, tmp_path: Path) -> Non
     """A mistyped passphrase is said to be one; the server saw no failed login."""
     key = make_key(tmp_path / "locked", passphrase="open sesame")
     with pytest.raises(LoginFailed, match=f"wrong passphrase for the key {key}"):
-        connect(server, key=key, password=Asked("wrong"))
+        connect(server, key=key, password=RecordingPrompt("wrong"))
     assert server.sessions() == []
 
 

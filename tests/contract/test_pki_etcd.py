@@ -29,14 +29,13 @@ from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.steps.release import SaveSnapshot
 from etcdctl_remote.secret import Secret
 from tests.conftest import Release
+from tests.contract.tls_member import ETCDCTL_TIMEOUTS, tls_flags
 from tests.ports import free_port
 from tests.simulation.fake_hosts import LocalHost
 from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.contract
 
-UNHURRIED = {"ETCDCTL_DIAL_TIMEOUT": "20s", "ETCDCTL_COMMAND_TIMEOUT": "60s"}
-"""etcdctl gives up after two and five seconds: a busy machine may need longer."""
 # n1 cannot be resolved on this machine, and n2 is at another address than its traffic comes from.
 NODES = (
     NodeSpec("n1", "127.0.0.1", address="127.0.0.1"),
@@ -92,7 +91,7 @@ class Member:
             "ETCDCTL_CACERT": str(self.pki / "ca.crt"),
             "ETCDCTL_CERT": str(self.pki / "etcdctl.crt"),
             "ETCDCTL_KEY": str(self.pki / "etcdctl.key"),
-            **UNHURRIED,
+            **ETCDCTL_TIMEOUTS,
         }
         return subprocess.run(
             [str(self.programs / "etcdctl"), *words],
@@ -102,28 +101,6 @@ class Member:
             timeout=PATIENCE,
             check=False,
         )
-
-
-def _flags(pki: Path, data: Path, ports: list[int]) -> list[str]:
-    client, peer, metrics = (f"https://127.0.0.1:{port}" for port in ports)
-    return [
-        "--name=n1",
-        f"--data-dir={data}",
-        f"--listen-client-urls={client}",
-        f"--advertise-client-urls={client}",
-        f"--listen-peer-urls={peer}",
-        f"--initial-advertise-peer-urls={peer}",
-        f"--initial-cluster=n1={peer}",
-        f"--listen-metrics-urls={metrics}",
-        f"--cert-file={pki}/server.crt",
-        f"--key-file={pki}/server.key",
-        f"--trusted-ca-file={pki}/ca.crt",
-        "--client-cert-auth",
-        f"--peer-cert-file={pki}/peer.crt",
-        f"--peer-key-file={pki}/peer.key",
-        f"--peer-trusted-ca-file={pki}/peer-ca.crt",
-        "--peer-client-cert-auth",
-    ]
 
 
 @pytest.fixture(scope="module", params=FOR_TESTS)
@@ -145,7 +122,7 @@ def member(
     running = Member(cluster, release, pki, generation, *ports)
     with (place / "log").open("wb") as log:
         process = subprocess.Popen(
-            [str(release / "etcd"), *_flags(pki, place / "data", ports)],
+            [str(release / "etcd"), *tls_flags(pki, place / "data", ports)],
             stdout=log,
             stderr=log,
             env={"PATH": os.environ["PATH"], "ETCD_UNSUPPORTED_ARCH": "arm64"},

@@ -26,13 +26,13 @@ from etcdctl_remote.observed.wal import Reading, Tail
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.secret import Secret
 from tests.conftest import NEWEST, Release
-from tests.contract.test_drill import files
-from tests.contract.test_first_start import SEGMENT, etcd, serves
+from tests.contract.node_certificates import issue_node_files
+from tests.contract.plain_member import SEGMENT, running_etcd, wait_for_leader
 from tests.ports import free_port
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
-from tests.unit.memory import in_memory
-from tests.unit.observed.logs import ENTRY, METADATA, SNAPSHOT, Log, records
+from tests.unit.memory_folders import in_memory
+from tests.unit.observed.wal_records import ENTRY, METADATA, SNAPSHOT, Log, records
 from tests.waiting import PATIENCE, until
 
 pytestmark = pytest.mark.contract
@@ -128,9 +128,9 @@ def survivor(request: pytest.FixtureRequest, programs: Release, tmp_path: Path) 
     with in_memory(tmp_path) as place:
         data, pki = place / "data", place / "pki"
         data.mkdir(mode=0o700)
-        lay(pki, files(place / "certs", datetime.now(UTC)))
-        with etcd(release, data, *LAZY) as (process, client), ThreadPoolExecutor(16) as many:
-            assert serves(process, client)
+        lay(pki, issue_node_files(place / "certs", datetime.now(UTC)))
+        with running_etcd(release, data, *LAZY) as (process, client), ThreadPoolExecutor(16) as many:
+            assert wait_for_leader(process, client)
             assert set(many.map(lambda number: write(client, number), range(200))) == set(range(200))
             process.kill()
         yield Survivor(release, data, pki)
@@ -155,15 +155,15 @@ def test_only_a_learner_is_left(version: str, programs: Release, tmp_path: Path)
         members, data = f"--initial-cluster=n1={one}", place / "data"
         for folder in (place / "n1", data):
             folder.mkdir(mode=0o700)
-        lay(place / "pki", files(place / "certs", datetime.now(UTC)))
-        with etcd(release, place / "n1", *listening(one), members) as (process, client):
-            assert serves(process, client)
+        lay(place / "pki", issue_node_files(place / "certs", datetime.now(UTC)))
+        with running_etcd(release, place / "n1", *listening(one), members) as (process, client):
+            assert wait_for_leader(process, client)
             words = ("member", "add", "n2", "--learner", f"--peer-urls={two}")
             subprocess.run(
                 [release / "etcdctl", f"--endpoints={client}", *words], check=True, capture_output=True
             )
             joining = ("--name=n2", f"{members},n2={two}", "--initial-cluster-state=existing")
-            with etcd(release, data, *listening(two), *joining) as (learner, _):
+            with running_etcd(release, data, *listening(two), *joining) as (learner, _):
                 wrote = {write(client, number) for number in range(50)}
 
                 def there() -> bool:
@@ -272,7 +272,10 @@ def test_a_database_beyond_the_quota_that_etcd_has_unless_told(survivor: Survivo
 def test_certificates_that_have_expired(survivor: Survivor) -> None:
     """The copy does not take ours: that is told, instead of asking for ever."""
     survivor.pki = survivor.pki.with_name("expired")
-    lay(survivor.pki, files(survivor.data.with_name("old"), datetime.now(UTC) - timedelta(days=4000)))
+    lay(
+        survivor.pki,
+        issue_node_files(survivor.data.with_name("old"), datetime.now(UTC) - timedelta(days=4000)),
+    )
     with pytest.raises(Failed, match="certificate has expired"):
         survivor.taken(survivor.tail)
 

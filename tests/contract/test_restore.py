@@ -16,7 +16,7 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.operations.recovery.revisions import can_raise, first_revision
 from etcdctl_remote.plan.steps.restore import RAISE, Places, PrepareData, PutBack, SwapData
 from tests.conftest import Release
-from tests.contract.test_first_start import etcd, serves
+from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.simulation.fake_hosts import LocalHost
 
 pytestmark = pytest.mark.contract
@@ -39,8 +39,8 @@ def test_a_log_on_a_disk_of_its_own(version: str, programs: Release, tmp_path: P
     host: Any = LocalHost("n1", path=f"{tmp_path}/stubs:{LocalHost.path}")
 
     def run(*commands: str) -> str:
-        with etcd(release, data, f"--wal-dir={log}/wal") as (process, client):
-            assert serves(process, client)
+        with running_etcd(release, data, f"--wal-dir={log}/wal") as (process, client):
+            assert wait_for_leader(process, client)
             tool = (str(release / "etcdctl"), f"--endpoints=http://{client}")
             for words in commands:
                 done = subprocess.run([*tool, *words.split()], cwd=tmp_path, check=True, capture_output=True)
@@ -73,8 +73,8 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
     for number in range(len(above) + 1):
         data = tmp_path / str(number)
         data.mkdir(mode=0o700, exist_ok=True)
-        with etcd(release, data) as (process, client):
-            assert serves(process, client)
+        with running_etcd(release, data) as (process, client):
+            assert wait_for_leader(process, client)
             tool = (str(release / "etcdctl"), f"--endpoints=http://{client}")
             for words in (*["put a 1"] * (number == 0), f"snapshot save {number}.db"):
                 subprocess.run([*tool, *words.split()], cwd=tmp_path, check=True, capture_output=True)
@@ -98,8 +98,8 @@ def test_where_a_restored_cluster_begins(version: str, keys: int, programs: Rele
     release, found = programs(version), []
     for name in ("before", "after"):
         (tmp_path / name).mkdir(mode=0o700, exist_ok=True)
-        with etcd(release, tmp_path / name) as (process, client):
-            assert serves(process, client)
+        with running_etcd(release, tmp_path / name) as (process, client):
+            assert wait_for_leader(process, client)
             tool = (str(release / "etcdctl"), f"--endpoints=http://{client}")
             if name == "before":
                 for words in (*["put a 1"] * keys, "snapshot save saved.db"):

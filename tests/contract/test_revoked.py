@@ -98,7 +98,7 @@ class Member:
 
 
 @pytest.fixture(scope="module", autouse=True)
-def forbearing() -> Iterator[None]:
+def long_timeouts() -> Iterator[None]:
     """A member that is only slow takes a certificate, too."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(acceptance, "DIAL_SECONDS", PATIENCE)

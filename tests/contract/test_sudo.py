@@ -23,7 +23,7 @@ from etcdctl_remote.remote.host import Command, Host
 from etcdctl_remote.remote.ssh_host import SshHost
 from etcdctl_remote.secret import Secret
 
-from .conftest import Asked, Connect
+from .connections import Connect, RecordingPrompt
 from .sshd import USER, Sshd
 
 SUDO = r"""#!/bin/sh
@@ -117,7 +117,7 @@ def test_free_sudo_asks_nobody_and_is_probed_by_the_first_command(prepare: Prepa
 
 def test_password_is_asked_once_for_all_hosts(prepare: Prepare, tmp_path: Path) -> None:
     """Three hosts, several commands each: one question; payloads arrive without the password in them."""
-    asked = Asked(PASSWORD)
+    asked = RecordingPrompt(PASSWORD)
     hosts = prepare("password", "n1", "n2", "n3", password=asked)
     data = bytes(range(256)) * 4000
     for host in hosts:
@@ -131,7 +131,7 @@ def test_password_is_asked_once_for_all_hosts(prepare: Prepare, tmp_path: Path) 
 @pytest.mark.parametrize("mode", ["password", "rs"])
 def test_what_sudo_says_is_not_the_commands_own(prepare: Prepare, mode: str) -> None:
     """Its lecture, and its prompt, which sudo-rs puts into one of its own; also where output is handed on as it comes."""
-    (host,) = prepare(mode, password=Asked(PASSWORD))
+    (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
     said: list[bytes] = []
     for _ in range(2):
         assert host.run(Command("echo oops >&2; echo on")).stderr == b"oops\n"
@@ -141,7 +141,7 @@ def test_what_sudo_says_is_not_the_commands_own(prepare: Prepare, mode: str) -> 
 
 def test_a_wrong_password_for_sudo_rs(prepare: Prepare) -> None:
     """It is known as such, by the second prompt."""
-    (host,) = prepare("rs", password=Asked("wrong"))
+    (host,) = prepare("rs", password=RecordingPrompt("wrong"))
     with pytest.raises(LoginFailed, match="sudo rejected the password"):
         host.run(CAT)
 
@@ -177,14 +177,14 @@ def test_a_plan_with_keys_is_refused_before_its_first_step(prepare: Prepare) -> 
 @pytest.mark.parametrize("mode", ["free", "password", "records-output"])
 def test_a_secret_goes_where_its_input_is_not_recorded(prepare: Prepare, mode: str) -> None:
     """Looked at once: the second secret costs nothing."""
-    (host,) = prepare(mode, password=Asked(PASSWORD))
+    (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
     for _ in range(2):
         assert host.run(Command("cat", secret=True), b"key").text == "key"
 
 
 def test_password_is_in_no_argument_and_no_environment(prepare: Prepare, tmp_path: Path) -> None:
     """It is typed on standard input only."""
-    (host,) = prepare("password", password=Asked(PASSWORD))
+    (host,) = prepare("password", password=RecordingPrompt(PASSWORD))
     text = host.run(Command("env; tr '\\0' ' ' </proc/$PPID/cmdline; tr '\\0' ' ' </proc/$$/cmdline")).text
     assert "ss'w" not in text + (tmp_path / "calls").read_text()
 
@@ -193,7 +193,7 @@ def test_wrong_password_is_tried_once_in_all(prepare: Prepare, tmp_path: Path) -
     """A mistyped password is one failed login, not three on each host, and is known without English."""
     from concurrent.futures import ThreadPoolExecutor
 
-    asked = Asked("wrong")
+    asked = RecordingPrompt("wrong")
     hosts = prepare("password", "n1", "n2", "n3", password=asked)
 
     def attempt(host: Host) -> str:
@@ -210,7 +210,9 @@ def test_wrong_password_is_tried_once_in_all(prepare: Prepare, tmp_path: Path) -
 
 def test_a_wrong_password_is_told_host_by_host(prepare: Prepare, tmp_path: Path) -> None:
     """Each line names its own host first, one says where it was tried, and what to do is said once."""
-    hosts = {host.name: host for host in prepare("password", "n1", "n2", "n3", password=Asked("wrong"))}
+    hosts = {
+        host.name: host for host in prepare("password", "n1", "n2", "n3", password=RecordingPrompt("wrong"))
+    }
     with pytest.raises(Unreachable) as caught:
         Fleet(hosts).each(lambda host: host.run(CAT))
     told = sorted(caught.value.hosts.values())
@@ -233,7 +235,7 @@ def test_sudo_that_ends_after_the_password_is_quoted_for_every_host(
     prepare: Prepare, tmp_path: Path, mode: str, reason: str, advice: str, tried: int
 ) -> None:
     """A missing rule says nothing about the password or the other hosts; with `passwd_tries=1` a typo still counts once."""
-    hosts = {host.name: host for host in prepare(mode, "n1", "n2", "n3", password=Asked(PASSWORD))}
+    hosts = {host.name: host for host in prepare(mode, "n1", "n2", "n3", password=RecordingPrompt(PASSWORD))}
     with pytest.raises(Unreachable) as caught:
         Fleet(hosts).each(lambda host: host.run(CAT))
     assert [reason in seen for seen in caught.value.hosts.values()] == [True] * 3
@@ -259,7 +261,7 @@ def test_password_wanted_and_nobody_to_ask(prepare: Prepare, tmp_path: Path) -> 
 )
 def test_sudo_that_refuses_is_quoted_with_the_fix(prepare: Prepare, mode: str, seen: str) -> None:
     """requiretty, missing rights, a host that lacks what we run: sudo's own words, and the sudoers line that mends it."""
-    (host,) = prepare(mode, password=Asked(PASSWORD))
+    (host,) = prepare(mode, password=RecordingPrompt(PASSWORD))
     with pytest.raises(LoginFailed, match=seen) as caught:
         host.run(CAT)
     assert "NOPASSWD: ALL" in caught.value.hint
@@ -295,7 +297,7 @@ def test_commands_that_need_no_root_need_no_sudo(prepare: Prepare, tmp_path: Pat
 
 def test_streams_and_held_commands_become_root_too(prepare: Prepare) -> None:
     """With a password as well."""
-    (host,) = prepare("password", password=Asked(PASSWORD))
+    (host,) = prepare("password", password=RecordingPrompt(PASSWORD))
     assert list(host.lines(Command("echo one; echo two"))) == ["one", "two"]
     held = host.hold(Command("echo held; cat >/dev/null"))
     assert held.first_line == "held"

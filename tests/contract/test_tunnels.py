@@ -15,7 +15,7 @@ from etcdctl_remote.remote.ssh_host import SshHost
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 
-from .conftest import Connect, Start
+from .connections import Connect, Start
 
 BYTES = bytes(range(256)) * 2000
 

@@ -19,15 +19,11 @@ from etcdctl_remote import acquire as module
 from etcdctl_remote import download
 from etcdctl_remote.acquire import Archive, acquire
 from etcdctl_remote.desired.etcd import release as names
-from etcdctl_remote.desired.inventory.model import ReleaseSpec, Version
+from etcdctl_remote.desired.inventory.model import ReleaseSpec
 from etcdctl_remote.errors import Failed, Problem, UsageError
 from tests.unit.mirror import Mirror, serve
+from tests.unit.release_archive import CONTENT, NAME, SUM, VERSION
 from tests.waiting import PATIENCE
-
-VERSION = Version(3, 6, 14)
-NAME = "etcd-v3.6.14-linux-amd64.tar.gz"
-CONTENT = bytes(range(256)) * 5000
-SUM = hashlib.sha256(CONTENT).hexdigest()
 
 
 @pytest.fixture(autouse=True)

@@ -10,7 +10,7 @@ import pytest
 from etcdctl_remote.acquire import Archive, acquire
 from etcdctl_remote.desired.inventory.model import ReleaseSpec
 from etcdctl_remote.errors import Failed, Problem, UsageError
-from tests.unit.test_acquire import CONTENT, NAME, SUM, VERSION
+from tests.unit.release_archive import CONTENT, NAME, SUM, VERSION
 
 
 def get(release: ReleaseSpec, folder: Path) -> Archive:

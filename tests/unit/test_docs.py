@@ -13,7 +13,7 @@ from pydantic import BaseModel
 from etcdctl_remote.desired.inventory import schema
 from etcdctl_remote.help import GROUPS
 from etcdctl_remote.tasks import namespace
-from tests.unit.printed import strings
+from tests.unit.printed_strings import strings
 
 ROOT = Path(__file__).resolve().parents[2]
 TASKS = tuple(sorted(namespace.task_names))

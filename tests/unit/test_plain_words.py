@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.tasks import namespace
-from tests.unit.printed import strings
+from tests.unit.printed_strings import strings
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = sorted(

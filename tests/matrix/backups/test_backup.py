@@ -30,7 +30,7 @@ from tests.cluster import clients, drive, kept, proof, secrets
 from tests.cluster.killing import CUT, KILLED, Cut, at_each, cuts, last_run
 from tests.cluster.matrix import PACE, STOPPED
 from tests.conftest import TOLD
-from tests.contract.clouds import KEYS, moto
+from tests.contract.object_stores import KEYS, moto
 from tests.journals import runs
 from tests.lab import faults
 

@@ -16,10 +16,10 @@ from etcdctl_remote.backups.open import store_of
 from etcdctl_remote.backups.provenance import Provenance
 from etcdctl_remote.errors import Refused, UsageError
 from etcdctl_remote.operations.backups.copies import latest, named
-from tests.contract.amazon import LOCKED
-from tests.contract.clouds import KEYS, moto
+from tests.contract.object_stores import KEYS, moto
+from tests.contract.s3_server import LOCKED
 from tests.unit import program
-from tests.unit.backups.stored import NOW, manifest
+from tests.unit.backups.manifests import NOW, manifest
 
 BACKUPS = [manifest(NOW - timedelta(hours=hours)) for hours in (2, 1, 0)]
 OLDEST, MIDDLE, NEWEST = (each.name for each in BACKUPS)

@@ -7,9 +7,8 @@ passes writes that file anew: it is committed with what was changed.
 import hashlib
 from pathlib import Path
 
-from tests.unit.plan import gate, gate_told
-from tests.unit.plan.mutants import module, mutants
-from tests.unit.plan.test_quorum_gate import CODES, PACKAGE, SOURCES, WHOLE
+from tests.unit.plan import gate_checks, gate_model
+from tests.unit.plan.mutants import CODES, PACKAGE, SOURCES, UNCHANGED, module, mutants
 
 ROOT = Path(__file__).parents[3]
 KNOWN = Path(__file__).with_name("noticed.sha256")
@@ -17,10 +16,7 @@ KNOWN = Path(__file__).with_name("noticed.sha256")
 FILES = (
     *(f"etcdctl_remote/{name}.py" for name in ("observed/auth", "observed/state")),
     *(f"etcdctl_remote/plan/{name}.py" for name in ("quorum_view", "quorum_gate", "permit")),
-    *(
-        f"tests/unit/plan/{name}.py"
-        for name in ("clusters", "gate", "gate_told", "mutants", "test_quorum_gate")
-    ),
+    *(f"tests/unit/plan/{name}.py" for name in ("clusters", "gate_model", "gate_checks", "mutants")),
     "tests/matrix/gate/test_mutants.py",
 )
 SUMS = "".join(f"{hashlib.sha256((ROOT / file).read_bytes()).hexdigest()}  {file}\n" for file in FILES)
@@ -29,7 +25,7 @@ SUMS = "".join(f"{hashlib.sha256((ROOT / file).read_bytes()).hexdigest()}  {file
 def test_the_gate():
     """Every state is judged as it is written, and every changed word is noticed."""
     for size in (6, 7):
-        assert gate.agrees(WHOLE, gate.cases(size))
+        assert gate_model.agrees(UNCHANGED, gate_model.cases(size))
     tried, alive = dict.fromkeys(SOURCES, 0), []
     for name, source in SOURCES.items():
         for change, code in mutants(source):
@@ -43,7 +39,7 @@ def test_the_gate():
 
 def noticed(mutant):
     try:
-        for check in (*gate_told.CHECKS, gate_told.all_small):
+        for check in (*gate_checks.CHECKS, gate_checks.all_small):
             check(mutant)
     except Exception:
         return True

@@ -28,7 +28,7 @@ PAGE = Path(__file__).parents[3] / "docs" / "backups.md"
 
 
 @pytest.fixture(autouse=True)
-def nobody(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The tester's own clouds are left alone."""
     for name in [each for each in os.environ if each.startswith(("AWS_", "AZURE_", "GOOGLE_"))]:
         monkeypatch.delenv(name)
@@ -190,7 +190,7 @@ def keys(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.fixture
-def grudging(keys: None) -> Iterator[Bucket]:
+def scripted_store(keys: None) -> Iterator[Bucket]:
     """A store whose answers a test chooses."""
     Grudging.answers, Grudging.held = {}, {}
     with ThreadingHTTPServer(("127.0.0.1", 0), Grudging) as server:
@@ -273,49 +273,51 @@ def serving(certificate: Path, key: Path) -> Iterator[Bucket]:
         (404, "NoSuchBucket", Failed),
     ],
 )
-def test_what_a_store_answers_is_told(grudging: Bucket, status: int, code: str, kind: type[Problem]) -> None:
+def test_what_a_store_answers_is_told(
+    scripted_store: Bucket, status: int, code: str, kind: type[Problem]
+) -> None:
     """Its own words, in a line; wrong keys are wrong usage."""
     Grudging.answers = {"GET": (status, code)}
     with pytest.raises(kind, match=f"cannot be listed: {code}: No") as caught:
-        grudging.sizes()
+        scripted_store.sizes()
     assert type(caught.value) is kind
 
 
 @pytest.mark.parametrize("variable", ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"])
-def test_the_address_wins_over_a_variable(grudging: Bucket, variable, tmp_path, monkeypatch) -> None:
+def test_the_address_wins_over_a_variable(scripted_store: Bucket, variable, tmp_path, monkeypatch) -> None:
     """The variable names another path of the same server. Empty, it counts as unset."""
     (tmp_path / "one").write_bytes(b"one")
-    for name, value in (("set", f"{grudging.place.options['endpoint']}/other"), ("empty", "")):
+    for name, value in (("set", f"{scripted_store.place.options['endpoint']}/other"), ("empty", "")):
         monkeypatch.setenv(variable, value)
-        Bucket(grudging.url, grudging.place).put(name, tmp_path / "one", lambda count: None)
+        Bucket(scripted_store.url, scripted_store.place).put(name, tmp_path / "one", lambda count: None)
     assert list(Grudging.held) == ["/backups/etcd/set", "/backups/etcd/empty"]
     assert variable not in os.environ
 
 
-def test_credentials_that_may_not_list_versions(grudging: Bucket) -> None:
+def test_credentials_that_may_not_list_versions(scripted_store: Bucket) -> None:
     """That is no error: listing versions is an optional permission."""
     Grudging.answers = {"GET": (403, "AccessDenied")}
-    assert hidden_backups(grudging, "demo") == ()
-    assert not keeps_deleted(grudging, "one")
+    assert hidden_backups(scripted_store, "demo") == ()
+    assert not keeps_deleted(scripted_store, "one")
 
 
-def test_a_store_that_locks_its_objects(grudging: Bucket, tmp_path: Path) -> None:
+def test_a_store_that_locks_its_objects(scripted_store: Bucket, tmp_path: Path) -> None:
     """What it has it keeps: storing is fine, deleting is refused."""
     (tmp_path / "one").write_bytes(b"one")
     Grudging.answers = {"DELETE": (403, "AccessDenied")}
-    grudging.put("one", tmp_path / "one", lambda count: None)
+    scripted_store.put("one", tmp_path / "one", lambda count: None)
     with pytest.raises(Refused, match="one cannot be deleted: AccessDenied") as caught:
-        grudging.remove("one")
+        scripted_store.remove("one")
     assert "locks" in caught.value.hint
 
 
-def test_a_store_without_conditions(grudging: Bucket, tmp_path: Path) -> None:
+def test_a_store_without_conditions(scripted_store: Bucket, tmp_path: Path) -> None:
     """It was looked whether the name is free; its tag is no sum, so the content is read back."""
     (tmp_path / "one").write_bytes(b"one")
     (tmp_path / "two").write_bytes(b"two")
     Grudging.answers = {"PUT": (501, "NotImplemented")}
-    grudging.put("name", tmp_path / "one", lambda count: None)
+    scripted_store.put("name", tmp_path / "one", lambda count: None)
     assert list(Grudging.held.values()) == [b"one"]
-    grudging.put("name", tmp_path / "one", lambda count: None)
+    scripted_store.put("name", tmp_path / "one", lambda count: None)
     with pytest.raises(Refused, match="a different file named name already exists"):
-        grudging.put("name", tmp_path / "two", lambda count: None)
+        scripted_store.put("name", tmp_path / "two", lambda count: None)

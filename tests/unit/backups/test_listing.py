@@ -13,7 +13,7 @@ from etcdctl_remote.backups.manifest import Drill
 from etcdctl_remote.backups.store import Sent
 from etcdctl_remote.errors import Failed, Refused
 
-from .stored import NOW, manifest, store
+from .manifests import NOW, manifest, store
 
 HOUR = timedelta(hours=1)
 

@@ -18,7 +18,7 @@ HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 10.0.0.1}\nbackup: {to: [%
 
 
 @pytest.fixture(autouse=True)
-def nobody(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def no_cloud_credentials(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The tester's own clouds are left alone."""
     for name in [each for each in os.environ if each.startswith(("AWS_", "GOOGLE_"))]:
         monkeypatch.delenv(name)

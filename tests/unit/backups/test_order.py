@@ -10,7 +10,7 @@ from etcdctl_remote.backups.order import newest_first
 from etcdctl_remote.backups.retention import judge
 from etcdctl_remote.desired.inventory.model import KeepSpec
 
-from .stored import NOW, manifest
+from .manifests import NOW, manifest
 
 HOUR = timedelta(hours=1)
 OTHER = 0xABC

@@ -17,7 +17,7 @@ from etcdctl_remote.pki.backup_key import Signer
 from etcdctl_remote.plan.events import BackedUp
 from etcdctl_remote.plan.journal import Journal, beside
 from tests.simulation.fake_hosts import cluster_spec
-from tests.unit.backups.stored import NOW, keyed, manifest
+from tests.unit.backups.manifests import NOW, manifest, with_signing_key
 
 SIGNED = replace(manifest(), pki=pki_of(manifest().name), pki_sha256="ab" * 32)
 OTHERS: dict[str, Any] = {
@@ -43,7 +43,7 @@ OTHERS: dict[str, Any] = {
 
 @pytest.fixture
 def signer(tmp_path: Path) -> Signer:
-    return keyed(tmp_path / "certs" / "demo")
+    return with_signing_key(tmp_path / "certs" / "demo")
 
 
 def test_a_signature_covers_all_that_is_said(signer: Signer) -> None:
@@ -91,7 +91,7 @@ def test_why_nothing_speaks_for_it(tmp_path: Path, signer: Signer) -> None:
     """Not signed, by another, or nobody here can tell: a damaged key ends nobody's restore."""
     spec = replace(cluster_spec(), source=tmp_path / "inventory.yaml")
     assert read_provenance(spec).doubt(manifest()) == "it is not signed"
-    other = signed(manifest(), keyed(tmp_path / "other"))
+    other = signed(manifest(), with_signing_key(tmp_path / "other"))
     assert read_provenance(spec).doubt(other) == "it is not signed with this cluster's key"
     (tmp_path / "certs" / "demo" / backup_key.FILE).write_text(
         "-----BEGIN PRIVATE KEY-----\nx\n-----END PRIVATE KEY-----"

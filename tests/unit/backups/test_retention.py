@@ -13,7 +13,7 @@ from etcdctl_remote.backups.manifest import Manifest, pki_of
 from etcdctl_remote.backups.retention import judge
 from etcdctl_remote.desired.inventory.model import KeepSpec
 
-from .stored import NOW, manifest
+from .manifests import NOW, manifest
 
 LATER = NOW + timedelta(days=2)
 """When the policy is applied."""

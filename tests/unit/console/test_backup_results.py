@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.console.backup_results import saved
 from etcdctl_remote.operations.backups.save import Saved
-from tests.unit.backups.stored import manifest
+from tests.unit.backups.manifests import manifest
 
 
 @pytest.mark.parametrize(

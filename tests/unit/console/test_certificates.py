@@ -14,7 +14,12 @@ from etcdctl_remote.observed.certificates.verdicts import Fault, Report, Row, Su
 from etcdctl_remote.observed.state import Served, Wire
 from etcdctl_remote.pki.inspect import Leaf, read_leaf
 from etcdctl_remote.pki.profiles import Kind
-from tests.unit.observed.sights import BORN, changed, generation, healthy
+from tests.unit.observed.certificates.certificate_states import (
+    BORN,
+    generation,
+    healthy_certificates,
+    with_node,
+)
 
 DAY = timedelta(days=1)
 
@@ -141,7 +146,7 @@ def test_no_key_is_shown() -> None:
     """Neither a key nor its digest."""
     from etcdctl_remote.observed.certificates.judging import judge
 
-    sight: Survey = changed(healthy(), "n1", wire=Wire(Served(error="x"), Served(error="y")))
+    sight: Survey = with_node(healthy_certificates(), "n1", wire=Wire(Served(error="x"), Served(error="y")))
     report = Report("demo", BORN, judge(sight))
     text = json.dumps(document(report)) + CertificatesView(report).text(plain)
     assert "PRIVATE" not in text

@@ -9,10 +9,10 @@ from etcdctl_remote.observed import links
 from etcdctl_remote.observed.links import AGAIN, MOST, LinkProbe, questionable
 from etcdctl_remote.plan.quorum_gate import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
+from tests.unit.observed.certificates.tls_servers import OURS
 from tests.unit.plan.clusters import Voter
 
-from .certificates.test_wire import OURS
-from .test_links import ALL, N2, N3, seen
+from .peer_links import ALL, N2, N3, state_with_links
 
 
 class Tunnel:
@@ -58,7 +58,7 @@ def linked(now, name):
 def test_what_a_new_connection_tells(answer, stands):
     """Only who is surely turned away has no link; a timeout that comes at once is another's."""
     host = Dials("n1", {N2: answer})
-    now = LinkProbe(Fleet({"n1": host})).corrected(OURS, seen({}))
+    now = LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({}))
     assert linked(now, "n1") == ({2, 3} if stands else {3})
     assert sorted(host.dialled) == [N2, N3]
 
@@ -78,7 +78,7 @@ def test_packets_that_are_dropped(monkeypatch):
     """That takes two tries, and then is not tried again for some seconds; until then the answer holds."""
     host = Passing("n1", {N2: TimeoutError()})
     monkeypatch.setattr(links, "clock", lambda: host.now)
-    probe, now = LinkProbe(Fleet({"n1": host})), seen({"n1": frozenset((2,))}, Voter(), Voter())
+    probe, now = LinkProbe(Fleet({"n1": host})), state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
     for _ in range(2):
         assert linked(probe.corrected(OURS, now), "n1") == set()
         assert host.dialled == [N2, N2]
@@ -101,14 +101,17 @@ def test_one_lost_packet_closes_nothing(monkeypatch):
 
     host.dial = once
     assert linked(
-        LinkProbe(Fleet({"n1": host})).corrected(OURS, seen({"n1": frozenset((2,))}, Voter(), Voter())), "n1"
+        LinkProbe(Fleet({"n1": host})).corrected(
+            OURS, state_with_links({"n1": frozenset((2,))}, Voter(), Voter())
+        ),
+        "n1",
     ) == {2}
 
 
 def test_the_gate_counts_it():
     """Two followers that do not reach each other: the leader stays where it is."""
     hosts = {"n2": Dials("n2", {N3: ConnectionRefusedError()}), "n3": Dials("n3")}
-    now = seen({})
+    now = state_with_links({})
     assert not may([Intent(Act.RESTART, "n1")], now).refusals
     now = LinkProbe(Fleet(hosts)).corrected(OURS, now)
     assert "n2 has no link to n3" in may([Intent(Act.RESTART, "n1")], now).refusals[0]
@@ -116,9 +119,9 @@ def test_the_gate_counts_it():
 
 def test_who_is_asked():
     """Members that serve and tell of their links, as long as they are few."""
-    assert len(claimed(seen({}))) == 6
-    assert len(list(claimed(seen({"n1": None})))) == 4
-    assert len(list(claimed(seen({}, Voter(), Voter(alive=False), Voter())))) == 2
-    many = seen({}, *([Voter()] * (MOST + 1)))
+    assert len(claimed(state_with_links({}))) == 6
+    assert len(list(claimed(state_with_links({"n1": None})))) == 4
+    assert len(list(claimed(state_with_links({}, Voter(), Voter(alive=False), Voter())))) == 2
+    many = state_with_links({}, *([Voter()] * (MOST + 1)))
     wide = {n: replace(h, wire=replace(h.wire, links=ALL)) for n, h in many.hosts.items()}
     assert list(claimed(replace(many, hosts=wide))) == []

@@ -9,7 +9,7 @@ import pytest
 from etcdctl_remote.observed.clusters import another, inventory_cluster_id, others
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Marker
-from tests.unit.observed.test_report import cluster, healthy, installed
+from tests.unit.observed.host_states import cluster_spec, healthy_hosts, stopped_host
 
 OTHER = 0xBAD
 
@@ -25,7 +25,7 @@ def apart(*names: str, serving: bool = True) -> ClusterState:
                 leader=host.endpoint.leader if serving else 0,
             ),
         )
-        for name, host in healthy().items()
+        for name, host in healthy_hosts().items()
         if host.endpoint
     }
     return ClusterState(hosts)
@@ -66,7 +66,7 @@ def test_status_says_what_to_do_with_the_other() -> None:
     """Only who is in it has something to do, and is told to the end."""
     now = replace(apart("n3"), own=OWN)
     assert set(others(now)) == {"n3"}
-    advice = status(cluster(), now, {}).advice[1]
+    advice = status(cluster_spec(), now, {}).advice[1]
     assert advice.startswith("n3 is a member of cluster bad, but the inventory's cluster is")
     assert "`sudo systemctl stop etcd` on n3, then `replace-node --name n3`" in advice
 
@@ -74,12 +74,12 @@ def test_status_says_what_to_do_with_the_other() -> None:
 def test_stopped_it_is_not_started_again() -> None:
     """Its log says whose it is: `start` would make two of them again."""
     now = apart()
-    host = installed("n3", written_by=(OTHER, 3))
+    host = stopped_host("n3", written_by=(OTHER, 3))
     now = ClusterState({**now.hosts, "n3": host})
     assert "`replace-node --name n3`" in another(now, host)
     assert not another(now, replace(host, written_by=(OWN or 0, 3)))
-    alone = ClusterState({"n1": now.hosts["n1"], "n2": installed("n2", written_by=(OTHER, 2)), "n3": host})
+    alone = ClusterState({"n1": now.hosts["n1"], "n2": stopped_host("n2", written_by=(OTHER, 2)), "n3": host})
     assert "on n1 only. Check whether the running cluster has your keys: `etcdctl --node n1" in another(
         alone, host
     )
-    assert [line for line in status(cluster(), now, {}).advice if "has data of cluster bad" in line]
+    assert [line for line in status(cluster_spec(), now, {}).advice if "has data of cluster bad" in line]

@@ -16,7 +16,7 @@ from etcdctl_remote.observed.observe import Question, command
 from etcdctl_remote.observed.obstacles import lacking
 from etcdctl_remote.observed.state import Data, HostState, WrongDataDir
 from tests.shells import runs, sh
-from tests.unit.observed.test_observe_script import NODE, SYSTEMCTL
+from tests.unit.observed.script_host import NODE, SYSTEMCTL
 
 pytestmark = runs()
 

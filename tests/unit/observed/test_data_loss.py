@@ -7,7 +7,7 @@ from dataclasses import replace
 from etcdctl_remote.observed.ailments import silence
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, UnitState
-from tests.unit.observed.test_report import HANGS, cluster, healthy, installed
+from tests.unit.observed.host_states import HANGING_HOST, cluster_spec, healthy_hosts, stopped_host
 
 GONE = ("/usr/local/bin/etcd", "/usr/local/bin/etcdctl", "/etc/etcd/pki/current/ca.crt")
 PUT_BACK = "/usr/local/bin/etcd, /usr/local/bin/etcdctl and 1 more are missing"
@@ -15,31 +15,31 @@ PUT_BACK = "/usr/local/bin/etcd, /usr/local/bin/etcdctl and 1 more are missing"
 
 def test_without_its_programs_a_member_must_not_be_restarted() -> None:
     """It serves on, only we cannot ask it; `deploy` puts them back."""
-    now = ClusterState({**healthy(), "n3": replace(HANGS, missing=GONE)})
-    told = silence(cluster(), now, "n3")
+    now = ClusterState({**healthy_hosts(), "n3": replace(HANGING_HOST, missing=GONE)})
+    told = silence(cluster_spec(), now, "n3")
     assert told == (
         f"is running but would not start again: {PUT_BACK}. Do not restart it; "
         "run `deploy` to put back what is missing"
     )
-    assert f"n3 {told}" in status(cluster(), now, {}).advice
+    assert f"n3 {told}" in status(cluster_spec(), now, {}).advice
     alone = ClusterState(
-        {**{name: installed(name) for name in ("n1", "n2")}, "n3": replace(HANGS, missing=GONE)}
+        {**{name: stopped_host(name) for name in ("n1", "n2")}, "n3": replace(HANGING_HOST, missing=GONE)}
     )
-    assert f"n3 {silence(cluster(), alone, 'n3')}" in status(cluster(), alone, {}).advice
+    assert f"n3 {silence(cluster_spec(), alone, 'n3')}" in status(cluster_spec(), alone, {}).advice
 
 
 def test_a_member_that_is_down_without_its_programs_is_deploys() -> None:
     """`start` could not start it."""
-    now = ClusterState({**healthy(), "n3": installed("n3", missing=GONE[:1])})
-    assert status(cluster(), now, {}).advice == (
+    now = ClusterState({**healthy_hosts(), "n3": stopped_host("n3", missing=GONE[:1])})
+    assert status(cluster_spec(), now, {}).advice == (
         "n3 is down and cannot start: /usr/local/bin/etcd is missing; run `deploy` to put back what is missing",
     )
 
 
 def test_a_member_that_still_starts_is_not_begun_anew() -> None:
     """Loading a large database takes minutes; a restart would begin again."""
-    loading = replace(HANGS, unit=UnitState("activating", "start", pid=7), endpoint_error="")
-    told = silence(cluster(), ClusterState({**healthy(), "n3": loading}), "n3")
+    loading = replace(HANGING_HOST, unit=UnitState("activating", "start", pid=7), endpoint_error="")
+    told = silence(cluster_spec(), ClusterState({**healthy_hosts(), "n3": loading}), "n3")
     assert "was started but is not ready" in told
     assert "Do not restart it" in told
     assert "systemctl restart" not in told
@@ -47,6 +47,6 @@ def test_a_member_that_still_starts_is_not_begun_anew() -> None:
 
 def test_a_member_that_falls_as_it_starts_is_not_said_to_load() -> None:
     """systemd counts how often it had to start it again."""
-    falls = replace(HANGS, unit=UnitState("activating", "start", pid=7, crashes=9), endpoint_error="")
-    told = silence(cluster(), ClusterState({**healthy(), "n3": falls}), "n3")
+    falls = replace(HANGING_HOST, unit=UnitState("activating", "start", pid=7, crashes=9), endpoint_error="")
+    told = silence(cluster_spec(), ClusterState({**healthy_hosts(), "n3": falls}), "n3")
     assert told == "keeps exiting and restarting (9 times so far): `logs --node n3` shows why"

@@ -10,7 +10,7 @@ from etcdctl_remote.observed.failure import failure
 from etcdctl_remote.observed.report import status
 from etcdctl_remote.observed.state import ClusterState, Data, Disk, UnitState
 from etcdctl_remote.plan.explain import explain
-from tests.unit.observed.test_report import HANGS, cluster, healthy, installed
+from tests.unit.observed.host_states import HANGING_HOST, cluster_spec, healthy_hosts, stopped_host
 
 DF = [
     "Filesystem     1024-blocks    Used Available Capacity Mounted on",
@@ -27,35 +27,42 @@ def test_the_fuller_disk_counts() -> None:
 
 def test_a_member_on_a_full_disk() -> None:
     """Its data is not damaged, and nobody is told to replace it."""
-    falls = replace(HANGS, unit=UnitState("activating", "auto-restart", pid=7, crashes=9), disk=disk(DF))
-    now = ClusterState({**healthy(), "n3": falls})
-    said = status(cluster(), now, {}).advice
+    falls = replace(
+        HANGING_HOST, unit=UnitState("activating", "auto-restart", pid=7, crashes=9), disk=disk(DF)
+    )
+    now = ClusterState({**healthy_hosts(), "n3": falls})
+    said = status(cluster_spec(), now, {}).advice
     assert len(said) == 1, said
     assert said[0].startswith(
         "n3 keeps crashing: the disk /var/lib/etcd on n3 is full (100 %, 0 B of 400 MiB free)"
     )
     assert "then run `start`" in said[0]
-    assert "/var/lib/etcd on n3 is full" in silence(cluster(), now, "n3")
+    assert "/var/lib/etcd on n3 is full" in silence(cluster_spec(), now, "n3")
     journal = ['{"MESSAGE": "{\\"level\\":\\"fatal\\",\\"msg\\":\\"failed to recover v3 backend\\"}"}']
     logged = replace(falls, failure=replace(failure("n3", journal), ended=True))
-    problem = explain(cluster(), ClusterState({**healthy(), "n3": logged}), "not serving")
+    problem = explain(cluster_spec(), ClusterState({**healthy_hosts(), "n3": logged}), "not serving")
     assert "is full" in problem.hosts["n3"]
     assert "damaged" not in problem.hosts["n3"]
 
 
 def test_a_member_that_comes_and_goes_on_a_full_disk() -> None:
     """Seen while it serves it is not well either: nobody is told that there is nothing to do."""
-    host = replace(healthy()["n3"], installed=HANGS.installed)
+    host = replace(healthy_hosts()["n3"], installed=HANGING_HOST.installed)
     crashed = replace(host, unit=replace(host.unit, crashes=3), disk=disk(DF))
-    assert set(unsteady(cluster(), ClusterState({**healthy(), "n3": crashed}))) == {"n3"}
-    assert unsteady(cluster(), ClusterState({**healthy(), "n3": replace(crashed, disk=None)})) == {}
+    assert set(unsteady(cluster_spec(), ClusterState({**healthy_hosts(), "n3": crashed}))) == {"n3"}
+    assert (
+        unsteady(cluster_spec(), ClusterState({**healthy_hosts(), "n3": replace(crashed, disk=None)})) == {}
+    )
 
 
 def test_a_disk_that_is_not_mounted() -> None:
     """Its data may be all there: the command that mounts it comes first, and no restore is named."""
     lines = [r"var-lib-my\x2detcd.mount /var/lib/my-etcd"]
-    away = {name: replace(installed(name), data=Data.EMPTY, unmounted=mounts(lines)) for name in healthy()}
-    said = "\n".join(status(cluster(), ClusterState(away), {}).advice)
+    away = {
+        name: replace(stopped_host(name), data=Data.EMPTY, unmounted=mounts(lines))
+        for name in healthy_hosts()
+    }
+    said = "\n".join(status(cluster_spec(), ClusterState(away), {}).advice)
     assert r"`sudo systemctl start 'var-lib-my\x2detcd.mount'` on n3, then `start`" in said
     assert "restore" not in said
     assert said.index("`sudo systemctl start") < said.index("If that disk is lost, run `replace-node")

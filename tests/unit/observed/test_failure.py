@@ -15,7 +15,7 @@ from etcdctl_remote.observed.state import ClusterState, Endpoint, HostState, Uni
 from etcdctl_remote.plan.explain import explain
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost, cluster_spec
-from tests.unit.observed.journals import ETCD, NOISE, SYSTEMD, entry, zap
+from tests.unit.observed.failed_starts import ETCD, NOISE, SYSTEMD, entry, zap
 
 FAILED = entry("etcd.service: Failed with result 'exit-code'.", systemd=True)
 

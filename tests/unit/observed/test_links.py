@@ -6,38 +6,15 @@ import pytest
 
 from etcdctl_remote.observed.certificates.tls import contexts
 from etcdctl_remote.observed.links import AGAIN, CONNECTED, LinkProbe, questionable
-from etcdctl_remote.observed.state import Served, Wire
 from etcdctl_remote.plan.quorum_gate import Act, Intent, may
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.plan.clusters import Voter, observed
-
-from .certificates.test_wire import OURS, Near, said, serving
-
-ALL = frozenset((1, 2, 3))
-N1, N2, N3 = "10.226.82.11", "10.226.82.12", "10.226.82.13"
+from tests.unit.observed.certificates.tls_servers import OURS, LoopbackHost, http_response, tls_server
+from tests.unit.observed.peer_links import N1, N2, N3, state_with_links
+from tests.unit.plan.clusters import Voter
 
 
 def peer_port(node):
     return contexts(OURS, [node])[node].serve["peer"]
-
-
-def seen(links, *members, age=60.0):
-    """Three members, or others; each has all links but those of `links`."""
-    now = observed(members or [Voter()] * 3)
-    hosts = {
-        name: replace(
-            host,
-            members=host.members
-            and tuple(
-                replace(member, peer_urls=(f"https://10.226.82.1{member.id}:2380",))
-                for member in host.members
-            ),
-            unit=replace(host.unit, age=age),
-            wire=Wire(Served(), Served(), links.get(name, ALL - {host.member_id})),
-        )
-        for name, host in now.hosts.items()
-    }
-    return replace(now, hosts=hosts)
 
 
 def links(now):
@@ -47,13 +24,13 @@ def links(now):
 @pytest.mark.parametrize(
     ("now", "found"),
     [
-        (seen({}), set()),
-        (seen({"n1": frozenset((3,))}), {("n1", 2)}),
-        (seen({"n1": frozenset(), "n3": frozenset((1,))}), {("n1", 2), ("n1", 3), ("n3", 2)}),
-        (seen({"n1": None}), set()),
-        (seen({"n1": frozenset((3,))}, Voter(), Voter(alive=False), Voter()), set()),
-        (seen({"n1": frozenset((3,))}, age=CONNECTED - 1), set()),
-        (seen({"n1": frozenset((3,))}, age=None), set()),
+        (state_with_links({}), set()),
+        (state_with_links({"n1": frozenset((3,))}), {("n1", 2)}),
+        (state_with_links({"n1": frozenset(), "n3": frozenset((1,))}), {("n1", 2), ("n1", 3), ("n3", 2)}),
+        (state_with_links({"n1": None}), set()),
+        (state_with_links({"n1": frozenset((3,))}, Voter(), Voter(alive=False), Voter()), set()),
+        (state_with_links({"n1": frozenset((3,))}, age=CONNECTED - 1), set()),
+        (state_with_links({"n1": frozenset((3,))}, age=None), set()),
     ],
     ids=["none", "one", "several", "untold", "to one that is down", "just started", "of unknown age"],
 )
@@ -63,7 +40,7 @@ def test_which_are_doubted(now, found):
 
 
 @dataclass
-class Door(Near):
+class Door(LoopbackHost):
     """A host from which the ports of a test's servers are reached by the address that is dialled."""
 
     doors: dict[str, int] = field(default_factory=dict)
@@ -74,10 +51,13 @@ class Door(Near):
 
 def test_a_new_connection_tells():
     """n2 lets n1 in; n3 does not, nor does whoever shows the certificate of another. Where members listen they say."""
-    with serving(peer_port("n2"), said("{}")) as two, serving(peer_port("n1"), said("{}")) as another:
+    with (
+        tls_server(peer_port("n2"), http_response("{}")) as two,
+        tls_server(peer_port("n1"), http_response("{}")) as another,
+    ):
         for doors, links in (({N2: two}, {2}), ({N3: another}, set())):
             host = Door("n1", doors=doors)
-            now = LinkProbe(Fleet({"n1": host})).corrected(OURS, seen({"n1": frozenset()}))
+            now = LinkProbe(Fleet({"n1": host})).corrected(OURS, state_with_links({"n1": frozenset()}))
             assert now.hosts["n1"].wire.links == links
             assert sorted(address for address, _ in host.dialled) == [N2, N3]
 
@@ -85,7 +65,7 @@ def test_a_new_connection_tells():
 def test_what_was_tried_in_vain_is_tried_again_later(monkeypatch):
     """Each try may take most of the two seconds that a gate's look has."""
     host = Door("n1")
-    probe, now = LinkProbe(Fleet({"n1": host})), seen({"n1": frozenset()}, Voter(), Voter())
+    probe, now = LinkProbe(Fleet({"n1": host})), state_with_links({"n1": frozenset()}, Voter(), Voter())
     for later, tries in ((0, 1), (AGAIN / 2, 1), (AGAIN, 2)):
         monkeypatch.setattr("etcdctl_remote.observed.links.clock", lambda later=later: 1000 + later)
         assert probe.corrected(OURS, now) == now
@@ -94,20 +74,20 @@ def test_what_was_tried_in_vain_is_tried_again_later(monkeypatch):
 
 def test_without_certificates_nothing_is_proven():
     """A laptop that holds no peer certificate of n1 does not dial."""
-    host, now = Door("n1"), seen({"n1": frozenset()})
+    host, now = Door("n1"), state_with_links({"n1": frozenset()})
     assert LinkProbe(Fleet({"n1": host})).corrected(replace(OURS, leaves={}), now) == now
     assert not host.dialled
 
 
 def test_the_gate_believes_it():
     """n1 and n3 serve without a link, by the metrics of both: n2 may restart once n3 is seen to let n1 in."""
-    now = seen({"n1": frozenset((2,)), "n3": frozenset((2,))})
+    now = state_with_links({"n1": frozenset((2,)), "n3": frozenset((2,))})
     restart = [Intent(Act.RESTART, "n2")]
     assert "n1 has no link to n3" in may(restart, now).refusals[0]
     with (
-        serving(peer_port("n1"), said("{}")) as one,
-        serving(peer_port("n2"), said("{}")) as two,
-        serving(peer_port("n3"), said("{}")) as three,
+        tls_server(peer_port("n1"), http_response("{}")) as one,
+        tls_server(peer_port("n2"), http_response("{}")) as two,
+        tls_server(peer_port("n3"), http_response("{}")) as three,
     ):
         hosts = {name: Door(name, doors={N1: one, N2: two, N3: three}) for name in ("n1", "n3")}
         assert not may(restart, LinkProbe(Fleet(hosts)).corrected(OURS, now)).refusals

@@ -34,16 +34,10 @@ from etcdctl_remote.observed.state import (
 )
 from etcdctl_remote.plan.execute import FRESH
 from etcdctl_remote.remote.host import Command, Result
+from tests.unit.observed.recorded_answers import ANSWERS, recorded_host
 
-DATA = Path(__file__).parent / "data"
 CLUSTER_ID, N1, N2, N3 = 0x99820583F50C650A, 0x6AD76D62DA6A0E7E, 0xC15F70BB9A62D935, 0xAE3E67EB6E3CBEC7
 DIGEST = "9a210587452da17ce324af6c8a6c59025fdfa56e9faadc889effb3b340714554"
-ANSWERS = {path.stem: path.read_text("utf-8") for path in sorted(DATA.glob("*.txt"))}
-
-
-def seen(name: str) -> HostState:
-    """Return what a stored answer means."""
-    return parse("n1", ANSWERS[name])
 
 
 def member(name: str, id: int, last: int) -> Member:
@@ -53,14 +47,14 @@ def member(name: str, id: int, last: int) -> Member:
 
 def test_a_fresh_host() -> None:
     """Nothing is there, and everything says so."""
-    found = seen("fresh")
+    found = recorded_host("fresh")
     assert replace(found, clock=0.0) == HostState("n1", arch="amd64", unit=UnitState(result="success"))
     assert found.clock == 1795242735.594963345
 
 
 def test_a_deployed_member() -> None:
     """Everything that decides, from one answer."""
-    found = seen("deployed")
+    found = recorded_host("deployed")
     assert found.unit == UnitState(
         "active",
         "running",
@@ -90,7 +84,7 @@ def test_the_command_line_of_a_process() -> None:
     line = "\n@@flags\n/usr/local/bin/etcd\n--name=n1\n--pre-vote=true\n"
     assert parse("n1", line).unit.flags == ("--name=n1", "--pre-vote=true")
     assert parse("n1", f"{line}\n@@commanded\n/etc/systemd/system/etcd.service.d/x.conf\n").unit.flags is None
-    assert seen("deployed").unit.flags is None
+    assert recorded_host("deployed").unit.flags is None
     program = "/opt/etcd/v3.6.14/etcd"
     for emulator in ("/usr/bin/qemu-aarch64-static", f"/usr/libexec/qemu-binfmt/aarch64-binfmt-P\n{program}"):
         emulated = f"\n@@flags\n{emulator}\n{program}\n--name=n1\n--wal-dir=/wal/etcd\n"
@@ -112,7 +106,7 @@ def test_drop_ins_keep_their_names() -> None:
 
 def test_the_paths_of_a_deployed_member() -> None:
     """Kinds, rights, sums, link targets; the content of what may be shown, and of nothing else."""
-    paths = seen("deployed").paths
+    paths = recorded_host("deployed").paths
     assert paths["/var/lib/etcd"] == PathState("directory", 0o700, "etcd", "etcd")
     assert paths["/etc/etcd/pki/current"] == PathState(
         "link", 0o777, "root", "root", target="37a866c19eae721e"
@@ -154,7 +148,7 @@ def test_what_the_installed_unit_says() -> None:
 
 def test_a_member_without_a_quorum() -> None:
     """It answers for itself, without a leader, and no member list can be read: not serving."""
-    found = seen("no-quorum")
+    found = recorded_host("no-quorum")
     assert found.endpoint
     assert (found.endpoint.leader, found.endpoint.errors) == (0, ("etcdserver: no leader",))
     assert found.members is None
@@ -165,13 +159,13 @@ def test_a_member_without_a_quorum() -> None:
 
 def test_a_release_that_lists_from_memory() -> None:
     """3.4 still names a leader and gives the list, and has no quorum: only a read tells that."""
-    found = seen("from-memory")
+    found = recorded_host("from-memory")
     assert found.endpoint
     assert found.endpoint.leader not in (0, found.endpoint.member_id)
     assert '"members":[{"ID"' in ANSWERS["from-memory"]
     assert (found.members, found.members_error) == (None, "context deadline exceeded")
     assert not found.serving
-    assert seen("old-release").serving
+    assert recorded_host("old-release").serving
 
 
 @pytest.mark.parametrize(
@@ -193,7 +187,7 @@ def test_a_list_from_memory_proves_nothing(was: str, is_: str) -> None:
 
 def test_an_unknown_version_may_list_from_memory() -> None:
     """With a denied status only the program's path tells the version; any other path tells none."""
-    assert seen("denied").serving
+    assert recorded_host("denied").serving
     for program in ("/opt/etcd/v3.4.45/etcd", "/usr/bin/etcd", ""):
         found = parse("n1", ANSWERS["denied"].replace("/opt/etcd/v3.5.30/etcd", program))
         assert (found.members, found.serving) == (None, False)
@@ -201,7 +195,7 @@ def test_an_unknown_version_may_list_from_memory() -> None:
 
 def test_a_stopped_member() -> None:
     """No process, so nothing was asked; the data and the marker are there."""
-    found = seen("stopped")
+    found = recorded_host("stopped")
     assert not found.unit.running
     assert found.unit.digest is None
     assert (found.endpoint, found.members, found.endpoint_error) == (None, None, "")
@@ -210,7 +204,7 @@ def test_a_stopped_member() -> None:
 
 def test_a_wiped_member() -> None:
     """Files that are not etcd's, a marker, a drop-in, a unit that systemd has not read."""
-    found = seen("wiped")
+    found = recorded_host("wiped")
     assert (found.data, found.marker) == (Data.OTHER, Marker("obs", CLUSTER_ID, N3, "n3"))
     assert found.unit.needs_reload
     assert len(found.dropins_hash) == 64
@@ -229,7 +223,7 @@ def test_nothing_is_unknown_not_absent() -> None:
 
 def test_torn_answers_are_never_wrong() -> None:
     """Cut off anywhere, nothing is claimed that the whole answer does not say."""
-    whole = seen("deployed")
+    whole = recorded_host("deployed")
     text = ANSWERS["deployed"]
     for cut in range(0, len(text), 29):
         found = parse("n1", text[:cut])
@@ -384,7 +378,7 @@ def test_one_round_trip_that_only_reads() -> None:
     assert "https://10.0.0.1:12379" in sent.args
     assert sent.args[-1] == "/etc/etcd"
     assert "10.0.0.1" not in sent.script
-    assert replace(found, asked_at=0.0) == seen("deployed")
+    assert replace(found, asked_at=0.0) == recorded_host("deployed")
     assert found.asked_at > 0
 
 

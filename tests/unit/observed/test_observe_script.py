@@ -10,22 +10,16 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.observe import Question, command
 from etcdctl_remote.observed.state import Data, HostState, Marker
 from tests.shells import runs, sh
-from tests.unit.memory import in_memory
+from tests.unit.memory_folders import in_memory
+from tests.unit.observed.script_host import NODE, SYSTEMCTL
 
 pytestmark = runs()
-
-NODE = NodeSpec("n1", "h1", address="10.0.0.1")
-
-SYSTEMCTL = r"""#!/bin/sh
-printf '%s\n' MainPID=0 Result=success ActiveState=inactive SubState=dead FragmentPath= UnitFileState= \
-  NeedDaemonReload=no "DropInPaths=$(echo "${0%/bin/*}"/*.conf)"
-"""
 
 
 def script(

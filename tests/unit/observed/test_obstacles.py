@@ -35,7 +35,7 @@ from etcdctl_remote.operations.rollout.restart_member import restart_stages
 from etcdctl_remote.plan.steps.node import CreateUser
 from tests.shells import runs, sh
 from tests.simulation.fake_hosts import cluster_spec
-from tests.unit.memory import in_memory
+from tests.unit.memory_folders import in_memory
 
 UNIT = "/etc/systemd/system/etcd.service"
 MEMBERS = tuple(Member(i, f"n{i}", (f"https://10.0.0.{i}:2380",), ("https://x:2379",)) for i in (1, 2, 3))

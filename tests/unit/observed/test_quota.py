@@ -9,7 +9,7 @@ import pytest
 from etcdctl_remote.desired.inventory.model import NodeSpec
 from etcdctl_remote.observed.quota import LARGEST, filled, full, quota, quota_of, wasted
 from etcdctl_remote.observed.state import UnitState
-from tests.unit.observed.test_report import host
+from tests.unit.observed.host_states import serving_host
 
 GIB = 1 << 30
 NODE = NodeSpec("n1", "h1", settings={"quota-backend-bytes": str(4 * GIB)})
@@ -22,7 +22,7 @@ def test_the_quota_that_a_setting_means() -> None:
 
 def test_what_runs_counts() -> None:
     """The inventory may be ahead of it; where the command line is not seen it is the best there is."""
-    seen = host("n1")
+    seen = serving_host("n1")
     assert quota_of(NODE, seen) == 4 * GIB
     runs = replace(seen, unit=UnitState(flags=("--name=n1", f"--quota-backend-bytes={GIB}")))
     assert quota_of(NODE, runs) == GIB
@@ -35,11 +35,11 @@ def test_what_runs_counts() -> None:
 )
 def test_full_by_free_pages_alone(size: int, used: int, share: float, free: bool) -> None:
     """The file counts; what a defragmentation gives back is another matter."""
-    seen = host("n1", db_size=size * GIB, db_in_use=used * GIB)
+    seen = serving_host("n1", db_size=size * GIB, db_in_use=used * GIB)
     assert (filled(NODE, seen), wasted(NODE, seen)) == (share, free)
 
 
 def test_full_is_what_the_next_write_does_not_fit_in() -> None:
     """The largest that etcd takes."""
-    assert full(NODE, host("n1", db_size=4 * GIB - LARGEST))
-    assert not full(NODE, host("n1", db_size=4 * GIB - LARGEST - 1))
+    assert full(NODE, serving_host("n1", db_size=4 * GIB - LARGEST))
+    assert not full(NODE, serving_host("n1", db_size=4 * GIB - LARGEST - 1))

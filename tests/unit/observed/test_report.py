@@ -3,70 +3,36 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
 from etcdctl_remote.desired.host.identity import member_id
-from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
 from etcdctl_remote.observed.report import EndpointHealth, Health, Status, StatusRow, status
 from etcdctl_remote.observed.state import (
     ClusterState,
     Data,
-    Endpoint,
     HostState,
     Marker,
     Member,
-    UnitConfig,
     UnitState,
 )
-
-NAMES = ("n1", "n2", "n3")
-IDS = {"n1": 0xA1, "n2": 0xA2, "n3": 0xA3, "n4": 0xA4}
-RUNNING = UnitState("active", "running", pid=7)
-TOLD = UnitConfig("/data", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://127.0.0.1:2379", "t0")
-
-
-def cluster(*names: str) -> ClusterSpec:
-    """Return an inventory of these nodes."""
-    nodes = tuple(NodeSpec(name, f"h{name}", address=f"10.0.0.1{name[1:]}") for name in names or NAMES)
-    return ClusterSpec("demo", Version(3, 6, 14), nodes, Path("inventory.yaml"))
-
-
-def member(name: str, *, started: bool = True, learner: bool = False) -> Member:
-    """Return a node's entry in the member list."""
-    client = (f"https://10.0.0.1{name[1:]}:2379",) if started else ()
-    return Member(IDS[name], name if started else "", (f"https://10.0.0.1{name[1:]}:2380",), client, learner)
-
-
-LIST = tuple(member(name) for name in NAMES)
-
-
-def host(name: str, members: tuple[Member, ...] | None = LIST, **changes: object) -> HostState:
-    """Return a host whose member serves; `changes` go to its endpoint."""
-    endpoint = Endpoint(0xC1, IDS[name], "3.6.14", IDS["n1"], 3, 100, 100, 20480, 16384, False, 5)
-    return HostState(
-        name,
-        unit=RUNNING,
-        data=Data.MEMBER,
-        endpoint=replace(endpoint, **changes),  # type: ignore[arg-type]
-        members=members,
-    )
-
-
-def healthy() -> dict[str, HostState]:
-    """Return three serving hosts."""
-    return {name: host(name) for name in NAMES}
-
-
-def seen(hosts: dict[str, HostState], *, want: ClusterSpec | None = None, **lost: str) -> Status:
-    """Report on these hosts; `lost` are the unreachable ones and why."""
-    return status(want or cluster(), ClusterState(hosts, lost), {"n1": 300})
+from tests.unit.observed.host_states import (
+    HANGING_HOST,
+    LIST,
+    NAMES,
+    TOLD,
+    cluster_spec,
+    healthy_hosts,
+    member,
+    serving_host,
+    status_of,
+    stopped_host,
+)
 
 
 def test_a_healthy_cluster_needs_no_advice() -> None:
     """One leader, voters, what may be lost, and not a word more."""
-    report = seen(healthy())
+    report = status_of(healthy_hosts())
     assert report == Status(
         "demo",
         0xC1,
@@ -83,9 +49,9 @@ def test_a_healthy_cluster_needs_no_advice() -> None:
 
 def test_an_unreachable_host_is_not_called_down() -> None:
     """We know nothing of its member, which may well serve: the role says so, the id is the list's."""
-    hosts = healthy()
+    hosts = healthy_hosts()
     del hosts["n3"]
-    report = seen(hosts, n3="10.0.0.13:22: timed out")
+    report = status_of(hosts, n3="10.0.0.13:22: timed out")
     assert report.members[2] == StatusRow("n3", 0xA3, "unreachable", error="10.0.0.13:22: timed out")
     assert report.tolerates == 0
     assert report.advice == (
@@ -96,54 +62,46 @@ def test_an_unreachable_host_is_not_called_down() -> None:
 
 def test_a_host_with_another_key_has_its_own_way() -> None:
     """It was installed anew, and answers: nobody is told to put another machine there."""
-    hosts = healthy()
+    hosts = healthy_hosts()
     del hosts["n3"]
     now = ClusterState(hosts, {"n3": "its key has changed"}, ways_out={"n3": "`ssh-keygen -R n3`"})
-    (line,) = status(cluster(), now, {}).advice
+    (line,) = status(cluster_spec(), now, {}).advice
     assert line == "the state of n3 is unknown: its key has changed; `ssh-keygen -R n3`"
 
 
 def test_a_stopped_member_is_down() -> None:
     """The host answers and etcd does not: what systemd says, and where to look."""
     unit = UnitState("failed", "failed", result="exit-code")
-    hosts = {**healthy(), "n2": HostState("n2", unit=unit, data=Data.MEMBER)}
-    report = seen(hosts)
+    hosts = {**healthy_hosts(), "n2": HostState("n2", unit=unit, data=Data.MEMBER)}
+    report = status_of(hosts)
     assert report.members[1] == StatusRow("n2", 0xA2, "voter", error="etcd is failed (exit-code)")
     assert report.advice == (
         "n2 is down: etcd is failed (exit-code). See `logs --node n2`, then run `deploy` or `start`",
     )
 
 
-def installed(name: str, **changes: object) -> HostState:
-    """Return a stopped member of ours with its data; `changes` go to the host."""
-    marker = Marker("demo", 0xC1, IDS[name], name)
-    stopped = HostState(name, installed=TOLD, marker=marker, data=Data.MEMBER)
-    return replace(stopped, **changes)  # type: ignore[arg-type]
-
-
-HANGS = replace(installed("n3"), unit=RUNNING, endpoint_error="context deadline exceeded")
-
-
 def test_a_member_that_hangs_is_no_tasks_business() -> None:
     """`deploy` and `start` leave alone what runs: it is restarted by hand, where that costs no quorum."""
-    report = seen({**healthy(), "n3": HANGS})
+    report = status_of({**healthy_hosts(), "n3": HANGING_HOST})
     assert (report.tolerates, report.members[2].error) == (0, "context deadline exceeded")
     assert report.advice == (
         "n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`, and fix what `check` finds. "
         "If it stays unhealthy, run `sudo systemctl restart --no-block etcd` on n3 (the others keep the quorum)",
     )
-    alone = replace(host("n3", None, leader=0), members_error="no leader")
+    alone = replace(serving_host("n3", None, leader=0), members_error="no leader")
     assert (
-        seen({**healthy(), "n3": alone}).advice[0].startswith("n3 is running but unhealthy: no leader. See")
+        status_of({**healthy_hosts(), "n3": alone})
+        .advice[0]
+        .startswith("n3 is running but unhealthy: no leader. See")
     )
 
 
 def test_who_hangs_without_a_quorum_may_be_needed_for_one() -> None:
     """One at a time, then; and where others are down, `start` comes first."""
-    report = seen({name: replace(HANGS, node=name) for name in NAMES})
+    report = status_of({name: replace(HANGING_HOST, node=name) for name in NAMES})
     assert report.advice[0] == "no member responds: run `check`. `logs` shows etcd's last messages"
     assert all("(one node at a time, as the quorum may depend on it" in line for line in report.advice[1:])
-    waiting = seen({"n1": installed("n1"), "n2": installed("n2"), "n3": HANGS}).advice
+    waiting = status_of({"n1": stopped_host("n1"), "n2": stopped_host("n2"), "n3": HANGING_HOST}).advice
     assert waiting[-1] == (
         "n3 is running but unhealthy: context deadline exceeded. See `logs --node n3`, then run `start`"
     )
@@ -151,9 +109,9 @@ def test_who_hangs_without_a_quorum_may_be_needed_for_one() -> None:
 
 def test_a_lost_quorum_is_minus_one() -> None:
     """Members answer for themselves, but nobody leads and no list can be read."""
-    silent = host("n1", None, leader=0, errors=("etcdserver: no leader",))
+    silent = serving_host("n1", None, leader=0, errors=("etcdserver: no leader",))
     stopped = HostState("n2", data=Data.MEMBER, marker=Marker("demo", 0xC1, 0xA2, "n2"))
-    report = seen({"n1": silent, "n2": stopped}, n3="timed out")
+    report = status_of({"n1": silent, "n2": stopped}, n3="timed out")
     assert report.tolerates == -1
     assert report.leader is None
     assert [row.role for row in report.members] == ["voter", "unknown", "unreachable"]
@@ -164,7 +122,7 @@ def test_a_lost_quorum_is_minus_one() -> None:
 
 def test_nothing_deployed_yet() -> None:
     """Fresh hosts: no id, no version, nothing invented."""
-    report = seen({name: HostState(name) for name in NAMES})
+    report = status_of({name: HostState(name) for name in NAMES})
     assert (report.cluster_id, report.version, report.leader, report.tolerates) == (None, None, None, -1)
     assert {row.role for row in report.members} == {"unknown"}
     assert report.advice == ("etcd is not installed on n1 n2 n3: run `deploy`",)
@@ -172,7 +130,7 @@ def test_nothing_deployed_yet() -> None:
 
 def test_data_of_nobody_knows_whom() -> None:
     """No unit, no mark, a member's data: nothing is advised that would end it."""
-    report = seen({name: HostState(name, data=Data.MEMBER) for name in NAMES})
+    report = status_of({name: HostState(name, data=Data.MEMBER) for name in NAMES})
     (advice,) = report.advice
     assert "/var/lib/etcd on n1 n2 n3 holds the data of an unknown etcd cluster" in advice
     assert "leave it untouched" in advice
@@ -181,7 +139,7 @@ def test_data_of_nobody_knows_whom() -> None:
 def test_nothing_left_of_a_cluster_that_served() -> None:
     """`deploy` would refuse; it is not advised."""
     now = ClusterState({name: HostState(name) for name in NAMES})
-    (advice,) = status(cluster(), now, {}, "cluster abc, seen running on 2026-11-21").advice
+    (advice,) = status(cluster_spec(), now, {}, "cluster abc, seen running on 2026-11-21").advice
     assert "cluster abc, seen running on 2026-11-21" in advice
     assert 'troubleshooting.md, "All hosts lost their data"' in advice
     assert "deploy" not in advice
@@ -190,16 +148,18 @@ def test_nothing_left_of_a_cluster_that_served() -> None:
 def test_without_a_quorum_start_is_the_way() -> None:
     """Deploy would refuse; before the first quorum ever, deploy it is; a lost majority of data is restored."""
     down = "is down: etcd is inactive (dead). See `logs --node"
-    report = seen({name: installed(name) for name in NAMES})
+    report = status_of({name: stopped_host(name) for name in NAMES})
     assert report.advice == (
         "no member responds: run `start`. `logs` shows etcd's last messages",
         *(f"{name} {down} {name}`, then run `start`" for name in NAMES),
     )
-    one = seen({"n1": host("n1", None, leader=0), "n2": installed("n2"), "n3": installed("n3")})
+    one = status_of(
+        {"n1": serving_host("n1", None, leader=0), "n2": stopped_host("n2"), "n3": stopped_host("n3")}
+    )
     assert one.advice[1:] == tuple(f"{name} {down} {name}`, then run `start`" for name in ("n2", "n3"))
-    never = seen({name: installed(name, marker=None) for name in NAMES})
+    never = status_of({name: stopped_host(name, marker=None) for name in NAMES})
     assert never.advice[0].startswith("no member responds: run `deploy`.")
-    two = seen({"n1": installed("n1")}, n2="timed out", n3="timed out")
+    two = status_of({"n1": stopped_host("n1")}, n2="timed out", n3="timed out")
     assert two.advice[0].startswith("no member responds: make n2 n3 reachable, then run `start`.")
 
 
@@ -214,7 +174,7 @@ def test_without_a_quorum_start_is_the_way() -> None:
 )
 def test_a_member_without_its_data_is_replaced(changes: dict[str, object], what: str) -> None:
     """By its marker, or, reinstalled, by the list: neither `deploy` nor `start` would help."""
-    report = seen({**healthy(), "n2": installed("n2", **changes)})
+    report = status_of({**healthy_hosts(), "n2": stopped_host("n2", **changes)})
     assert report.advice == (
         f"n2 has no data: {what}. Never start it without its data. If its disk is just not mounted, mount it. "
         "Otherwise replace it with `replace-node --name n2`",
@@ -223,27 +183,33 @@ def test_a_member_without_its_data_is_replaced(changes: dict[str, object], what:
 
 def test_lost_data_without_a_quorum() -> None:
     """Nobody is told to start what must not start; a majority that is lost is restored."""
-    report = seen({"n1": installed("n1"), **{n: installed(n, data=Data.EMPTY) for n in ("n2", "n3")}})
+    report = status_of(
+        {"n1": stopped_host("n1"), **{n: stopped_host(n, data=Data.EMPTY) for n in ("n2", "n3")}}
+    )
     assert [line.split()[0] for line in report.advice] == ["n2", "n3", "no", "n1"]
     assert all("`recover --confirm demo`" in line and "replace-node" not in line for line in report.advice)
-    none = seen({name: installed(name, data=Data.EMPTY) for name in NAMES})
+    none = status_of({name: stopped_host(name, data=Data.EMPTY) for name in NAMES})
     assert all("`restore --from latest`" in line for line in none.advice)
 
 
 def test_a_majority_that_may_never_come_back() -> None:
     """First those are to be mended that can be; of the others it is said how one recovers. Nobody is sent to defragment."""
-    full = host("n1", None, leader=0, db_size=2000 * 1024**2, db_in_use=1024, errors=("alarm:NOSPACE",))
-    full = replace(full, marker=installed("n1").marker)
-    first, *others = seen({"n1": full}, n2="timed out", n3="timed out").advice
+    full = serving_host(
+        "n1", None, leader=0, db_size=2000 * 1024**2, db_in_use=1024, errors=("alarm:NOSPACE",)
+    )
+    full = replace(full, marker=stopped_host("n1").marker)
+    first, *others = status_of({"n1": full}, n2="timed out", n3="timed out").advice
     assert first == (
         "there is no leader: make n2 n3 reachable, then run `start`. If a host is permanently lost, put a blank host at "
         "its address or remove it from the inventory, then run `recover --confirm demo` to rebuild the cluster from "
         "the data that is left"
     )
     assert others == ["the state of n2 is unknown: timed out", "the state of n3 is unknown: timed out"]
-    blank = seen({"n1": full, "n2": HostState("n2"), "n3": HostState("n3")}).advice
+    blank = status_of({"n1": full, "n2": HostState("n2"), "n3": HostState("n3")}).advice
     assert blank[0].startswith("there is no leader: run `recover --confirm demo` to rebuild")
-    only = seen({"n2": HostState("n2"), "n3": installed("n3", data=Data.EMPTY)}, n1="timed out").advice
+    only = status_of(
+        {"n2": HostState("n2"), "n3": stopped_host("n3", data=Data.EMPTY)}, n1="timed out"
+    ).advice
     assert "no member responds: make n1 reachable, then run `recover --confirm demo`. If a host is" in only[1]
     assert "then run `restore --from latest`" in only[1]
 
@@ -252,11 +218,11 @@ def test_a_majority_that_may_never_come_back() -> None:
 def test_a_running_member_whose_data_was_removed(data: Data) -> None:
     """It serves from what it holds open, until it restarts: the gravest line, before all others."""
     hosts = {
-        **healthy(),
-        "n1": replace(host("n1"), installed=TOLD, data=data),
-        "n2": installed("n2", data=data),
+        **healthy_hosts(),
+        "n1": replace(serving_host("n1"), installed=TOLD, data=data),
+        "n2": stopped_host("n2", data=data),
     }
-    report = seen(hosts)
+    report = status_of(hosts)
     assert report.advice[0].startswith("n1 is running, but /data ")
     assert "Do not restart it: it will not come back" in report.advice[0]
     assert "replace it now" in report.advice[0]
@@ -265,17 +231,17 @@ def test_a_running_member_whose_data_was_removed(data: Data) -> None:
 
 def test_a_host_that_does_not_tell_has_not_lost_its_data() -> None:
     """Unknown is no proof, running or not."""
-    hosts = {**healthy(), "n1": replace(host("n1"), installed=TOLD, data=Data.UNKNOWN)}
-    assert seen(hosts).advice == ()
-    hosts["n2"] = installed("n2", data=Data.UNKNOWN)
-    assert seen(hosts).advice[0].startswith("n2 is down")
+    hosts = {**healthy_hosts(), "n1": replace(serving_host("n1"), installed=TOLD, data=Data.UNKNOWN)}
+    assert status_of(hosts).advice == ()
+    hosts["n2"] = stopped_host("n2", data=Data.UNKNOWN)
+    assert status_of(hosts).advice[0].startswith("n2 is down")
 
 
 def test_a_host_without_etcd_beside_members() -> None:
     """Before the first quorum deploy installs it; later the quorum comes first."""
-    first = seen({"n1": installed("n1", marker=None), "n2": HostState("n2"), "n3": HostState("n3")})
+    first = status_of({"n1": stopped_host("n1", marker=None), "n2": HostState("n2"), "n3": HostState("n3")})
     assert first.advice[-1] == "etcd is not installed on n3: run `deploy`"
-    later = seen({"n1": installed("n1"), "n2": installed("n2"), "n3": HostState("n3")})
+    later = status_of({"n1": stopped_host("n1"), "n2": stopped_host("n2"), "n3": HostState("n3")})
     assert later.advice[-1] == "etcd is not installed on n3: get the quorum back first: run `start`"
 
 
@@ -292,10 +258,10 @@ def test_a_listed_member_that_never_started() -> None:
         ),
     ):
         found = (*LIST[:2], Member(id, "", (url,), ()))
-        hosts = {name: replace(host(name, found), installed=told) for name in ("n1", "n2")}
-        (line,) = seen({**hosts, "n3": HostState("n3")}).advice
+        hosts = {name: replace(serving_host(name, found), installed=told) for name in ("n1", "n2")}
+        (line,) = status_of({**hosts, "n3": HostState("n3")}).advice
         assert line.startswith(f"n3 is in the member list but never started: {way}")
-        begun = seen({**hosts, "n3": HostState("n3", installed=told, data=Data.MEMBER)}).advice
+        begun = status_of({**hosts, "n3": HostState("n3", installed=told, data=Data.MEMBER)}).advice
         assert begun == ("n3 is in the member list but never started: run `deploy`",)
 
 
@@ -303,7 +269,7 @@ def test_a_listed_member_that_never_started() -> None:
 def test_alarms_are_their_members_own(space: str) -> None:
     """Every answer lists every member's alarms; 3.7 puts one or two spaces between, at random."""
     said = (f"memberID:{0xA2}{space}alarm:NOSPACE ",)
-    report = seen({name: host(name, errors=said) for name in NAMES})
+    report = status_of({name: serving_host(name, errors=said) for name in NAMES})
     assert [row.alarms for row in report.members] == [(), ("NOSPACE",), ()]
     assert {row.error for row in report.members} == {""}
     (advice,) = report.advice
@@ -312,14 +278,16 @@ def test_alarms_are_their_members_own(space: str) -> None:
 
 def test_a_corrupt_member_must_not_be_disarmed() -> None:
     """Disarming would hand out wrong data: who differs is found out first."""
-    report = seen({name: host(name, errors=(f"memberID:{0xA3} alarm:CORRUPT ",)) for name in NAMES})
+    report = status_of(
+        {name: serving_host(name, errors=(f"memberID:{0xA3} alarm:CORRUPT ",)) for name in NAMES}
+    )
     assert "n3 raised CORRUPT" in report.advice[0]
     assert "`alarms.resolve` to compare" in report.advice[0]
 
 
 def test_an_alarm_may_be_nobodys() -> None:
     """etcd does not say whose data is wrong: who does."""
-    report = seen({name: host(name, errors=("alarm:CORRUPT ",)) for name in NAMES})
+    report = status_of({name: serving_host(name, errors=("alarm:CORRUPT ",)) for name in NAMES})
     assert {row.alarms for row in report.members} == {()}
     (line,) = report.advice
     assert line.startswith("the cluster raised CORRUPT")
@@ -328,26 +296,26 @@ def test_an_alarm_may_be_nobodys() -> None:
 
 def test_an_alarm_outlives_its_member() -> None:
     """etcd forgets nobody's when it removes one: writes are refused, and no row says why."""
-    report = seen({name: host(name, errors=("memberID:255 alarm:CORRUPT ",)) for name in NAMES})
+    report = status_of({name: serving_host(name, errors=("memberID:255 alarm:CORRUPT ",)) for name in NAMES})
     (line,) = report.advice
     assert line.startswith("member ff raised CORRUPT: the member was removed, but its alarm is still active")
     assert "`alarms.resolve`" in line
-    alone = {"n1": host("n1", None, errors=("memberID:163 alarm:CORRUPT ",))}
-    advice = seen(alone, n2="timed out", n3="timed out").advice
+    alone = {"n1": serving_host("n1", None, errors=("memberID:163 alarm:CORRUPT ",))}
+    advice = status_of(alone, n2="timed out", n3="timed out").advice
     assert not any("was removed" in line for line in advice), "an unseen member is not a removed one"
 
 
 def test_a_down_member_keeps_its_alarm() -> None:
     """The others tell of it."""
-    hosts = {name: host(name, errors=(f"memberID:{0xA2} alarm:NOSPACE ",)) for name in NAMES}
+    hosts = {name: serving_host(name, errors=(f"memberID:{0xA2} alarm:NOSPACE ",)) for name in NAMES}
     hosts["n2"] = HostState("n2")
-    assert seen(hosts).members[1].alarms == ("NOSPACE",)
+    assert status_of(hosts).members[1].alarms == ("NOSPACE",)
 
 
 def test_members_without_a_node_are_shown() -> None:
     """A stranger has a row of its own, after the nodes."""
     found = (*LIST, member("n4"))
-    report = seen({name: host(name, found) for name in NAMES})
+    report = status_of({name: serving_host(name, found) for name in NAMES})
     assert report.members[3] == StatusRow(
         None, 0xA4, "voter", error="n4 at https://10.0.0.14:2380 is not in the inventory"
     )
@@ -362,12 +330,12 @@ def test_members_without_a_node_are_shown() -> None:
 def test_a_leader_outside_the_inventory_is_named() -> None:
     """By its member name."""
     found = (*LIST, member("n4"))
-    assert seen({name: host(name, found, leader=0xA4) for name in NAMES}).leader == "n4"
+    assert status_of({name: serving_host(name, found, leader=0xA4) for name in NAMES}).leader == "n4"
 
 
 def test_a_node_outside_the_member_list() -> None:
     """It answers SSH, but the cluster does not know it."""
-    report = seen({**healthy(), "n4": HostState("n4")}, want=cluster(*NAMES, "n4"))
+    report = status_of({**healthy_hosts(), "n4": HostState("n4")}, want=cluster_spec(*NAMES, "n4"))
     assert report.members[3].role == "not a member"
     assert (
         "n4 is in the inventory but not in the member list: run `add-node --name n4` to add it"
@@ -378,7 +346,7 @@ def test_a_node_outside_the_member_list() -> None:
 def test_who_was_a_member_has_to_forget_that_first() -> None:
     """A removal was cut off once it had moved the data aside: `add-node` would refuse the host."""
     was = HostState("n4", marker=Marker("demo", 1, 4, "n4"), data=Data.ABSENT)
-    report = seen({**healthy(), "n4": was}, want=cluster(*NAMES, "n4"))
+    report = status_of({**healthy_hosts(), "n4": was}, want=cluster_spec(*NAMES, "n4"))
     assert (
         "n4 is in the inventory but not in the member list: run `replace-node --name n4` to add it"
         in report.advice
@@ -388,8 +356,12 @@ def test_who_was_a_member_has_to_forget_that_first() -> None:
 def test_unstarted_and_learning_members() -> None:
     """A member without a name is found by its peer URL."""
     found = (member("n1"), member("n2", learner=True), member("n3", started=False))
-    hosts = {"n1": host("n1", found), "n2": host("n2", None, learner=True), "n3": HostState("n3")}
-    report = seen(hosts)
+    hosts = {
+        "n1": serving_host("n1", found),
+        "n2": serving_host("n2", None, learner=True),
+        "n3": HostState("n3"),
+    }
+    report = status_of(hosts)
     assert [(row.id, row.role) for row in report.members] == [
         (0xA1, "leader"),
         (0xA2, "learner"),
@@ -400,8 +372,8 @@ def test_unstarted_and_learning_members() -> None:
 
 def test_mixed_versions_count_as_the_lowest() -> None:
     """As numbers: 3.10 is newer than 3.6."""
-    hosts = {**healthy(), "n2": host("n2", version="3.10.0")}
-    report = seen(hosts)
+    hosts = {**healthy_hosts(), "n2": serving_host("n2", version="3.10.0")}
+    report = status_of(hosts)
     assert report.version == "3.6.14"
     assert report.advice == (
         "mixed versions: 3.6.14 on n1 n3, 3.10.0 on n2. The cluster runs as the lowest version until all members match: "
@@ -411,11 +383,11 @@ def test_mixed_versions_count_as_the_lowest() -> None:
 
 def test_a_downgrade_that_is_under_way_is_told() -> None:
     """Whoever began it may have given up."""
-    hosts = healthy()
+    hosts = healthy_hosts()
     endpoint = hosts["n2"].endpoint
     assert endpoint
     hosts["n2"] = replace(hosts["n2"], endpoint=replace(endpoint, downgrade="3.5.0"))
-    assert seen(hosts).advice == (
+    assert status_of(hosts).advice == (
         "a downgrade to 3.5 is in progress, or was left over by an interrupted upgrade to 3.7: "
         "run `upgrade --to 3.6.14` to cancel it, or `downgrade --to 3.5` to continue it",
     )
@@ -423,11 +395,11 @@ def test_a_downgrade_that_is_under_way_is_told() -> None:
 
 def test_a_downgrade_that_is_half_done_is_no_upgrade() -> None:
     """One line names both ways, and nothing speaks of another release."""
-    hosts = {**healthy(), "n1": host("n1", version="3.5.33")}
+    hosts = {**healthy_hosts(), "n1": serving_host("n1", version="3.5.33")}
     endpoint = hosts["n2"].endpoint
     assert endpoint
     hosts["n2"] = replace(hosts["n2"], endpoint=replace(endpoint, downgrade="3.5.0"))
-    assert seen(hosts).advice == (
+    assert status_of(hosts).advice == (
         "mixed versions: 3.5.33 on n1, 3.6.14 on n2 n3. The cluster runs as the lowest version until all members match",
         "a downgrade to 3.5 is in progress: run `upgrade --to 3.6.14` to cancel it, or `downgrade --to 3.5` to "
         "continue it",
@@ -436,21 +408,23 @@ def test_a_downgrade_that_is_half_done_is_no_upgrade() -> None:
 
 def test_two_clusters_are_the_first_thing_said() -> None:
     """Both ids, and who has which."""
-    report = seen({**healthy(), "n3": host("n3", cluster_id=0xC2)})
+    report = status_of({**healthy_hosts(), "n3": serving_host("n3", cluster_id=0xC2)})
     assert report.advice[0].startswith("more than one cluster responds: c1 on n1 n2, c2 on n3")
 
 
 def test_a_laggard_is_measured_against_the_furthest() -> None:
     """Applied index against what is committed; one that alone claims more makes nobody late."""
-    hosts = {name: host(name, raft_index=9000) for name in NAMES}
-    hosts["n1"] = host("n1", raft_index=9000, raft_applied=9000)
-    report = seen(hosts)
+    hosts = {name: serving_host(name, raft_index=9000) for name in NAMES}
+    hosts["n1"] = serving_host("n1", raft_index=9000, raft_applied=9000)
+    report = status_of(hosts)
     assert [row.applied_lag for row in report.members] == [0, 8900, 8900]
     assert (
         report.advice[0]
         == "n2 is 8900 entries behind: its disk or network may be slow, or it has just started"
     )
-    report = seen({**healthy(), "n1": host("n1", raft_index=1 << 62, raft_applied=1 << 62)})
+    report = status_of(
+        {**healthy_hosts(), "n1": serving_host("n1", raft_index=1 << 62, raft_applied=1 << 62)}
+    )
     assert [row.applied_lag for row in report.members] == [0, 0, 0]
 
 
@@ -460,16 +434,16 @@ def test_a_laggard_is_measured_against_the_furthest() -> None:
 )
 def test_a_nearly_full_database(in_use: int, cure: str) -> None:
     """The quota is compared with the file: free pages inside it come back by defragmenting."""
-    hosts = {**healthy(), "n1": host("n1", db_size=1900 * 1024**2, db_in_use=in_use)}
-    (advice,) = seen(hosts).advice
+    hosts = {**healthy_hosts(), "n1": serving_host("n1", db_size=1900 * 1024**2, db_in_use=in_use)}
+    (advice,) = status_of(hosts).advice
     assert advice.startswith("the database of n1 fills 92 % of its quota")
     assert cure in advice
 
 
 def test_certificates_near_their_end() -> None:
     """From 30 days before; an expired one is said to be."""
-    now = ClusterState(healthy())
-    report = status(cluster(), now, {"n1": 30, "n2": 12, "n3": -1})
+    now = ClusterState(healthy_hosts())
+    report = status(cluster_spec(), now, {"n1": 30, "n2": 12, "n3": -1})
     assert report.advice == (
         "n3: a certificate has expired. Run `rotate-certs` to renew it",
         "n2: a certificate expires in 12 days. Run `rotate-certs` to renew it",
@@ -480,9 +454,11 @@ def test_who_is_mute_for_an_expired_certificate_is_not_restarted() -> None:
     """They serve each other over old connections: a restart by hand would end the quorum."""
     mute = {
         name: replace(found, endpoint=None, members=None, endpoint_error="x509: certificate has expired")
-        for name, found in healthy().items()
+        for name, found in healthy_hosts().items()
     }
-    before, after = (status(cluster(), ClusterState(mute), dict.fromkeys(NAMES, days)) for days in (300, -5))
+    before, after = (
+        status(cluster_spec(), ClusterState(mute), dict.fromkeys(NAMES, days)) for days in (300, -5)
+    )
     assert any("systemctl restart" in line for line in before.advice)
     assert after.advice[0] == "n1: a certificate has expired. Run `rotate-certs` to renew it"
     assert not any("systemctl restart" in line for line in after.advice)
@@ -490,9 +466,12 @@ def test_who_is_mute_for_an_expired_certificate_is_not_restarted() -> None:
 
 def test_an_address_from_an_interface_is_no_obstacle() -> None:
     """Status does not need the address: the member is found by its id or name."""
-    want = cluster()
+    want = cluster_spec()
     nodes = tuple(replace(node, address=None, interface="wg0") for node in want.nodes)
-    assert seen({**healthy(), "n2": HostState("n2")}, want=replace(want, nodes=nodes)).members[1].id == 0xA2
+    assert (
+        status_of({**healthy_hosts(), "n2": HostState("n2")}, want=replace(want, nodes=nodes)).members[1].id
+        == 0xA2
+    )
 
 
 def test_health_needs_every_endpoint() -> None:
@@ -509,15 +488,15 @@ def test_health_needs_every_endpoint() -> None:
 def test_a_full_database_gets_only_the_advice_of_its_alarm():
     """`alarms.resolve` compacts first; advice to delete keys beside it would cost data for nothing."""
     full = {"db_size": 2 * 1024**3, "db_in_use": 2 * 1024**3, "errors": (f"memberID:{0xA1} alarm:NOSPACE ",)}
-    (advice,) = seen({name: host(name, **full) for name in NAMES}).advice
+    (advice,) = status_of({name: serving_host(name, **full) for name in NAMES}).advice
     assert "`alarms.resolve`" in advice
 
 
 def test_no_further_node_is_asked_for_once_the_inventory_has_it():
     """Two voters, and the third node waits for `add-node`."""
-    two = {name: host(name, LIST[:2]) for name in NAMES[:2]}
-    assert any("add another node" in line for line in seen(two, want=cluster("n1", "n2")).advice)
-    (advice,) = seen({**two, "n3": HostState("n3", data=Data.ABSENT)}).advice
+    two = {name: serving_host(name, LIST[:2]) for name in NAMES[:2]}
+    assert any("add another node" in line for line in status_of(two, want=cluster_spec("n1", "n2")).advice)
+    (advice,) = status_of({**two, "n3": HostState("n3", data=Data.ABSENT)}).advice
     assert "`add-node --name n3`" in advice
 
 
@@ -526,4 +505,4 @@ def test_a_member_between_two_crashes_is_not_called_activating():
     crashed = HostState(
         "n3", unit=UnitState("activating", "auto-restart", result="exit-code"), data=Data.MEMBER
     )
-    assert seen({**healthy(), "n3": crashed}).members[2].error == "etcd is crashing (exit-code)"
+    assert status_of({**healthy_hosts(), "n3": crashed}).members[2].error == "etcd is crashing (exit-code)"

@@ -6,29 +6,23 @@ from dataclasses import replace
 
 import pytest
 
-from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec
 from etcdctl_remote.observed.state import ClusterState, Data, HostState
 from etcdctl_remote.observed.vacancies import vacancies
-from tests.unit.observed.test_report import cluster, healthy, seen
+from tests.unit.observed.host_states import (
+    BLANK_HOST,
+    hosts_without,
+    inventory_of,
+    status_of,
+)
 
 WAY = "`replace-node --name n3 --with n4`"
-BLANK = HostState("n4", data=Data.ABSENT)
-
-
-def inventory(*names: str) -> ClusterSpec:
-    known = {node.name: node for node in cluster().nodes} | {"n4": NodeSpec("n4", "n4", address="10.0.0.14")}
-    return replace(cluster(), nodes=tuple(known[name] for name in names))
-
-
-def without(*names: str, **more: HostState) -> dict[str, HostState]:
-    return {name: host for name, host in healthy().items() if name not in names} | more
 
 
 @pytest.mark.parametrize("names", [("n1", "n2", "n3", "n4"), ("n1", "n2", "n4")])
 def test_the_one_is_named_for_the_other(names: tuple[str, ...]) -> None:
     """Whether the inventory still has the old one, or not any more."""
     lost = {"n3": "timed out"} if "n3" in names else {}
-    advice = seen(without("n3", n4=BLANK), want=inventory(*names), **lost).advice
+    advice = status_of(hosts_without("n3", n4=BLANK_HOST), want=inventory_of(*names), **lost).advice
     (line,) = (line for line in advice if "`" in line)
     assert WAY in line
     assert line.startswith("n4 is in the inventory but is not a member, and n3 ")
@@ -38,10 +32,10 @@ def test_the_one_is_named_for_the_other(names: tuple[str, ...]) -> None:
 @pytest.mark.parametrize(
     ("names", "hosts", "lost"),
     [
-        (("n1", "n2", "n3", "n4"), without(n4=BLANK), ""),
-        (("n1", "n2", "n3"), without("n3"), "n3"),
-        (("n1", "n2", "n3", "n4"), without("n3"), "n3 n4"),
-        (("n1", "n2", "n3", "n4"), without("n3", n4=replace(BLANK, data=Data.MEMBER)), "n3"),
+        (("n1", "n2", "n3", "n4"), hosts_without(n4=BLANK_HOST), ""),
+        (("n1", "n2", "n3"), hosts_without("n3"), "n3"),
+        (("n1", "n2", "n3", "n4"), hosts_without("n3"), "n3 n4"),
+        (("n1", "n2", "n3", "n4"), hosts_without("n3", n4=replace(BLANK_HOST, data=Data.MEMBER)), "n3"),
     ],
     ids=["all are well", "nobody new", "both are gone", "one with data of its own"],
 )
@@ -49,4 +43,6 @@ def test_where_there_is_nothing_to_swap(
     names: tuple[str, ...], hosts: dict[str, HostState], lost: str
 ) -> None:
     """Then all is said as ever."""
-    assert vacancies(inventory(*names), ClusterState(hosts, dict.fromkeys(lost.split(), "timed out"))) == ()
+    assert (
+        vacancies(inventory_of(*names), ClusterState(hosts, dict.fromkeys(lost.split(), "timed out"))) == ()
+    )

@@ -18,7 +18,7 @@ from etcdctl_remote.observed import wal
 from etcdctl_remote.observed.wal import LONGEST, Reading, State, Tail, crc32c
 from tests.shells import runs, sh
 from tests.unit.observed.bolt import PAGE, database
-from tests.unit.observed.logs import MEMBER, Log
+from tests.unit.observed.wal_records import MEMBER, Log
 from tests.waiting import PATIENCE
 
 

@@ -17,7 +17,7 @@ from etcdctl_remote.plan import execute
 from tests.simulation import releases
 from tests.simulation.deployment import Deployment, new_deployment, simulated_handshake
 from tests.simulation.releases import release_deployment
-from tests.unit.memory import in_memory
+from tests.unit.memory_folders import in_memory
 
 
 @pytest.fixture(autouse=True)

@@ -12,7 +12,7 @@ from etcdctl_remote.errors import ConnectionLost, Failed, TimedOut, Unreachable
 from etcdctl_remote.observed.state import ClusterState, HostState, UnitConfig, UnitState
 from etcdctl_remote.operations.session import cache_dir, resolved
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
-from tests.unit.observed.journals import entry
+from tests.unit.observed.failed_starts import entry
 
 WHOLE = command_result("@@data\nempty\n\n@@end\n")
 

@@ -10,10 +10,10 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, ExternalSpec, PkiSpec, Version
 from etcdctl_remote.pki.store import Store
-from tests.unit.memory import in_memory
+from tests.unit.memory_folders import in_memory
 
 from . import openssl
-from .outside import by
+from .external_ca import signed_by
 from .stores import NODES, NOW
 
 
@@ -59,4 +59,4 @@ def folder(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made) -> Clu
 @pytest.fixture
 def commanded(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path) -> ClusterSpec:
     """Requests by commands; two CAs."""
-    return by(cluster, ca, peer_ca, openssl.command(ca, tmp_path), openssl.command(peer_ca, tmp_path))
+    return signed_by(cluster, ca, peer_ca, openssl.command(ca, tmp_path), openssl.command(peer_ca, tmp_path))

@@ -16,10 +16,10 @@ from etcdctl_remote.pki import external_roots, rotation
 from etcdctl_remote.pki.generation import Due, renewed
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
-from tests.unit.observed.certificates.test_tls import meet
+from tests.unit.observed.certificates.tls_servers import connect_tls
 
 from . import openssl
-from .outside import by, deploy, fine, planned, refusal
+from .external_ca import assert_mutual_trust, deploy, planned_generation, refusal, signed_by
 
 ALL = Due(force=True)
 
@@ -29,11 +29,11 @@ ALL = Due(force=True)
 
 def test_a_command_signs(commanded: ClusterSpec, tmp_path: Path) -> None:
     """It is told whose, what for and how long; the plan before runs nothing."""
-    plan = planned(commanded)
+    plan = planned_generation(commanded)
     assert plan.news[2].startswith("server certificate for n1 (new; to be signed by the external CA)")
     assert not (tmp_path / "log").exists()
     assert not Store.beside(commanded).root.exists()
-    fine(deploy(commanded), commanded, tmp_path)
+    assert_mutual_trust(deploy(commanded), commanded, tmp_path)
     log = (tmp_path / "log").read_text().splitlines()
     assert len(log) == 9
     assert "n2 peer serverAuth,clientAuth 10.0.0.2,n2" in log
@@ -51,11 +51,11 @@ def test_what_outlives_its_intermediate_is_renewed_once_that_has_ended(
     """Nobody takes such a leaf any more, whatever its own dates say; before that a new one would end as soon."""
     signer = openssl.below(openssl.root(tmp_path, "root"), tmp_path, "signer", days=2)
     commands = (openssl.command(signer, tmp_path), openssl.command(peer_ca, tmp_path))
-    spec = by(cluster, signer, peer_ca, *commands)
+    spec = signed_by(cluster, signer, peer_ca, *commands)
     store, now = Store.beside(spec), datetime.now(UTC)
     deploy(spec)
     assert store.prepare(spec, now + timedelta(days=1)).issued == ()
-    (held,) = {leaf.not_after.date() for leaf in planned(spec).leaves.values()}
+    (held,) = {leaf.not_after.date() for leaf in planned_generation(spec).leaves.values()}
     assert held > (now + timedelta(days=300)).date()
     lines = store.prepare(spec, now + timedelta(days=3)).news
     assert [line.partition(" (")[0] for line in lines] == [
@@ -87,7 +87,7 @@ def test_a_command_around_openssl_ca(cluster: ClusterSpec, tmp_path: Path) -> No
     found = deploy(wish)
     assert len((tmp_path / "index.txt").read_text().splitlines()) == 9
     assert {leaf.issuer for leaf in found.leaves.values()} == {"root"}
-    assert planned(wish).issued == ()
+    assert planned_generation(wish).issued == ()
 
 
 def test_what_a_command_says_is_shown(
@@ -95,7 +95,7 @@ def test_what_a_command_says_is_shown(
 ) -> None:
     """Of every one that failed; nothing is saved."""
     peer = ["sh", "-c", "echo 'the vault is sealed' >&2; exit 3"]
-    broken = by(cluster, ca, peer_ca, ["./none"], peer)
+    broken = signed_by(cluster, ca, peer_ca, ["./none"], peer)
     problem = refusal(broken, Failed)
     assert "9 of 9 certificates were not signed" in problem.message
     assert len(problem.hosts) == 9
@@ -109,7 +109,7 @@ def test_a_command_that_hangs_is_waited_for_once(
 ) -> None:
     """The further requests are not sent."""
     monkeypatch.setattr("etcdctl_remote.pki.external.TIMEOUT", 0.1)
-    problem = refusal(by(cluster, ca, peer_ca, ["sleep", "9"], ["sleep", "9"]), Failed)
+    problem = refusal(signed_by(cluster, ca, peer_ca, ["sleep", "9"], ["sleep", "9"]), Failed)
     assert "9 of 9 certificates were not signed" in problem.message
     assert problem.hosts == {"n1-server": "sleep did not finish within 0 s"}
 
@@ -122,7 +122,7 @@ def test_what_comes_back_is_checked(
     csr = openssl.openssl("req", "-new", "-key", own, "-subj", "/CN=root", "-addext", "subjectAltName=DNS:n1")
     stranger = openssl.root(tmp_path, "stranger")
     (tmp_path / "wrong.pem").write_bytes(openssl.sign(stranger, csr, tmp_path))
-    wrong = by(cluster, ca, peer_ca, ["cat", "wrong.pem"], ["cat"])
+    wrong = signed_by(cluster, ca, peer_ca, ["cat", "wrong.pem"], ["cat"])
     said = refusal(wrong, Failed).hosts
     assert said["n1-peer"].startswith("contains no certificate")
     for part in (
@@ -133,7 +133,7 @@ def test_what_comes_back_is_checked(
         "does not chain to 'root': it was signed by 'stranger'",
     ):
         assert part in said["n1-server"], part
-    bare = by(
+    bare = signed_by(
         cluster, ca, peer_ca, openssl.command(ca, tmp_path, behind=False), openssl.command(peer_ca, tmp_path)
     )
     assert "does not chain to 'root': it was signed by 'signer'" in refusal(bare, Failed).hosts["n1-server"]
@@ -225,23 +225,23 @@ def test_from_here_to_outside(cluster: ClusterSpec, commanded: ClusterSpec, tmp_
         store.save(store.signed(renewed(rotation.advanced(held), commanded, now), commanded, now))
         held = deploy(commanded)
     assert held.leaf("n1", Kind.SERVER).issuer == "signer"
-    assert planned(commanded).issued == ()
+    assert planned_generation(commanded).issued == ()
     assert held.authorities.client.outside
 
 
 def test_stand_ins_shake_hands_with_each_other(commanded: ClusterSpec) -> None:
     """A preflight tries the network before anybody has signed anything."""
-    roles = contexts(planned(commanded), ["n1", "n2"])
+    roles = contexts(planned_generation(commanded), ["n1", "n2"])
     for kind in ("client", "peer"):
-        meet(roles["n1"].serve[kind], roles["n2"].dial[kind], "10.0.0.1")
+        connect_tls(roles["n1"].serve[kind], roles["n2"].dial[kind], "10.0.0.1")
     with pytest.raises(ssl.SSLCertVerificationError):
-        meet(roles["n1"].serve["client"], roles["n2"].dial["client"], "10.0.0.2")
+        connect_tls(roles["n1"].serve["client"], roles["n2"].dial["client"], "10.0.0.2")
 
 
 def test_running_members_are_dialled_with_what_they_know(commanded: ClusterSpec) -> None:
     """With stand-ins for a renewal, a check still gets through to members that run with the present ones."""
     running = contexts(deploy(commanded), ["n1"])["n1"]
-    probing = contexts(planned(commanded, ALL), ["n1", "n2"])
+    probing = contexts(planned_generation(commanded, ALL), ["n1", "n2"])
     for kind in ("client", "peer"):
-        meet(running.serve[kind], probing["n2"].dial[kind], "10.0.0.1")
-        meet(probing["n1"].serve[kind], probing["n2"].dial[kind], "10.0.0.1")
+        connect_tls(running.serve[kind], probing["n2"].dial[kind], "10.0.0.1")
+        connect_tls(probing["n1"].serve[kind], probing["n2"].dial[kind], "10.0.0.1")

@@ -17,7 +17,7 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 
 from . import openssl
-from .outside import answer, deploy, fine, planned, refusal
+from .external_ca import assert_mutual_trust, deploy, planned_generation, refusal, sign_requests
 from .stores import contents
 
 
@@ -25,7 +25,7 @@ def test_through_a_folder_in_two_runs(
     folder: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, tmp_path: Path
 ) -> None:
     """The first leaves requests and says what each asks for; keys stay in the store until they are used."""
-    planned(folder)
+    planned_generation(folder)
     root = Store.beside(folder).root
     assert not root.exists()
     problem = refusal(folder, Refused)
@@ -44,11 +44,11 @@ def test_through_a_folder_in_two_runs(
 
     refusal(folder, Refused)
     assert contents(root / "requests") == requests, "the same requests wait"
-    answer(folder, ca, peer_ca, "n[12]-*")
+    sign_requests(folder, ca, peer_ca, "n[12]-*")
     problem = refusal(folder, Refused)
     assert sorted(problem.hosts) == ["n3-client.csr", "n3-peer.csr", "n3-server.csr"]
-    answer(folder, ca, peer_ca, "n3-*")
-    fine(deploy(folder), folder, tmp_path)
+    sign_requests(folder, ca, peer_ca, "n3-*")
+    assert_mutual_trust(deploy(folder), folder, tmp_path)
     assert not list(root.glob("pending/*"))
     assert not list(root.glob("requests/*.csr"))
 
@@ -64,7 +64,7 @@ def test_an_answer_that_was_taken_is_not_taken_again(
 ) -> None:
     """Killed after it was saved, before the request was removed: the next renewal asks anew."""
     refusal(folder, Refused)
-    answer(folder, ca, peer_ca)
+    sign_requests(folder, ca, peer_ca)
     pending = Store.beside(folder).root / "pending"
     before = contents(pending)
     found = deploy(folder)
@@ -81,12 +81,12 @@ def test_a_changed_wish_is_asked_for_anew(
 ) -> None:
     """A name more in the inventory: what was signed for less is of an earlier request."""
     refusal(folder, Refused)
-    answer(folder, ca, peer_ca)
+    sign_requests(folder, ca, peer_ca)
     more = replace(folder, pki=replace(folder.pki, names=("etcd.example",)))
     problem = refusal(more, Refused)
     assert len(problem.hosts) == 6
     assert all("earlier request" in line for line in problem.hosts.values())
-    answer(more, ca, peer_ca)
+    sign_requests(more, ca, peer_ca)
     assert "etcd.example" in deploy(more).leaf("n1", Kind.SERVER).names
 
 
@@ -95,7 +95,7 @@ def test_wrong_answers_are_named_all_at_once(
 ) -> None:
     """Signed by the other CA, or no certificate at all: exit 2, and nothing is saved."""
     refusal(folder, Refused)
-    answer(folder, peer_ca, ca)
+    sign_requests(folder, peer_ca, ca)
     requests = Store.beside(folder).root / "requests"
     (requests / "n3-client.crt").write_text("junk")
     problem = refusal(folder, UsageError)
@@ -121,7 +121,7 @@ def test_a_missing_intermediate_is_appended(
     assert "append the certificate of 'signer'" in problem.hosts["n1-server.crt"]
     for name in problem.hosts:
         (requests / name).write_bytes((requests / name).read_bytes() + ca.certificate.read_bytes())
-    fine(deploy(folder), folder, tmp_path)
+    assert_mutual_trust(deploy(folder), folder, tmp_path)
 
 
 def test_no_key_lies_anywhere_else(folder: ClusterSpec, tmp_path: Path) -> None:
@@ -148,7 +148,7 @@ def test_an_application_is_signed_elsewhere_too(
     with pytest.raises(Refused, match="must be signed by the external CA") as caught:
         issue(folder, wanted, now)
     assert list(caught.value.hosts) == ["app-application.csr"]
-    answer(folder, ca, peer_ca)
+    sign_requests(folder, ca, peer_ca)
     assert issue(folder, wanted, now).certificate.leaf.serial != handed.certificate.leaf.serial
     assert not list(Store.beside(folder).root.glob("pending/*"))
 
@@ -161,7 +161,7 @@ def test_an_applications_answer_is_not_taken_again(
     deploy(commanded)
     with pytest.raises(Refused):
         issue(folder, wanted, now)
-    answer(folder, ca, peer_ca)
+    sign_requests(folder, ca, peer_ca)
     pending = Store.beside(folder).root / "pending"
     before = contents(pending)
     issue(folder, wanted, now)

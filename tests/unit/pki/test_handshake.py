@@ -14,7 +14,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, PkiSpe
 from etcdctl_remote.pki.generation import Generation, begin, renewed
 from etcdctl_remote.pki.profiles import Kind
 
-from . import shaking
+from . import handshakes
 
 
 def _generation(pki: PkiSpec | None = None) -> Generation:
@@ -37,7 +37,7 @@ Shake = Callable[..., tuple[str, str]]
 
 @pytest.fixture
 def shake(tmp_path: Path) -> Shake:
-    return partial(shaking.shake, tmp_path)
+    return partial(handshakes.handshake, tmp_path)
 
 
 @pytest.mark.parametrize("name", ["localhost", "127.0.0.1", "::1", "n1", "10.0.0.1", "n1.example"])

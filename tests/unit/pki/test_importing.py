@@ -19,7 +19,7 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.secret import Secret
 
-from . import openssl, shaking
+from . import handshakes, openssl
 from .stores import contents
 
 Init = Callable[..., Result]
@@ -58,7 +58,9 @@ def refused(cluster: ClusterSpec, given: str, peer: str = "", passphrase: str = 
 def meet(generation: Generation, folder: Path) -> tuple[str, str]:
     """n2's etcdctl dials n1's client port, both as strict as OpenSSL can be."""
     server, client = generation.credential("n1", Kind.SERVER), generation.client("n2")
-    return shaking.shake(folder, server, generation.ca_bundle, "10.0.0.1", client, generation.ca_bundle)
+    return handshakes.handshake(
+        folder, server, generation.ca_bundle, "10.0.0.1", client, generation.ca_bundle
+    )
 
 
 # -- what is taken -------------------------------------------------------------------------------

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import os
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
@@ -22,21 +22,10 @@ from etcdctl_remote.pki.keyring import Keyring, Passphrase, by_passphrase, decry
 from etcdctl_remote.pki.resealing import protection_warnings
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.secret import Secret
+from tests.unit.pki.passphrases import PassphraseTypist
 
 from . import age as age_file
 from .stores import NOW, contents, killed_at
-
-
-@dataclass
-class Person:
-    """Types the same at every question, and counts them."""
-
-    types: str = "correct horse"
-    asked: list[str] = field(default_factory=list)
-
-    def __call__(self, what: str) -> Secret:
-        self.asked.append(what)
-        return Secret(self.types.encode())
 
 
 def kept(cluster: ClusterSpec, spec: CaKeySpec, **pki: str) -> ClusterSpec:
@@ -77,7 +66,7 @@ def age(identity: Path) -> CaKeySpec:
 def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> None:
     """Twice when it is new. Who looks, and a plan, are not asked; nothing lies in the clear."""
     sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
-    person = Person()
+    person = PassphraseTypist()
     save(opened(sealed, person), sealed)
     assert person.asked == [
         "New passphrase for the CA keys of demo",
@@ -98,11 +87,11 @@ def test_a_passphrase_is_asked_once_and_only_to_sign(cluster: ClusterSpec) -> No
     with pytest.raises(
         UsageError, match=r"cannot decrypt \S+/ca\.key\.age: the passphrase is wrong"
     ) as caught:
-        save(opened(sealed, Person("wrong")), sealed, ALL)
+        save(opened(sealed, PassphraseTypist("wrong")), sealed, ALL)
     assert "nothing was changed" in caught.value.message
     assert contents(root) == written
 
-    person = Person()
+    person = PassphraseTypist()
     store = opened(sealed, person)
     before = store.load()
     save(store, sealed, ALL)
@@ -138,7 +127,7 @@ def test_a_new_passphrase_is_typed_twice_and_not_empty(cluster: ClusterSpec) -> 
     with pytest.raises(UsageError, match="the two passphrases differ"):
         save(opened(sealed, lambda _: Secret(next(answers).encode())), sealed)
     with pytest.raises(UsageError, match="is empty"):
-        save(opened(sealed, Person("")), sealed)
+        save(opened(sealed, PassphraseTypist("")), sealed)
     assert not list(Store.beside(sealed).root.glob("ca/*"))
 
 
@@ -302,7 +291,7 @@ def test_certs_init_seals_opens_and_seals_otherwise(cluster: ClusterSpec, age: C
     passphrase = CaKeySpec("passphrase", identity=age.identity)
     for spec in (age, passphrase, CaKeySpec()):
         wanted = kept(cluster, spec, peer_ca="same")
-        done = reinit(wanted, Person())
+        done = reinit(wanted, PassphraseTypist())
         assert len(done) == 1
         suffix = "key" if spec.protect == "none" else "key.age"
         assert {path.name for path in Store.beside(wanted).root.glob("ca/0001/*key*")} == {f"ca.{suffix}"}
@@ -344,14 +333,14 @@ def test_keys_that_lie_otherwise_are_told(cluster: ClusterSpec) -> None:
     plain = kept(cluster, CaKeySpec(), peer_ca="same")
     sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
     assert protection_warnings(Store.beside(sealed)) == ()
-    save(opened(plain, Person()), plain)
+    save(opened(plain, PassphraseTypist()), plain)
     assert protection_warnings(Store.beside(plain)) == ()
     assert protection_warnings(Store.beside(sealed)) == (
         "the key of ca/0001/ca.crt is stored unencrypted, "
         "but the inventory says `pki.ca_key.protect: passphrase`; "
         "run `certs.init` to encrypt it that way",
     )
-    certs_init(sealed, opened(sealed, Person()), Imports(), dry_run=False)
+    certs_init(sealed, opened(sealed, PassphraseTypist()), Imports(), dry_run=False)
     assert protection_warnings(Store.beside(sealed)) == ()
     (found,) = protection_warnings(Store.beside(plain))
     assert "is stored encrypted with a passphrase" in found
@@ -361,7 +350,7 @@ def test_keys_that_lie_otherwise_are_told(cluster: ClusterSpec) -> None:
 def test_a_sealed_key_that_cannot_be_read_is_told(cluster: ClusterSpec) -> None:
     """Whoever only looks goes on."""
     sealed = kept(cluster, CaKeySpec("passphrase"), peer_ca="same")
-    save(opened(sealed, Person()), sealed)
+    save(opened(sealed, PassphraseTypist()), sealed)
     path = Store.beside(sealed).root / "ca/0001/ca.key.age"
     path.unlink()
     path.mkdir()

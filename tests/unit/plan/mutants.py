@@ -9,6 +9,13 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from unittest.mock import patch
 
+import etcdctl_remote.plan.quorum_gate
+
+PACKAGE = etcdctl_remote.plan.__name__
+SOURCES = {
+    name: Path(etcdctl_remote.plan.__path__[0], f"{name}.py") for name in ("quorum_view", "quorum_gate")
+}
+CODES = {name: compile(source.read_text("utf-8"), f"<{name}>", "exec") for name, source in SOURCES.items()}
 COMPARED: dict[type[ast.cmpop], type[ast.cmpop]] = {
     ast.Lt: ast.LtE, ast.LtE: ast.Lt, ast.Gt: ast.GtE, ast.GtE: ast.Gt, ast.Eq: ast.NotEq, ast.NotEq: ast.Eq,
     ast.Is: ast.IsNot, ast.IsNot: ast.Is, ast.In: ast.NotIn, ast.NotIn: ast.In,
@@ -131,3 +138,6 @@ def _change(node: ast.AST) -> str:
             node.value = ast.Constant(None)
             return f"without: {said}"
     return ast.unparse(node)
+
+
+UNCHANGED = module(CODES, PACKAGE)

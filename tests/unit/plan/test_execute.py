@@ -25,7 +25,14 @@ from etcdctl_remote.plan.execute import Executor
 from etcdctl_remote.plan.step import Plan, Progress, Stage
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.plan.clusters import Voter, observed
-from tests.unit.plan.scene import CLOSED, Do, Named, Scene, Time, broken
+from tests.unit.plan.executor_harness import (
+    CLOSED,
+    ExecutorHarness,
+    FakeClock,
+    FunctionStep,
+    NamedHost,
+    broken,
+)
 from tests.waiting import PATIENCE
 
 # -- stages and events -----------------------------------------------------------------------
@@ -33,9 +40,9 @@ from tests.waiting import PATIENCE
 
 def test_events_in_order_per_host() -> None:
     """A host's steps run in their order; each is announced before it runs and closed after."""
-    scene = Scene()
-    steps = [Do(host, f"step {number}") for number in range(3) for host in ("n1", "n2")]
-    scene.run(Stage("first", tuple(steps)), Stage("second", (Do("n1", "last"),)))
+    scene = ExecutorHarness()
+    steps = [FunctionStep(host, f"step {number}") for number in range(3) for host in ("n1", "n2")]
+    scene.run(Stage("first", tuple(steps)), Stage("second", (FunctionStep("n1", "last"),)))
     assert scene.of("n1") == [
         "start step 0", "done step 0", "start step 1", "done step 1", "start step 2", "done step 2",
         "start last", "done last",
@@ -51,9 +58,9 @@ def test_hosts_work_side_by_side() -> None:
     """Three hosts meet in the middle of a stage: each waits there for the two others."""
     meeting = threading.Barrier(3, timeout=PATIENCE)
     steps = tuple(
-        Do(name, "meet", lambda host, progress: void(meeting.wait())) for name in ("n1", "n2", "n3")
+        FunctionStep(name, "meet", lambda host, progress: void(meeting.wait())) for name in ("n1", "n2", "n3")
     )
-    scene = Scene()
+    scene = ExecutorHarness()
     scene.run(Stage("all", steps))
     assert all(scene.of(name) == ["start meet", "done meet"] for name in ("n1", "n2", "n3"))
 
@@ -64,29 +71,29 @@ def void(_: object) -> None:
 
 def test_progress_is_told() -> None:
     """Bytes done and bytes in all, for the host that sends them."""
-    scene = Scene()
-    scene.run(Stage("send", (Do("n2", "send", lambda host, progress: progress(3, 9)),)))
+    scene = ExecutorHarness()
+    scene.run(Stage("send", (FunctionStep("n2", "send", lambda host, progress: progress(3, 9)),)))
     assert Transferred("n2", 3, 9) in scene.told
 
 
 def test_durations_are_told() -> None:
     """By the clock that was passed in."""
-    scene = Scene()
-    scene.run(Stage("wait", (Do("n1", "wait", lambda host, progress: scene.time.sleep(7)),)))
+    scene = ExecutorHarness()
+    scene.run(Stage("wait", (FunctionStep("n1", "wait", lambda host, progress: scene.time.sleep(7)),)))
     assert StepDone("n1", "wait", 7.0) in scene.told
 
 
 def test_what_a_step_says_is_told() -> None:
     """Once it is done; the next step goes on."""
-    scene = Scene()
-    scene.run(Stage("both", (Do("n1", "first", said="not quite"), Do("n1", "second"))))
+    scene = ExecutorHarness()
+    scene.run(Stage("both", (FunctionStep("n1", "first", said="not quite"), FunctionStep("n1", "second"))))
     assert scene.of("n1") == ["start first", "done first", "start second", "done second"]
     assert [event for event in scene.told if isinstance(event, Said)] == [Said("n1", "not quite")]
 
 
 def test_an_empty_plan_observes_nothing() -> None:
     """Nothing to do is nothing done."""
-    scene = Scene()
+    scene = ExecutorHarness()
     scene.run()
     assert (scene.told, scene.observations) == ([], 0)
 
@@ -104,17 +111,17 @@ def test_broadcast_tells_everybody() -> None:
 
 def test_a_failure_stops_the_next_stage_not_the_other_hosts() -> None:
     """One host's disk is full: the others finish this stage, nobody begins the next."""
-    scene = Scene()
+    scene = ExecutorHarness()
     slow = threading.Event()
     first = (
-        Do("n1", "write", broken),
-        Do("n1", "never"),
-        Do("n2", "write", lambda host, progress: void(slow.wait(0.05))),
-        Do("n2", "enable"),
-        Do("n3", "write"),
+        FunctionStep("n1", "write", broken),
+        FunctionStep("n1", "never"),
+        FunctionStep("n2", "write", lambda host, progress: void(slow.wait(0.05))),
+        FunctionStep("n2", "enable"),
+        FunctionStep("n3", "write"),
     )
     with pytest.raises(CommandFailed, match="n1: write: exit 28: disk full"):
-        scene.run(Stage("install", first), Stage("start", (Do("n2", "start"),)))
+        scene.run(Stage("install", first), Stage("start", (FunctionStep("n2", "start"),)))
     assert scene.of("n1") == ["start write", "failed write"]
     (failed,) = (event for event in scene.told if isinstance(event, StepFailed))
     assert (failed.host, failed.error) == ("n1", "write: exit 28: disk full"), "a host is named once"
@@ -129,9 +136,18 @@ def test_every_failure_is_kept() -> None:
     def gone(host: str, progress: Progress) -> None:
         raise Unreachable(f"{host}: no route")
 
-    scene = Scene()
+    scene = ExecutorHarness()
     with pytest.raises(Unreachable) as caught:
-        scene.run(Stage("install", (Do("n1", "write", broken), Do("n2", "write", gone), Do("n3", "write"))))
+        scene.run(
+            Stage(
+                "install",
+                (
+                    FunctionStep("n1", "write", broken),
+                    FunctionStep("n2", "write", gone),
+                    FunctionStep("n3", "write"),
+                ),
+            )
+        )
     assert caught.value.hosts == {"n1": "write: exit 28: disk full", "n2": "no route"}
     assert caught.value.message == "install failed on 2 hosts"
 
@@ -143,14 +159,14 @@ def test_a_programming_error_names_its_host() -> None:
         raise KeyError("x")
 
     with pytest.raises(Failed, match="n2: install: KeyError: 'x'"):
-        Scene().run(Stage("install", (Do("n2", "write", bug),)))
+        ExecutorHarness().run(Stage("install", (FunctionStep("n2", "write", bug),)))
 
 
 def test_a_step_on_a_host_that_is_not_connected() -> None:
     """It is an error before any step of the stage runs."""
-    scene = Scene()
+    scene = ExecutorHarness()
     with pytest.raises(Failed, match="not connected to n4"):
-        scene.run(Stage("install", (Do("n1", "write"), Do("n4", "write"))))
+        scene.run(Stage("install", (FunctionStep("n1", "write"), FunctionStep("n4", "write"))))
     assert scene.of("n1") == []
 
 
@@ -164,17 +180,17 @@ def test_an_interrupt_passes_through(where: str) -> None:
     def interrupted(*_: object) -> Any:
         raise KeyboardInterrupt
 
-    time = Time()
+    time = FakeClock()
     state = observed([Voter()])
     executor = Executor(
-        Fleet({"n1": Named("n1")}),  # type: ignore[dict-item]
+        Fleet({"n1": NamedHost("n1")}),  # type: ignore[dict-item]
         interrupted if where == "observe" else lambda dials: state,
         interrupted if where == "tell" else lambda event: None,
         clock=time,
         sleep=interrupted if where == "sleep" else time.sleep,
     )
     with pytest.raises(KeyboardInterrupt):
-        executor.execute(Plan("p", (Stage("start", (Do("n1", "s"),), until=CLOSED),)))
+        executor.execute(Plan("p", (Stage("start", (FunctionStep("n1", "s"),), until=CLOSED),)))
 
 
 INTERRUPTED = r"""

@@ -23,17 +23,17 @@ from etcdctl_remote.plan.step import Gate, Plan, Progress, Stage, Transient
 from etcdctl_remote.plan.steps.leadership import MoveLeader
 from etcdctl_remote.remote.fleet import Fleet
 from tests.unit.plan.clusters import Voter, observed
-from tests.unit.plan.scene import CLOSED, OPEN, Do, Scene, Time
+from tests.unit.plan.executor_harness import CLOSED, OPEN, ExecutorHarness, FakeClock, FunctionStep
 
 
 def test_a_closed_gate_stops_the_run_before_the_first_step() -> None:
     """The reason, and what to do; nothing of the stage or of later ones happens."""
-    scene = Scene()
+    scene = ExecutorHarness()
     with pytest.raises(Refused) as caught:
         scene.run(
-            Stage("first", (Do("n1", "a"),)),
-            Stage("second", (Do("n1", "b"),), gate=CLOSED),
-            Stage("third", (Do("n1", "c"),)),
+            Stage("first", (FunctionStep("n1", "a"),)),
+            Stage("second", (FunctionStep("n1", "b"),), gate=CLOSED),
+            Stage("third", (FunctionStep("n1", "c"),)),
         )
     assert caught.value.message == "second: not now"
     assert "continues from here" in caught.value.hint
@@ -42,11 +42,11 @@ def test_a_closed_gate_stops_the_run_before_the_first_step() -> None:
 
 def test_an_open_gate_is_asked_once() -> None:
     """On one observation, made after the stage before has ended."""
-    scene = Scene()
+    scene = ExecutorHarness()
     seen: list[float] = []
     gate: Gate = lambda now: seen.append(now.taken_at)  # noqa: E731
-    before = Do("n1", "a", lambda host, progress: scene.time.sleep(50))
-    scene.run(Stage("first", (before,)), Stage("second", (Do("n1", "b"),), gate=gate))
+    before = FunctionStep("n1", "a", lambda host, progress: scene.time.sleep(50))
+    scene.run(Stage("first", (before,)), Stage("second", (FunctionStep("n1", "b"),), gate=gate))
     assert seen == [1050.0]
     assert scene.of("n1")[-1] == "done b"
 
@@ -54,9 +54,9 @@ def test_an_open_gate_is_asked_once() -> None:
 @pytest.mark.parametrize("takes", [FRESH + 0.01, 60.0])
 def test_a_stale_observation_decides_nothing(takes: float) -> None:
     """The gate would open, but what it saw is too old by then; for a minute a quicker look is hoped for."""
-    scene = Scene(takes=takes)
+    scene = ExecutorHarness(takes=takes)
     with pytest.raises(Refused, match=r"too slow for a reliable safety check"):
-        scene.run(Stage("restart", (Do("n1", "restart"),), gate=OPEN))
+        scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
     assert scene.of("n1") == []
     assert scene.observations >= ATTEMPTS
     assert PASSING <= scene.time() - 1000 <= max(ATTEMPTS * takes, PASSING + takes) + ATTEMPTS * LONGEST_PAUSE
@@ -64,20 +64,20 @@ def test_a_stale_observation_decides_nothing(takes: float) -> None:
 
 def test_a_host_that_is_busy_for_a_while_is_waited_for() -> None:
     """Its first answers are stale; the first fresh one opens the gate."""
-    scene = Scene(takes=FRESH + 0.5)
+    scene = ExecutorHarness(takes=FRESH + 0.5)
 
     def gate(now: ClusterState) -> None:
         scene.takes = FRESH / 2 if scene.observations == 10 else scene.takes
 
-    scene.run(Stage("restart", (Do("n1", "restart"),), gate=gate))
+    scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=gate))
     assert scene.observations == 11
     assert scene.of("n1") == ["start restart", "done restart"]
 
 
 def test_an_observation_of_two_seconds_is_fresh() -> None:
     """The border belongs to the fresh side."""
-    scene = Scene(takes=FRESH)
-    scene.run(Stage("restart", (Do("n1", "restart"),), gate=OPEN))
+    scene = ExecutorHarness(takes=FRESH)
+    scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
     assert scene.observations == 1
 
 
@@ -105,8 +105,11 @@ def test_what_ended_a_stage_may_open_the_next_ones_gate(
     takes: float, no: frozenset[float], seen: list[float], observations: int
 ) -> None:
     """If it was seen less than a second ago, and says yes; a no of it is not taken: all is looked at anew."""
-    scene, gate = Scene(takes=takes), Asked((), no=no)
-    scene.run(Stage("first", (Do("n1", "a"),), until=OPEN), Stage("second", (Do("n2", "b"),), gate=gate))
+    scene, gate = ExecutorHarness(takes=takes), Asked((), no=no)
+    scene.run(
+        Stage("first", (FunctionStep("n1", "a"),), until=OPEN),
+        Stage("second", (FunctionStep("n2", "b"),), gate=gate),
+    )
     assert gate.seen == seen
     assert scene.observations == observations
     assert scene.of("n2") == ["start b", "done b"]
@@ -114,20 +117,23 @@ def test_what_ended_a_stage_may_open_the_next_ones_gate(
 
 def test_a_permit_is_shown_every_member() -> None:
     """What ends the stage before it dials all of them, too; before any other gate it dials whom it says."""
-    scene = Scene()
-    ends = Stage("first", (Do("n1", "a"),), until=OPEN, dials=("n1",))
-    scene.run(ends, Stage("second", (Do("n2", "b"),), gate=Asked(())))
+    scene = ExecutorHarness()
+    ends = Stage("first", (FunctionStep("n1", "a"),), until=OPEN, dials=("n1",))
+    scene.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=Asked(())))
     assert scene.dialled == [("n1", "n2", "n3")]
     scene.dialled.clear()
-    scene.run(ends, Stage("second", (Do("n2", "b"),), gate=OPEN))
+    scene.run(ends, Stage("second", (FunctionStep("n2", "b"),), gate=OPEN))
     assert scene.dialled == [("n1",), ()]
 
 
 @pytest.mark.parametrize(("disturbing", "looks"), [(False, 1), (True, 2)])
 def test_what_opened_a_gate_opens_the_next_if_nobody_was_disturbed(disturbing: bool, looks: int) -> None:
     """Files are written before a restart: the gate of that need not look anew; after a restart it must."""
-    scene, gate = Scene(takes=0.4), Asked(())
-    stages = Stage("first", (Do("n1", "a"),), gate=gate), Stage("second", (Do("n1", "b"),), gate=gate)
+    scene, gate = ExecutorHarness(takes=0.4), Asked(())
+    stages = (
+        Stage("first", (FunctionStep("n1", "a"),), gate=gate),
+        Stage("second", (FunctionStep("n1", "b"),), gate=gate),
+    )
     scene.run(*stages, disturbs=lambda step: disturbing)
     assert scene.observations == looks
     assert scene.of("n1") == ["start a", "done a", "start b", "done b"]
@@ -139,10 +145,10 @@ def test_what_opened_a_gate_opens_the_next_if_nobody_was_disturbed(disturbing: b
 )
 def test_what_a_plan_was_made_of_opens_its_first_gate(dials: Sequence[str], later: float, looks: int) -> None:
     """If that was just now, and every member was asked for its links."""
-    scene = Scene()
+    scene = ExecutorHarness()
     now = scene.observe(dials)
     scene.time.sleep(later)
-    scene.run(Stage("restart", (Do("n1", "a"),), gate=Asked(())), seen=now)
+    scene.run(Stage("restart", (FunctionStep("n1", "a"),), gate=Asked(())), seen=now)
     assert scene.observations == 1 + looks
 
 
@@ -161,14 +167,17 @@ def test_who_was_just_seen_to_follow_is_not_asked_for_leadership(
     leader: int, stops: bool, asked: int
 ) -> None:
     """If it stops next: then etcd hands over whatever it has by then. All else is told as it always is."""
-    scene, step = Scene(state=lambda number: observed([Voter()] * 3, leader)), Moves("n2", "n3", 3, (), stops)
+    scene, step = (
+        ExecutorHarness(state=lambda number: observed([Voter()] * 3, leader)),
+        Moves("n2", "n3", 3, (), stops),
+    )
     gate = Asked((Intent(Act.MOVE_LEADER, "n2"),))
-    scene.run(Stage("restart", (step, Do("n2", "restart")), gate=gate))
+    scene.run(Stage("restart", (step, FunctionStep("n2", "restart")), gate=gate))
     assert len(step.asked) == asked
     assert scene.of("n2") == [f"start {step}", f"done {step}", "start restart", "done restart"]
 
 
-def slow_to_write(scene: Scene) -> None:
+def slow_to_write(scene: ExecutorHarness) -> None:
     """Have the journal keep us waiting when it is told that a step starts: once."""
     tell = scene.told.append
 
@@ -191,10 +200,10 @@ class Slow(list[Event]):
 def test_a_gate_that_grew_old_is_asked_again_before_the_step() -> None:
     """The journal may wait for its disk or for another run; meanwhile a member may have died."""
     for later, steps in ((OPEN, ["restart"]), (CLOSED, [])):
-        scene, ran = Scene(), list[str]()
+        scene, ran = ExecutorHarness(), list[str]()
         gate: Gate = lambda now, later=later: later(now) if now.taken_at > 1000 else None  # type: ignore[misc]  # noqa: E731
         slow_to_write(scene)
-        step = Do("n1", "restart", lambda host, progress, ran=ran: ran.append("restart"))  # type: ignore[misc]
+        step = FunctionStep("n1", "restart", lambda host, progress, ran=ran: ran.append("restart"))  # type: ignore[misc]
         stage = Stage("restart", (step,), gate=gate)
         if later is OPEN:
             scene.run(stage)
@@ -207,15 +216,15 @@ def test_a_gate_that_grew_old_is_asked_again_before_the_step() -> None:
 
 def test_a_step_that_disturbs_late_in_its_stage_is_gated_anew() -> None:
     """A hand-over may take seconds; whoever restarts after it is judged by what is true then."""
-    scene, ran = Scene(), list[str]()
+    scene, ran = ExecutorHarness(), list[str]()
     gate: Gate = lambda now: None if now.taken_at < 1010 else "n2 has gone"  # noqa: E731
 
     def hand_over(host: str, progress: object) -> None:
         scene.time.sleep(20)
 
     steps = (
-        Do("n1", "hand over", hand_over),
-        Do("n1", "restart", lambda host, progress: ran.append(host)),
+        FunctionStep("n1", "hand over", hand_over),
+        FunctionStep("n1", "restart", lambda host, progress: ran.append(host)),
     )
     with pytest.raises(Refused, match="Restart n1: n2 has gone"):
         scene.run(Stage("Restart n1", steps, gate=gate), disturbs=lambda step: True)
@@ -225,13 +234,13 @@ def test_a_step_that_disturbs_late_in_its_stage_is_gated_anew() -> None:
 @pytest.mark.parametrize(("late", "looks"), [(1, 2), (ATTEMPTS, ATTEMPTS)])
 def test_a_step_that_came_to_its_host_too_late_is_gated_anew(late: int, looks: int) -> None:
     """The link stalled, and the host did nothing: what is true now decides. A link that always stalls ends the run."""
-    scene, came = Scene(), itertools.count(1)
+    scene, came = ExecutorHarness(), itertools.count(1)
 
     def restart(host: str, progress: Progress) -> None:
         if next(came) <= late:
             raise Overdue("too late")
 
-    stage = Stage("restart", (Do("n1", "restart", restart),), gate=OPEN)
+    stage = Stage("restart", (FunctionStep("n1", "restart", restart),), gate=OPEN)
     with pytest.raises(Overdue) if late == ATTEMPTS else nullcontext():
         scene.run(stage)
     assert scene.observations == looks
@@ -240,26 +249,26 @@ def test_a_step_that_came_to_its_host_too_late_is_gated_anew(late: int, looks: i
 
 def test_one_slow_answer_gets_a_second_chance() -> None:
     """A host that was busy once does not end a rolling restart."""
-    scene = Scene(takes=3.0)
+    scene = ExecutorHarness(takes=3.0)
 
     def then_quick(number: int) -> ClusterState:
         scene.takes = 0.1
         return observed([Voter()])
 
     scene.state = then_quick
-    scene.run(Stage("restart", (Do("n1", "restart"),), gate=OPEN))
+    scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
     assert scene.observations == 2
 
 
 def test_a_gate_that_opens_in_a_moment_ends_nothing() -> None:
     """Moving the leader makes an election, in which nobody serves for a blink."""
-    scene = Scene()
-    scene.run(Stage("restart", (Do("n1", "restart"),), gate=after(9)))
+    scene = ExecutorHarness()
+    scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=after(9)))
     assert scene.observations == 10
     assert scene.of("n1") == ["start restart", "done restart"]
 
 
-def passing(scene: Scene, until: float) -> Gate:
+def passing(scene: ExecutorHarness, until: float) -> Gate:
     """A gate whose reason goes away at a time."""
 
     def gate(now: ClusterState) -> str | None:
@@ -272,18 +281,20 @@ def passing(scene: Scene, until: float) -> Gate:
 @pytest.mark.parametrize("takes", [0.0, 1.4])
 def test_a_reason_that_passes_by_itself_is_waited_for(takes: float) -> None:
     """To its end, however slow the looks are."""
-    scene = Scene(takes=takes)
-    scene.run(Stage("restart", (Do("n1", "restart"),), gate=passing(scene, scene.time.now + 14)))
+    scene = ExecutorHarness(takes=takes)
+    scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=passing(scene, scene.time.now + 14)))
     assert scene.of("n1") == ["start restart", "done restart"]
 
 
 def test_a_reason_that_never_passes_is_not_waited_for_for_ever() -> None:
     """A host that boots again and again."""
-    scene = Scene(takes=1.0)
+    scene = ExecutorHarness(takes=1.0)
     with pytest.raises(Refused, match="came up a moment ago"):
         scene.run(
             Stage(
-                "restart", (Do("n1", "restart"),), gate=lambda now: Transient("n1 came up a moment ago", 9.0)
+                "restart",
+                (FunctionStep("n1", "restart"),),
+                gate=lambda now: Transient("n1 came up a moment ago", 9.0),
             )
         )
     assert 60 < scene.time.now - 1000 < 75
@@ -291,9 +302,9 @@ def test_a_reason_that_never_passes_is_not_waited_for_for_ever() -> None:
 
 def test_a_closed_gate_beats_slowness() -> None:
     """What was seen is said even if it was seen slowly."""
-    scene = Scene(takes=5.0)
+    scene = ExecutorHarness(takes=5.0)
     with pytest.raises(Refused, match="restart: not now"):
-        scene.run(Stage("restart", (Do("n1", "restart"),), gate=CLOSED))
+        scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=CLOSED))
 
 
 def after(number: int) -> Gate:
@@ -304,8 +315,11 @@ def after(number: int) -> Gate:
 
 def test_waits_until_the_gate_holds() -> None:
     """Each time it does not, the reason is told; then the next stage begins."""
-    scene = Scene()
-    scene.run(Stage("start", (Do("n1", "start"),), until=after(3)), Stage("next", (Do("n1", "next"),)))
+    scene = ExecutorHarness()
+    scene.run(
+        Stage("start", (FunctionStep("n1", "start"),), until=after(3)),
+        Stage("next", (FunctionStep("n1", "next"),)),
+    )
     assert [event for event in scene.told if isinstance(event, Waiting)] == [Waiting("not yet")] * 3
     assert scene.observations == 4
     assert scene.of("n1")[-1] == "done next"
@@ -313,10 +327,11 @@ def test_waits_until_the_gate_holds() -> None:
 
 def test_the_deadline_is_explained() -> None:
     """Members run and never serve: at the deadline whoever knows the journals says why."""
-    scene = Scene()
+    scene = ExecutorHarness()
     with pytest.raises(TimedOut, match="explained: start: not now"):
         scene.run(
-            Stage("start", (Do("n1", "start"),), until=CLOSED, deadline=30), Stage("next", (Do("n1", "x"),))
+            Stage("start", (FunctionStep("n1", "start"),), until=CLOSED, deadline=30),
+            Stage("next", (FunctionStep("n1", "x"),)),
         )
     assert 1030 <= scene.time.now < 1032
     assert scene.of("n1") == ["start start", "done start"]
@@ -324,7 +339,7 @@ def test_the_deadline_is_explained() -> None:
 
 def test_without_an_explanation_the_reason_is_raised() -> None:
     """The default."""
-    time = Time()
+    time = FakeClock()
     state = observed([Voter()])
     executor = Executor(Fleet({}), lambda dials: state, lambda event: None, clock=time, sleep=time.sleep)
     with pytest.raises(TimedOut, match="start: not now"):
@@ -342,9 +357,11 @@ def down(*names: str) -> ClusterState:
 
 def test_a_crashed_process_is_not_waited_for() -> None:
     """Gone for longer than systemd would need: explained long before the deadline."""
-    scene = Scene(state=lambda number: down("n2"))
+    scene = ExecutorHarness(state=lambda number: down("n2"))
     with pytest.raises(TimedOut, match="explained"):
-        scene.run(Stage("start", (Do("n1", "s"), Do("n2", "s")), until=CLOSED, deadline=300))
+        scene.run(
+            Stage("start", (FunctionStep("n1", "s"), FunctionStep("n2", "s")), until=CLOSED, deadline=300)
+        )
     assert PATIENCE <= scene.time.now - 1000 < PATIENCE + 1
 
 
@@ -356,9 +373,9 @@ def test_nor_is_one_that_keeps_crashing_between_the_looks() -> None:
         unit = UnitState("activating", "start", pid=100 + number, crashes=40 + number // 10)
         return replace(now, hosts={**now.hosts, "n1": replace(now.hosts["n1"], unit=unit)})
 
-    scene = Scene(state=state)
+    scene = ExecutorHarness(state=state)
     with pytest.raises(TimedOut, match="explained") as caught:
-        scene.run(Stage("start", (Do("n1", "s"),), until=CLOSED, deadline=300))
+        scene.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=300))
     assert "etcd keeps crashing on n1" in str(caught.value)
     assert 1 < scene.time.now - 1000 < 60
 
@@ -367,17 +384,17 @@ def test_what_an_operator_runs_before_etcd_is_waited_for() -> None:
     """`ExecStartPre=` in a drop-in may take longer than a crash would: no process is there yet, and one will be."""
     now = down()
     first = replace(now.hosts["n1"], unit=UnitState("activating", "start-pre"))
-    scene = Scene(state=lambda number: replace(now, hosts={**now.hosts, "n1": first}))
+    scene = ExecutorHarness(state=lambda number: replace(now, hosts={**now.hosts, "n1": first}))
     with pytest.raises(TimedOut):
-        scene.run(Stage("start", (Do("n1", "s"),), until=CLOSED, deadline=60))
+        scene.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
     assert scene.time.now >= 1060
 
 
 def test_a_process_that_comes_back_is_waited_for() -> None:
     """Down now and then, but never for long: patience begins anew each time."""
-    scene = Scene(state=lambda number: down("n1") if number % 3 else down())
+    scene = ExecutorHarness(state=lambda number: down("n1") if number % 3 else down())
     with pytest.raises(TimedOut):
-        scene.run(Stage("start", (Do("n1", "s"),), until=CLOSED, deadline=60))
+        scene.run(Stage("start", (FunctionStep("n1", "s"),), until=CLOSED, deadline=60))
     assert scene.time.now >= 1060
 
 
@@ -385,16 +402,16 @@ def test_a_process_that_comes_back_is_waited_for() -> None:
 def test_a_lost_host_is_not_waited_for(host: str, dials: tuple[str, ...]) -> None:
     """Its link will not come back in this run, be it to act there or to ask; a short silence is no loss."""
     lost = replace(down(), hosts={}, unreachable={"n1": "the link broke"})
-    scene = Scene(state=lambda number: lost if number > 20 or number == 5 else down())
+    scene = ExecutorHarness(state=lambda number: lost if number > 20 or number == 5 else down())
     with pytest.raises(Unreachable) as caught:
-        scene.run(Stage("start", (Do(host, "s"),), until=CLOSED, deadline=300, dials=dials))
+        scene.run(Stage("start", (FunctionStep(host, "s"),), until=CLOSED, deadline=300, dials=dials))
     assert caught.value.hosts == {"n1": "the link broke"}
     assert 2 + PATIENCE <= scene.time.now - 1000 < 3 + PATIENCE
 
 
 def test_hosts_of_other_stages_are_not_waited_for() -> None:
     """A process that is gone elsewhere is not this stage's crash."""
-    scene = Scene(state=lambda number: down("n3"))
+    scene = ExecutorHarness(state=lambda number: down("n3"))
     with pytest.raises(TimedOut):
-        scene.run(Stage("restart", (Do("n1", "s"),), until=CLOSED, deadline=20))
+        scene.run(Stage("restart", (FunctionStep("n1", "s"),), until=CLOSED, deadline=20))
     assert scene.time.now >= 1020

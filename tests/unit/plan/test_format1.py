@@ -13,7 +13,7 @@ from etcdctl_remote.plan.events import StageStarted, StepStarted
 from etcdctl_remote.plan.journal import Journal, read
 from etcdctl_remote.plan.step import Plan, Stage, StageKind
 from tests.journals import runs
-from tests.unit.plan.scene import Do
+from tests.unit.plan.executor_harness import FunctionStep
 
 RELEASED = read(Path(__file__).with_name("format1.jsonl"))
 
@@ -28,7 +28,9 @@ def test_audit_shows_a_released_journal_as_it_was_written() -> None:
 def test_audit_keeps_its_shape_for_a_journal_of_today(tmp_path: Path) -> None:
     """Kinds and codes stay in the file."""
     journal = Journal(tmp_path / "journal")
-    journal.plan(Plan("remove n1", (Stage("Stop n1", (Do("n1", "stop"),), kind=StageKind.STOP_REMOVED),)))
+    journal.plan(
+        Plan("remove n1", (Stage("Stop n1", (FunctionStep("n1", "stop"),), kind=StageKind.STOP_REMOVED),))
+    )
     journal(StageStarted(1, 1, "Stop n1", ("n1",), StageKind.STOP_REMOVED))
     journal(StepStarted("n1", "remove n1"))
     journal.end(4, "another run is at work", "locked")

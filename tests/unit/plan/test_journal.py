@@ -30,7 +30,7 @@ from etcdctl_remote.plan.execute import Executor
 from etcdctl_remote.plan.journal import Journal, beside, boot, operator, read
 from etcdctl_remote.plan.step import Plan, Progress, Stage
 from etcdctl_remote.remote.fleet import Fleet
-from tests.unit.plan.scene import Do, Named
+from tests.unit.plan.executor_harness import FunctionStep, NamedHost
 from tests.waiting import PATIENCE
 
 AT = datetime(2026, 11, 21, 5, 12, 33, 123456, tzinfo=UTC)
@@ -46,7 +46,11 @@ def test_one_run_line_by_line(tmp_path: Path) -> None:
     journal, now = Journal(path, clock=lambda: AT), clock()
     journal.start("deploy", "demo", {"yes": True})
     assert now - 0.001 <= entries(path)[0]["clock"] <= clock() + 0.001, "a clock that nobody sets"
-    journal.plan(Plan("deploy demo", (Stage("Write", (Do("n1", "write /a"), Do("n2", "write /b"))),)))
+    journal.plan(
+        Plan(
+            "deploy demo", (Stage("Write", (FunctionStep("n1", "write /a"), FunctionStep("n2", "write /b"))),)
+        )
+    )
     journal(StageStarted(1, 1, "Write", ("n1", "n2")))
     journal(StepStarted("n1", "write /a"))
     journal(StepDone("n1", "write /a", 0.12345))
@@ -116,8 +120,8 @@ def test_a_step_is_on_disk_before_it_runs(tmp_path: Path) -> None:
     def look(host: str, progress: Progress) -> None:
         found.extend(f"{entry['event']} {entry.get('step', '')}" for entry in entries(path))
 
-    steps = (Do("n1", "first"), Do("n1", "look", look), Do("n1", "later"))
-    fleet = Fleet({"n1": Named("n1")})  # type: ignore[dict-item]
+    steps = (FunctionStep("n1", "first"), FunctionStep("n1", "look", look), FunctionStep("n1", "later"))
+    fleet = Fleet({"n1": NamedHost("n1")})  # type: ignore[dict-item]
     Executor(fleet, lambda dials: ClusterState({}), Journal(path)).execute(Plan("p", (Stage("s", steps),)))
     assert found == ["stage ", "step first", "done first", "step look"]
 
@@ -219,9 +223,11 @@ def test_threads_write_whole_lines(tmp_path: Path) -> None:
     path = tmp_path / "j.jsonl"
     journal = Journal(path)
     steps = tuple(
-        Do(f"n{host}", f"{number}", lambda h, p: time.sleep(0)) for number in range(15) for host in range(6)
+        FunctionStep(f"n{host}", f"{number}", lambda h, p: time.sleep(0))
+        for number in range(15)
+        for host in range(6)
     )
-    fleet = Fleet({f"n{host}": Named(f"n{host}") for host in range(6)})  # type: ignore[misc]
+    fleet = Fleet({f"n{host}": NamedHost(f"n{host}") for host in range(6)})  # type: ignore[misc]
     Executor(fleet, lambda dials: ClusterState({}), journal).execute(Plan("p", (Stage("s", steps),)))
     assert sum(entry["event"] == "done" for entry in entries(path)) == 90
 
@@ -272,5 +278,5 @@ def test_a_plan_is_recorded_once(tmp_path: Path) -> None:
     path = tmp_path / "j.jsonl"
     journal = Journal(path)
     for _ in range(2):
-        journal.plan(Plan("deploy demo", (Stage("Write", (Do("n1", "write /a"),)),)))
+        journal.plan(Plan("deploy demo", (Stage("Write", (FunctionStep("n1", "write /a"),)),)))
     assert [entry["event"] for entry in entries(path)] == ["plan"]

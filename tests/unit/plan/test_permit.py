@@ -14,7 +14,7 @@ from etcdctl_remote.plan.step import Progress, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.remote.host import Host
 from tests.unit.plan.clusters import Voter, observed
-from tests.unit.plan.scene import Do, Scene
+from tests.unit.plan.executor_harness import ExecutorHarness, FunctionStep
 
 THREE = observed([Voter()] * 3)
 RESTART = Intent(Act.RESTART, "n2")
@@ -52,7 +52,7 @@ class Restart(RestartEtcd):
 
 def test_whose_etcd_a_step_takes_away_is_told_with_it() -> None:
     """When it begins: what a canary sees from then on is to be expected of that host."""
-    scene = Scene()
-    scene.run(Stage("both", (Do("n2", "write"), Restart("n2")), gate=planned(RESTART, now=THREE)))
+    scene = ExecutorHarness()
+    scene.run(Stage("both", (FunctionStep("n2", "write"), Restart("n2")), gate=planned(RESTART, now=THREE)))
     began = [event for event in scene.told if isinstance(event, StepStarted)]
     assert [(event.step, event.stops) for event in began] == [("write", False), ("restart etcd", True)]

@@ -3,32 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from pathlib import Path
 
 import pytest
 
-import etcdctl_remote.plan.quorum_gate  # what it imports is then loaded once, not for each mutant
-from tests.unit.plan import gate, gate_told
-from tests.unit.plan.mutants import module
-
-PACKAGE = etcdctl_remote.plan.__name__
-SOURCES = {
-    name: Path(etcdctl_remote.plan.__path__[0], f"{name}.py") for name in ("quorum_view", "quorum_gate")
-}
-CODES = {name: compile(source.read_text("utf-8"), f"<{name}>", "exec") for name, source in SOURCES.items()}
-WHOLE = module(CODES, PACKAGE)
+from tests.unit.plan import gate_checks, gate_model
+from tests.unit.plan.mutants import UNCHANGED
 
 
 @pytest.mark.parametrize("size", range(1, 6))
 def test_every_state_is_judged_as_it_is_written(size: int) -> None:
     """Every combination of what members can be, every act, on one of each kind; no allowed one costs the quorum."""
-    assert gate.agrees(WHOLE, gate.cases(size))
+    assert gate_model.agrees(UNCHANGED, gate_model.cases(size))
 
 
 @pytest.mark.parametrize("size", range(1, 6))
 def test_links_are_counted(size: int) -> None:
     """What is left has to reach one of its own: it is to lead them."""
-    assert gate.agrees(WHOLE, gate.severed(size))
+    assert gate_model.agrees(UNCHANGED, gate_model.cut_link_cases(size))
 
 
 @pytest.mark.parametrize(
@@ -36,16 +27,16 @@ def test_links_are_counted(size: int) -> None:
 )
 def test_links_are_counted_among_the_well(size: int, kinds: tuple[str, ...]) -> None:
     """A cut link beside a member that is not well: both are missing."""
-    assert gate.agrees(WHOLE, gate.severed(size, kinds))
+    assert gate_model.agrees(UNCHANGED, gate_model.cut_link_cases(size, kinds))
 
 
 @pytest.mark.parametrize("size", range(2, 5))
 def test_several_at_one_time(size: int) -> None:
     """What is left once all of them are away, removed or promoted."""
-    assert gate.agrees(WHOLE, gate.together(size))
+    assert gate_model.agrees(UNCHANGED, gate_model.multi_member_cases(size))
 
 
-@pytest.mark.parametrize("check", gate_told.CHECKS, ids=lambda check: check.__name__)
-def test_it(check: Callable[[gate.Gate], None]) -> None:
+@pytest.mark.parametrize("check", gate_checks.CHECKS, ids=lambda check: check.__name__)
+def test_it(check: Callable[[gate_model.Gate], None]) -> None:
     """What it says in which case, and what it makes of an observation."""
-    check(WHOLE)
+    check(UNCHANGED)

@@ -18,7 +18,7 @@ from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Result
 from tests.waiting import PATIENCE
 
-from .wish import NOW, OUTPUT, certificates, cluster
+from .host_facts import NOW, OUTPUT, certificates, cluster
 
 
 @dataclass

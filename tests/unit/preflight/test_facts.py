@@ -16,14 +16,14 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.preflight import facts, facts_command
 from tests.shells import runs, sh
 
-from .wish import cluster, deployed
+from .host_facts import cluster, deployed_facts
 
 pytestmark = runs()
 
 
 def test_a_running_member_is_read() -> None:
     """Every section of a real Debian 12 node lands in its field."""
-    seen = deployed()
+    seen = deployed_facts()
     assert (seen.uid, seen.user_exists, seen.machine, seen.init, seen.systemd) == (
         0,
         True,
@@ -43,7 +43,7 @@ def test_a_running_member_is_read() -> None:
 
 def test_our_own_ports_are_no_strangers() -> None:
     """What our etcd listens on is told by the inode, and counts as served."""
-    seen = deployed()
+    seen = deployed_facts()
     assert {str(found.local.address) for found in seen.on(2379)} == {"127.0.0.1", "10.226.82.11"}
     assert seen.serves(2379)
     assert seen.serves(2380)
@@ -54,15 +54,15 @@ def test_our_own_ports_are_no_strangers() -> None:
 
 def test_a_listener_without_our_digest_is_a_stranger() -> None:
     """The same sockets held by an etcd of another making are not ours."""
-    unit = {key: value for key, value in deployed().unit.items() if key != "digest"}
-    seen = replace(deployed(), unit=unit)
+    unit = {key: value for key, value in deployed_facts().unit.items() if key != "digest"}
+    seen = replace(deployed_facts(), unit=unit)
     assert not seen.serves(2379)
     assert {owner.name for _, owner in seen.strangers(2379)} == {"etcd"}
 
 
 def test_places_name_the_file_system_under_each_path() -> None:
     """Free space, mount point and options belong to the nearest directory that exists."""
-    place = deployed().places["/var/lib/etcd"]
+    place = deployed_facts().places["/var/lib/etcd"]
     assert (place.mount, place.type) == ("/", "overlay")
     assert "rw" in place.options
     assert place.free > 1 << 30
@@ -226,8 +226,8 @@ def needed(wish: ClusterSpec) -> set[str]:
 
 
 def test_a_crashing_member_that_started_after_its_unit_was_read_is_no_stranger():
-    crashing = replace(deployed(), unit={"MainPID": "0", "ActiveState": "activating"})
-    assert replace(crashing, last_pid=deployed().pid).strangers(2379) == ()
+    crashing = replace(deployed_facts(), unit={"MainPID": "0", "ActiveState": "activating"})
+    assert replace(crashing, last_pid=deployed_facts().pid).strangers(2379) == ()
     assert replace(crashing, last_pid=1).strangers(2379), (
         "another etcd holds the port, and that is why it crashes"
     )

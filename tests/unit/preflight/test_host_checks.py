@@ -19,7 +19,7 @@ from etcdctl_remote.preflight.packages import Package
 from etcdctl_remote.preflight.sockets import End, Socket
 from etcdctl_remote.remote.sudo_log import recording
 
-from .wish import NOW, certificates, cluster, deployed, fresh
+from .host_facts import NOW, certificates, cluster, deployed_facts, fresh_facts
 
 MIB = 1 << 20
 DATA = "/var/lib/etcd"
@@ -27,7 +27,7 @@ DATA = "/var/lib/etcd"
 
 def findings(facts: Facts, wish: ClusterSpec | None = None) -> dict[str, list[Finding]]:
     """Judge one host beside two good ones; by check."""
-    good = {name: fresh(name) for name in ("n1", "n2", "n3")}
+    good = {name: fresh_facts(name) for name in ("n1", "n2", "n3")}
     found: dict[str, list[Finding]] = {}
     for finding in host_checks.judge(wish or cluster(), certificates(), {**good, facts.node: facts}):
         if finding.node == facts.node:
@@ -43,14 +43,14 @@ def only(facts: Facts, check: str, wish: ClusterSpec | None = None) -> Finding:
 
 def test_a_fresh_host_passes_everything() -> None:
     """Nothing warns on a node that is in order."""
-    found = [finding for several in findings(fresh()).values() for finding in several]
+    found = [finding for several in findings(fresh_facts()).values() for finding in several]
     assert {finding.result for finding in found} == {Result.PASS}
     assert {"ssh", "sudo", "clock", "ports", "data", "disk", "memory", "address"} <= {f.check for f in found}
 
 
 def test_a_deployed_host_passes_everything() -> None:
     """Our own etcd, its ports and its data are nothing to complain about."""
-    facts = replace(deployed(), clock=NOW.timestamp(), asked_at=NOW.timestamp())
+    facts = replace(deployed_facts(), clock=NOW.timestamp(), asked_at=NOW.timestamp())
     found = [finding for several in findings(facts).values() for finding in several]
     assert [finding for finding in found if finding.result is not Result.PASS] == []
     assert only(facts, "ports").message == "2379, 2380 in use by this member"
@@ -59,17 +59,17 @@ def test_a_deployed_host_passes_everything() -> None:
 def test_a_package_beneath_is_told_unless_its_own_etcd_runs() -> None:
     """Beside ours, or before the first deploy; an etcd that runs from it is somebody's."""
     one = (Package("dpkg", "etcd-server", restarts=True),)
-    for facts in (fresh(), deployed()):
+    for facts in (fresh_facts(), deployed_facts()):
         found = only(replace(facts, packages=one), "package")
         assert (found.result, "dpkg/info/etcd-server.p*" in found.message) == (Result.WARN, True)
     runs = {"MainPID": "812", "ActiveState": "active", "FragmentPath": "/lib/systemd/system/etcd.service"}
-    assert "package" not in findings(replace(fresh(), packages=one, unit=runs))
+    assert "package" not in findings(replace(fresh_facts(), packages=one, unit=runs))
 
 
 def test_a_sudo_that_records() -> None:
     """Keys forbid it, a backup's data is worth a warning; the line for sudoers is there."""
     for said, result in (("input free ops", Result.FAIL), ("output password ops", Result.WARN)):
-        found = only(replace(fresh(), recorded=recording([said])), "sudo log")
+        found = only(replace(fresh_facts(), recorded=recording([said])), "sudo log")
         assert found.result is result
         assert ("NOPASSWD:" in found.message) == ("free" in said)
         assert "NOLOG_INPUT: NOLOG_OUTPUT: /usr/bin/env" in found.message
@@ -78,13 +78,13 @@ def test_a_sudo_that_records() -> None:
 def test_a_port_that_our_etcd_does_not_hold_is_free() -> None:
     """The inventory gives a running member another port: it has not got it yet."""
     wish = replace(cluster(), ports=PortsSpec(peer=2390))
-    assert only(deployed(), "ports", wish).message == "2379 in use by this member; 2390 free"
+    assert only(deployed_facts(), "ports", wish).message == "2379 in use by this member; 2390 free"
 
 
 def test_a_member_whose_certificates_are_not_here() -> None:
     """The folder is named, once a host; where nothing is a member yet it is just not made."""
     made = replace(certificates(), new_authorities=True)
-    hosts = {"n1": deployed("n1"), "n2": fresh("n2")}
+    hosts = {"n1": deployed_facts("n1"), "n2": fresh_facts("n2")}
     found = host_checks.judge(cluster(), made, hosts)
     (lost,) = (finding for finding in found if finding.check == "certificates")
     assert (lost.node, lost.result) == ("n1", Result.FAIL)
@@ -93,7 +93,7 @@ def test_a_member_whose_certificates_are_not_here() -> None:
 
 def place(path: str, **changes: object) -> Mapping[str, FileSystem]:
     """Give the places of a host with one changed."""
-    places = fresh().places
+    places = fresh_facts().places
     return {**places, path: replace(places[path], **changes)}  # type: ignore[arg-type]
 
 
@@ -288,7 +288,7 @@ RUNNING: list[tuple[str, Change]] = [
 @pytest.mark.parametrize(("check", "change"), RUNNING)
 def test_what_a_running_member_lives_with_forbids_no_deploy(check: str, change: Change) -> None:
     """Each would fail a first deploy; here the deploy may be the very thing that mends it."""
-    facts = change(replace(deployed(), clock=NOW.timestamp(), asked_at=NOW.timestamp()))
+    facts = change(replace(deployed_facts(), clock=NOW.timestamp(), asked_at=NOW.timestamp()))
     found = findings(facts)
     assert found[check]
     assert [f for several in found.values() for f in several if f.result is Result.FAIL] == []
@@ -297,7 +297,7 @@ def test_what_a_running_member_lives_with_forbids_no_deploy(check: str, change: 
 @pytest.mark.parametrize(("check", "change"), [each for each in RUNNING if each[0] in ("disk", "memory")])
 def test_a_member_that_is_down_is_started_as_start_does(check: str, change: Change) -> None:
     """What it ran with until it was stopped keeps nobody from starting it: the cluster may need it."""
-    down = replace(deployed(), unit={"MainPID": "0"}, clock=NOW.timestamp(), asked_at=NOW.timestamp())
+    down = replace(deployed_facts(), unit={"MainPID": "0"}, clock=NOW.timestamp(), asked_at=NOW.timestamp())
     assert Result.FAIL not in {finding.result for finding in findings(change(down))[check]}
 
 
@@ -323,27 +323,27 @@ def test_a_member_that_is_down_is_started_as_start_does(check: str, change: Chan
 def test_a_unit_with_another_data_directory(data: Data, holds: bool, result: Result, says: str) -> None:
     """Neither are the data gone, nor is all well."""
     sent = (DataDirOverride("/etc/systemd/system/etcd.service", "/srv/etcd", holds),)
-    found = only(replace(deployed(), data=data, sent=sent), "data")
+    found = only(replace(deployed_facts(), data=data, sent=sent), "data")
     assert (found.result, says in found.message) == (result, True), found
 
 
 def test_a_full_disk_forbids_the_next_release_on_a_running_member() -> None:
     """It would end half-way through a rolling change."""
-    facts = replace(deployed(), places=place("/opt/etcd", free=MIB))
+    facts = replace(deployed_facts(), places=place("/opt/etcd", free=MIB))
     assert only(facts, "disk").result is Result.FAIL
 
 
 @pytest.mark.parametrize(("check", "change", "result", "says"), CASES)
 def test_each_check_tells_the_value_or_the_fix(check: str, change: Change, result: Result, says: str) -> None:
     """One thing wrong gives one finding of that check, in words that name it."""
-    finding = only(change(fresh()), check)
+    finding = only(change(fresh_facts()), check)
     assert finding.result is result
     assert says in finding.message
 
 
 def test_less_than_the_quota_is_a_warning() -> None:
     """There is room to start, but not for the database the settings allow."""
-    finding = findings(replace(fresh(), places=place("/var/lib/etcd", free=1 << 30)))["disk"][0]
+    finding = findings(replace(fresh_facts(), places=place("/var/lib/etcd", free=1 << 30)))["disk"][0]
     assert finding.result is Result.WARN
     assert "2 GiB" in finding.message
 
@@ -351,7 +351,7 @@ def test_less_than_the_quota_is_a_warning() -> None:
 def test_the_wal_directory_is_judged_like_the_data() -> None:
     """Foreign files in `paths.wal` are as bad as in `paths.data`."""
     wish = replace(cluster(), paths=Layout(wal="/wal"))
-    found = findings(replace(fresh(), wal=Data.OTHER), wish)["data"]
+    found = findings(replace(fresh_facts(), wal=Data.OTHER), wish)["data"]
     assert [(f.result, f.message.split()[0]) for f in found] == [
         (Result.PASS, "/var/lib/etcd"),
         (Result.FAIL, "/wal"),
@@ -360,7 +360,7 @@ def test_the_wal_directory_is_judged_like_the_data() -> None:
 
 def test_one_wrong_clock_does_not_spoil_the_others() -> None:
     """Offsets are against the median: of three clocks the odd one is named, not its fellows."""
-    hosts = {name: fresh(name) for name in ("n1", "n2", "n3")}
+    hosts = {name: fresh_facts(name) for name in ("n1", "n2", "n3")}
     hosts["n2"] = replace(hosts["n2"], clock=hosts["n2"].clock + 10)
     clocks = {
         f.node: f.result for f in host_checks.judge(cluster(), certificates(), hosts) if f.check == "clock"
@@ -371,7 +371,7 @@ def test_one_wrong_clock_does_not_spoil_the_others() -> None:
 def test_a_laptop_that_is_off_is_not_the_nodes_fault() -> None:
     """All nodes agree; the laptop being four minutes ahead of them is still within the certificates."""
     hosts = {
-        name: replace(fresh(name), clock=(NOW - timedelta(minutes=4)).timestamp())
+        name: replace(fresh_facts(name), clock=(NOW - timedelta(minutes=4)).timestamp())
         for name in ("n1", "n2", "n3")
     }
     assert {f.result for f in host_checks.judge(cluster(), certificates(), hosts) if f.check == "clock"} == {
@@ -386,8 +386,8 @@ def test_a_laptop_that_is_wrong_is_named() -> None:
         (ago, "fix this computer's clock (`sudo timedatectl"),
         (NOW.timestamp(), "synchronize the host's clock with NTP"),
     ):
-        hosts = {name: replace(fresh(name), clock=odd) for name in ("n2", "n3")}
-        hosts["n1"] = replace(fresh("n1"), clock=ago)
+        hosts = {name: replace(fresh_facts(name), clock=odd) for name in ("n2", "n3")}
+        hosts["n1"] = replace(fresh_facts("n1"), clock=ago)
         (found,) = findings_of(hosts, "n1", "clock")
         assert (found.result, said in found.message) == (Result.FAIL, True), found
 

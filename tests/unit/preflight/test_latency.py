@@ -10,7 +10,7 @@ import pytest
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.preflight.latency import latency, round_trips
 
-from .wish import cluster
+from .host_facts import cluster
 
 # `ss -Hnti` of iproute2 4.20 (Debian 10) and 6.1.
 SAID = """\

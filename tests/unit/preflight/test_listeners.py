@@ -12,7 +12,7 @@ from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.listeners import open_listeners
 from etcdctl_remote.remote.host import Command
 
-from .wish import deployed, fresh
+from .host_facts import deployed_facts, fresh_facts
 
 PORTS = {"client": 2379, "peer": 2380}
 
@@ -48,7 +48,7 @@ def opened(host: Any, facts: Facts) -> tuple[dict[str, str], dict[str, str]]:
 def test_a_fresh_hosts_ports_are_opened_by_a_command_that_writes() -> None:
     """It takes ports, so a connection that only reads must refuse it."""
     host = Listening()
-    assert opened(host, fresh()) == ({"client": "plain", "peer": "plain"}, {})
+    assert opened(host, fresh_facts()) == ({"client": "plain", "peer": "plain"}, {})
     (command,) = host.asked
     assert command.writes
 
@@ -59,7 +59,7 @@ def test_a_fresh_hosts_ports_are_opened_by_a_command_that_writes() -> None:
 def test_ports_are_left_to_an_etcd_that_may_start(unit: dict[str, str]) -> None:
     """Held for the probe they would be taken just when systemd starts the member again."""
     host = Listening()
-    open, why = opened(host, replace(fresh(), unit={**fresh().unit, **unit}))
+    open, why = opened(host, replace(fresh_facts(), unit={**fresh_facts().unit, **unit}))
     assert open == {}
     assert set(why) == {"client", "peer"}
     assert "etcd is installed and not listening" in why["peer"]
@@ -69,7 +69,7 @@ def test_ports_are_left_to_an_etcd_that_may_start(unit: dict[str, str]) -> None:
 def test_a_running_etcd_is_probed_as_it_is() -> None:
     """Its own listeners answer; nothing is opened."""
     host = Listening()
-    assert opened(host, deployed()) == ({"client": "etcd", "peer": "etcd"}, {})
+    assert opened(host, deployed_facts()) == ({"client": "etcd", "peer": "etcd"}, {})
     assert host.asked == []
 
 
@@ -77,7 +77,7 @@ def test_another_port_of_a_running_etcd_is_not_said_to_wait_for_it() -> None:
     """The inventory has another port than the process: it runs, and does not listen there."""
     host: Any = Listening()
     ports = {"client": 2379, "peer": 2390}
-    listeners = open_listeners(host, "10.226.82.11", ports, deployed(), Contexts({}, {}))
+    listeners = open_listeners(host, "10.226.82.11", ports, deployed_facts(), Contexts({}, {}))
     assert listeners.open == {"client": "etcd"}
     assert listeners.why["peer"].startswith("etcd is running but not listening on it")
 
@@ -85,10 +85,10 @@ def test_another_port_of_a_running_etcd_is_not_said_to_wait_for_it() -> None:
 def test_a_member_that_goes_to_another_address_leaves_that_free() -> None:
     """There its ports are opened to be tried; where it is, certificates for its new name come with the move."""
     host: Any = Listening()
-    moving = replace(deployed(), settled=True)
+    moving = replace(deployed_facts(), settled=True)
     assert open_listeners(host, "10.226.82.99", PORTS, moving, Contexts({}, {})).open == dict.fromkeys(
         PORTS, "plain"
     )
     assert opened(host, moving)[0] == dict.fromkeys(PORTS, "former")
-    told = open_listeners(host, "10.226.82.99", PORTS, deployed(), Contexts({}, {})).why
+    told = open_listeners(host, "10.226.82.99", PORTS, deployed_facts(), Contexts({}, {})).why
     assert "`readdress` moves it to the address in the inventory" in told["peer"]

@@ -8,7 +8,7 @@ from dataclasses import replace
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.preflight.names import names
 
-from .wish import cluster, fresh
+from .host_facts import cluster, fresh_facts
 
 OWN = {f"n{n}.example": (f"10.226.82.1{n}",) for n in (1, 2, 3)}
 WISH = replace(
@@ -23,7 +23,7 @@ def judged(
 ) -> list[Finding]:
     """Judge three hosts that know all names; `hosts` says where one takes a name for something else."""
     facts = {
-        name: replace(fresh(name), names={**OWN, **hosts.get(name, {})}, hosts=lines)
+        name: replace(fresh_facts(name), names={**OWN, **hosts.get(name, {})}, hosts=lines)
         for name in ("n1", "n2", "n3")
     }
     return list(names(WISH, facts))
@@ -41,7 +41,7 @@ def test_names_that_mean_the_same_everywhere_pass() -> None:
 
 def test_addresses_need_no_names() -> None:
     """Only a host name in `advertise` is ever looked up."""
-    (one,) = names(cluster(), {"n1": fresh()})
+    (one,) = names(cluster(), {"n1": fresh_facts()})
     assert one.message == "not needed: all URLs use IP addresses"
 
 

@@ -20,9 +20,9 @@ from etcdctl_remote.preflight.sockets import End, Socket, Source, as_address
 from etcdctl_remote.preflight.source_addresses import sources
 from etcdctl_remote.remote.fleet import Fleet
 
-from .wish import certificates, cluster, fresh
+from .host_facts import certificates, cluster, fresh_facts
 
-FACTS = {name: fresh(name) for name in ("n1", "n2", "n3")}
+FACTS = {name: fresh_facts(name) for name in ("n1", "n2", "n3")}
 ALL = list(ways(cluster(), FACTS))
 
 
@@ -141,10 +141,10 @@ def test_a_blocked_port_is_named_once_with_all_it_is_blocked_for() -> None:
 def test_the_fix_is_in_the_words_of_the_active_firewall() -> None:
     """If ufw runs there, the line is ufw's, one for each source, and nobody else's."""
     nodes = [NodeSpec("n1", "h", "10.0.0.1"), NodeSpec("n6", "h", "fd00::1")]
-    ufw = open_port(replace(fresh(), firewalls=frozenset({"ufw"})), nodes, 2380)
+    ufw = open_port(replace(fresh_facts(), firewalls=frozenset({"ufw"})), nodes, 2380)
     assert "ufw allow from 10.0.0.1 to any port 2380 proto tcp; ufw allow from fd00::1" in ufw
     assert "firewall-cmd" not in ufw
-    assert "family=ipv6" in open_port(replace(fresh(), firewalls=frozenset({"firewalld"})), nodes, 2380)
+    assert "family=ipv6" in open_port(replace(fresh_facts(), firewalls=frozenset({"firewalld"})), nodes, 2380)
     unknown = open_port(None, nodes, 2380)
     assert "open it in the firewall between the hosts" in unknown
 
@@ -195,7 +195,7 @@ def test_what_cannot_be_probed_says_so_and_forbids_nothing() -> None:
     found = findings(trials, unprobed={("n3", "peer"): "the port is in use"})
     assert {f.result for f in found} == {Result.WARN}
     assert any("port 2380 cannot be tested: the port is in use" in f.message for f in found)
-    gone = reach(cluster(), certificates(), {"n1": fresh()}, Probe())
+    gone = reach(cluster(), certificates(), {"n1": fresh_facts()}, Probe())
     assert [(f.node, f.result) for f in gone] == [("n2", Result.WARN), ("n3", Result.WARN)]
 
 
@@ -218,7 +218,7 @@ def test_the_nodes_own_word_beats_what_ssh_said() -> None:
 
 def test_facts_of_one_host_are_enough_for_one_node() -> None:
     """A cluster of one dials its own client port and nothing else."""
-    facts: dict[str, Facts] = {"n1": fresh()}
+    facts: dict[str, Facts] = {"n1": fresh_facts()}
     alone = cluster(1)
     found = reach(alone, certificates(), facts, Probe(tuple(Trial(w, "tls") for w in ways(alone, facts))))
     assert [f.message for f in found] == ["reaches its own client port over TLS"]
@@ -243,7 +243,7 @@ class Broken:
 def test_a_host_that_fails_to_listen_has_a_finding() -> None:
     """Whatever went wrong: nothing that was not probed passes in silence."""
     wish = cluster(2)
-    facts = {name: fresh(name) for name in ("n1", "n2")}
+    facts = {name: fresh_facts(name) for name in ("n1", "n2")}
     fleet = Fleet({name: Broken(name) for name in facts})  # type: ignore[misc]
     seen = probe(wish, certificates(), fleet, facts)
     assert set(seen.unprobed) == {(name, kind) for name in facts for kind in ("client", "peer")}

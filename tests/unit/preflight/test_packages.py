@@ -13,7 +13,7 @@ from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.preflight.packages import Package, read_packages
 from tests.shells import runs, sh
 
-from .wish import cluster
+from .host_facts import cluster
 
 pytestmark = runs()
 

@@ -11,7 +11,7 @@ from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.release import obtainable
 
-from .wish import cluster, fresh
+from .host_facts import cluster, fresh_facts
 
 
 def found(tmp_path: Path, *facts: Facts) -> list[Finding]:
@@ -21,12 +21,12 @@ def found(tmp_path: Path, *facts: Facts) -> list[Finding]:
 
 
 def lacking(machine: str = "x86_64") -> Facts:
-    return replace(fresh(), installed=False, machine=machine)
+    return replace(fresh_facts(), installed=False, machine=machine)
 
 
 def test_nothing_is_looked_for_where_every_host_has_it(tmp_path: Path) -> None:
     """A missing archive is no failure then."""
-    (one,) = found(tmp_path, replace(fresh(), installed=True))
+    (one,) = found(tmp_path, replace(fresh_facts(), installed=True))
     assert (one.node, one.check, one.result) == ("laptop", "release", Result.PASS)
     assert one.message == "every host has etcd 3.6.14"
 

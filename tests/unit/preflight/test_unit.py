@@ -21,7 +21,7 @@ from etcdctl_remote.remote import host, units
 from etcdctl_remote.remote.fleet import Fleet
 from tests.shells import runs, sh
 
-from .wish import certificates, cluster, fresh
+from .host_facts import certificates, cluster, fresh_facts
 
 PROGRAM = "/usr/local/bin/etcd"
 IGNORED = "{unit}:3: Unknown key 'Foo' in section [Service], ignoring."
@@ -65,7 +65,7 @@ class Linting:
 
 
 def linted(there: Linting, facts: Facts | None = None) -> list[Finding]:
-    return lint(plain(), certificates(), Fleet({"n1": there}), {"n1": facts or fresh()})  # type: ignore[dict-item]
+    return lint(plain(), certificates(), Fleet({"n1": there}), {"n1": facts or fresh_facts()})  # type: ignore[dict-item]
 
 
 def test_the_whole_unit_is_given_and_passes() -> None:
@@ -86,7 +86,7 @@ def test_what_systemd_ignores_in_a_drop_in_is_a_warning() -> None:
 
 def test_what_an_old_systemd_does_not_know_of_our_unit_is_a_note() -> None:
     """RHEL 8 and Debian 10: etcd runs without it, and a deploy goes on."""
-    old = replace(fresh(), systemd=239)
+    old = replace(fresh_facts(), systemd=239)
     (found,) = linted(Linting(told="without ProtectClock=true\nwithout ProtectHostname=true\n"), old)
     assert found.result is Result.PASS
     assert (
@@ -110,8 +110,8 @@ def test_what_systemd_complains_of_fails_with_the_way_out() -> None:
 
 def test_without_systemd_there_is_nothing_to_ask() -> None:
     """Other checks say so already."""
-    assert linted(Linting(), replace(fresh(), init="init")) == []
-    assert linted(Linting(), replace(fresh(), missing=("systemd-analyze",))) == []
+    assert linted(Linting(), replace(fresh_facts(), init="init")) == []
+    assert linted(Linting(), replace(fresh_facts(), missing=("systemd-analyze",))) == []
 
 
 @pytest.mark.parametrize(

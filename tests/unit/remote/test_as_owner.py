@@ -14,7 +14,7 @@ import pytest
 
 from etcdctl_remote import scripts
 from tests.shells import runs, sh
-from tests.unit.memory import in_memory
+from tests.unit.memory_folders import in_memory
 from tests.waiting import PATIENCE, until
 
 pytestmark = [

@@ -13,7 +13,7 @@ import pytest
 
 from etcdctl_remote import scripts
 from etcdctl_remote.desired.host import render, schedule
-from tests.unit.desired.wishes import wish
+from tests.unit.desired.inventories import parse_inventory
 
 PACKAGE = scripts.FOLDER.parent
 TESTS = Path(__file__).parents[2]
@@ -147,8 +147,8 @@ def test_shellcheck_has_no_warning_for_the_rendered_scripts() -> None:
     known = (
         "SC1007,SC1090,SC3012,SC3045"  # `a= b=`; a sourced variable; `\\<` and `ulimit -v`, which dash has
     )
-    backup = schedule.files(wish(), schedule.Schedule(("n1",)), "n1")[0].data.decode()
-    for text in (backup, render.etcdctl_sh(wish())):
+    backup = schedule.files(parse_inventory(), schedule.Schedule(("n1",)), "n1")[0].data.decode()
+    for text in (backup, render.etcdctl_sh(parse_inventory())):
         words = ["shellcheck", "--norc", "--shell=sh", "--severity=warning", f"--exclude={known}", "-"]
         done = subprocess.run(words, input=text, capture_output=True, text=True, check=False)
         assert (done.returncode, done.stdout) == (0, "")

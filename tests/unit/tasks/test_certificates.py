@@ -13,7 +13,7 @@ from invoke.exceptions import Exit
 from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.verdicts import Report, Survey
 from etcdctl_remote.tasks import certificates
-from tests.unit.observed.sights import healthy, with_files
+from tests.unit.observed.certificates.certificate_states import healthy_certificates, with_files
 from tests.unit.program import run
 
 
@@ -21,8 +21,8 @@ def seen(sight: Survey) -> Report:
     return Report("demo", sight.now, judge(sight))
 
 
-FINE = seen(healthy())
-BROKEN = seen(with_files(healthy(), "n1", {"server.crt": None}))
+FINE = seen(healthy_certificates())
+BROKEN = seen(with_files(healthy_certificates(), "n1", {"server.crt": None}))
 LOST = replace(FINE, unreachable={"n3": "no route to host"})
 
 

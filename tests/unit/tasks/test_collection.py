@@ -10,22 +10,20 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from invoke.collection import Collection
 from invoke.context import Context
 from invoke.exceptions import Exit
 from invoke.parser.argument import Argument
-from invoke.tasks import Task
 
 from etcdctl_remote.console.output import Output
 from etcdctl_remote.errors import Unreachable, UsageError
 from etcdctl_remote.operations.session import Session
 from etcdctl_remote.plan.journal import Journal
 from etcdctl_remote.plan.step import Plan
-from etcdctl_remote.tasks import namespace
 from etcdctl_remote.tasks.flags import HELP, SHORT
 from etcdctl_remote.tasks.lab import lab_up
 from etcdctl_remote.tasks.running import consent_on
 from tests.simulation.fake_hosts import CannedHost, fake_session
+from tests.unit.tasks.all_tasks import TASKS
 
 CHANGING = {
     "deploy", "start", "stop", "destroy", "rotate-certs", "certs.revoke", "restart", "upgrade", "downgrade",
@@ -51,14 +49,6 @@ PRINTING = {
 }
 
 
-def tasks(collection: Collection, prefix: str = "") -> Iterator[tuple[str, Task]]:  # type: ignore[type-arg]
-    for name, task in collection.tasks.items():
-        yield f"{prefix}{name}", task
-    for name, inner in collection.collections.items():
-        yield from tasks(inner, f"{name}.")
-
-
-TASKS = dict(tasks(namespace))
 EVERY = pytest.mark.parametrize("name", sorted(TASKS))
 
 

@@ -9,7 +9,7 @@ import pytest
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from tests.unit.tasks.test_collection import TASKS
+from tests.unit.tasks.all_tasks import TASKS
 
 TEXT = 'cluster: demo\nversion: "3.6.14"\nnodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n  n3: 10.0.0.3\n'
 ALONE = 'cluster: demo\nversion: "3.6.14"\nnodes:\n  n1: 10.0.0.1\n'

@@ -18,7 +18,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.operations.backups.save import sealed_pki
 from etcdctl_remote.pki.store import Store
-from tests.unit.backups.stored import NOW, manifest
+from tests.unit.backups.manifests import NOW, manifest
 from tests.unit.operations.backups.backup_files import put_backup, with_checksums
 from tests.unit.program import run
 

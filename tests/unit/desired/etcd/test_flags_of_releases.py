@@ -15,7 +15,7 @@ from etcdctl_remote.desired.etcd.owned import OWNED
 from etcdctl_remote.desired.host.hostspec import Membership, flags
 from etcdctl_remote.lab.releases import FOR_TESTS
 from tests.conftest import Release
-from tests.unit.desired.wishes import wish
+from tests.unit.desired.inventories import parse_inventory
 from tests.waiting import PATIENCE
 
 URL = "http://127.0.0.1:1"
@@ -104,7 +104,7 @@ def test_the_program_refuses_what_the_table_does_not_know(version: str, etcd: Et
 
 def test_the_program_takes_our_whole_command_line(version: str, etcd: Etcd) -> None:
     """A node's flags get as far as reading the certificates, which are not there."""
-    cluster = wish(version=version, extra="ports: {metrics: 2381}\n")
+    cluster = parse_inventory(version=version, extra="ports: {metrics: 2381}\n")
     node = cluster.nodes[0]
     line = flags(cluster, node, Membership("token", "new", LISTED)) | {
         "listen-client-urls": "https://127.0.0.1:0",
@@ -120,7 +120,7 @@ def test_the_program_takes_our_whole_command_line(version: str, etcd: Etcd) -> N
 
 def test_the_owned_flags_are_really_owned(version: str) -> None:
     """Everything we set on the command line is either a setting of the operator's or refused as ours."""
-    cluster = wish(version=version, extra="ports: {metrics: 2381}\npaths: {wal: /wal}\n")
+    cluster = parse_inventory(version=version, extra="ports: {metrics: 2381}\npaths: {wal: /wal}\n")
     line = flags(cluster, cluster.nodes[0], Membership("token", "new", LISTED))
     ours = set(line) - set(cluster.nodes[0].settings)
     assert ours <= set(OWNED)

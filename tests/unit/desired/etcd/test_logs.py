@@ -8,7 +8,7 @@ from etcdctl_remote.desired.etcd import logs
 from etcdctl_remote.desired.host.hostspec import Membership, host_spec
 from etcdctl_remote.desired.host.spec import DirSpec, Platform
 from etcdctl_remote.errors import UsageError
-from tests.unit.desired.wishes import pki, wish
+from tests.unit.desired.inventories import fake_pki, parse_inventory
 
 FILE = "/var/log/etcd/etcd.log"
 
@@ -27,25 +27,25 @@ FILE = "/var/log/etcd/etcd.log"
 )
 def test_streams_and_files(value: str, files: tuple[str, ...], only_files: tuple[str, ...]) -> None:
     """However they are written; the journal has nothing only where no stream is named."""
-    (node, *_) = wish(extra=f"settings: {{log-outputs: {value}}}\n").nodes
+    (node, *_) = parse_inventory(extra=f"settings: {{log-outputs: {value}}}\n").nodes
     assert logs.files(node.settings) == files
     assert logs.only_files(node.settings) == only_files
 
 
 def test_the_old_name_of_the_setting() -> None:
     """3.4 has both."""
-    (node, *_) = wish(version="3.4.45", extra=f"settings: {{log-output: {FILE}}}\n").nodes
+    (node, *_) = parse_inventory(version="3.4.45", extra=f"settings: {{log-output: {FILE}}}\n").nodes
     assert logs.directories(node.settings) == ("/var/log/etcd",)
 
 
 def test_only_the_nodes_that_log_there_get_the_directory() -> None:
     """Made for etcd's user, once, and left as it is where it exists."""
     own = "{address: 10.0.0.1, settings: {log-outputs: [/var/log/kv/a, /var/log/kv/b]} }"
-    cluster = wish(
+    cluster = parse_inventory(
         f'cluster: c\nversion: "3.6.14"\nuser: kv\nnodes: {{n1: {own}, n2: 10.0.0.2, n3: 10.0.0.3}}\n'
     )
     one, two, _ = (
-        host_spec(cluster, node, Membership("token-1", "new", pki()), Platform()).dirs
+        host_spec(cluster, node, Membership("token-1", "new", fake_pki()), Platform()).dirs
         for node in cluster.nodes
     )
     assert set(one) - set(two) == {DirSpec("/var/log/kv", 0o750, "kv", "kv", kept=True)}
@@ -91,11 +91,11 @@ def test_only_the_nodes_that_log_there_get_the_directory() -> None:
 def test_what_would_keep_etcd_from_starting_is_refused(extra: str, said: str) -> None:
     """Each with its place and the way out, before a host is touched."""
     with pytest.raises(UsageError) as caught:
-        wish(extra=extra + "\n")
+        parse_inventory(extra=extra + "\n")
     assert said in caught.value.message
 
 
 def test_what_the_unit_does_not_hide_may_be_used() -> None:
     """An option of the operator's opens it."""
-    wish(extra="settings: {log-outputs: /home/ann/log/x}\nservice: {ProtectHome: false}\n")
-    wish(extra=f"settings: {{enable-log-rotation: true, log-outputs: [stderr, {FILE}]}}\n")
+    parse_inventory(extra="settings: {log-outputs: /home/ann/log/x}\nservice: {ProtectHome: false}\n")
+    parse_inventory(extra=f"settings: {{enable-log-rotation: true, log-outputs: [stderr, {FILE}]}}\n")

@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.host.schedule import Schedule
-from tests.unit.desired.wishes import wish
+from tests.unit.desired.inventories import parse_inventory
 
 NOW = datetime(2026, 11, 21, 6, 0, 0, tzinfo=UTC)
 KNOWN = (("dash",), ("bash", "--posix"), ("busybox", "sh"), ("mksh",))
@@ -28,7 +28,7 @@ EVERY = pytest.mark.parametrize("shell", SHELLS, ids=lambda shell: shell[0])
 def functions(nodes: Sequence[str] = ("n1",), keep: int = 3, days: int = 30, max_size: int = 1 << 40) -> str:
     """The script without its last part, which asks etcd."""
     plan = Schedule(tuple(nodes), timedelta(hours=1), keep, days, max_size)
-    head, found, _ = schedule.files(wish(), plan, "n1")[0].data.decode().partition("\nnow=$(date")
+    head, found, _ = schedule.files(parse_inventory(), plan, "n1")[0].data.decode().partition("\nnow=$(date")
     assert found
     return f"{head}\nnow={NOW.timestamp():.0f}\n"
 
@@ -279,7 +279,9 @@ def test_what_is_too_old_or_in_the_way_goes_at_each_firing(
     (bin / "etcdctl.sh").write_text(FIRING.format(leader=leader, status=status))
     (bin / "etcdctl.sh").chmod(0o755)
     df = f"df() {{ echo head; echo 0 $((50000 - $(cat {folder}/*.db | wc -c))); }}"
-    script = schedule.files(wish(), Schedule(("n1", "n2", "n3"), timedelta(hours=1)), "n1")[0].data.decode()
+    script = schedule.files(parse_inventory(), Schedule(("n1", "n2", "n3"), timedelta(hours=1)), "n1")[
+        0
+    ].data.decode()
     for place, there in (("folder=/var/backups/etcd-demo", folder), ("bin=/usr/local/bin", bin)):
         assert place in script
         script = script.replace(place, f"{place.partition('=')[0]}={there}")

@@ -10,21 +10,21 @@ from etcdctl_remote.desired.host.hostspec import Membership, Pki, generation, ho
 from etcdctl_remote.desired.host.spec import FileSpec, HostSpec, Platform
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.secret import Secret
-from tests.unit.desired.wishes import pki, wish
+from tests.unit.desired.inventories import fake_pki, parse_inventory
 
 UNIT = "/etc/systemd/system/etcd.service"
 
 
 def spec(cluster: ClusterSpec | None = None, files: Pki | None = None, **changed: str) -> HostSpec:
     """Say what the first node should look like."""
-    cluster = cluster or wish()
+    cluster = cluster or parse_inventory()
     return host_spec(
         cluster,
         cluster.nodes[0],
         Membership(
             changed.get("token", "t"),
             "existing" if changed.get("state") == "existing" else "new",
-            files or pki(),
+            files or fake_pki(),
             changed["member"].encode() if "member" in changed else None,
         ),
         Platform(dropins=changed.get("dropins", "")),
@@ -37,12 +37,12 @@ def file(found: HostSpec, path: str) -> FileSpec:
 
 def test_modes_and_owners() -> None:
     """Keys and the environment for etcd's group only, data for etcd alone, no one else's to write."""
-    found = spec(wish(extra="paths: {wal: /wal}\n"), member="{}")
+    found = spec(parse_inventory(extra="paths: {wal: /wal}\n"), member="{}")
     assert [(d.path, oct(d.mode), d.owner, d.group) for d in found.dirs] == [
         ("/opt/etcd", "0o755", "root", "root"),
         ("/etc/etcd", "0o750", "root", "etcd"),
         ("/etc/etcd/pki", "0o750", "root", "etcd"),
-        (f"/etc/etcd/pki/{generation(pki())}", "0o750", "root", "etcd"),
+        (f"/etc/etcd/pki/{generation(fake_pki())}", "0o750", "root", "etcd"),
         ("/var/lib/etcd", "0o700", "etcd", "etcd"),
         ("/wal", "0o700", "etcd", "etcd"),
     ]
@@ -52,8 +52,8 @@ def test_modes_and_owners() -> None:
         "etcdctl.env": ("0o640", "root", "etcd"),
         "etcdctl.sh": ("0o755", "root", "root"),
         "identity": ("0o644", "root", "root"),
-        **{name: ("0o644", "root", "root") for name in pki() if name.endswith(".crt")},
-        **{name: ("0o640", "root", "etcd") for name in pki() if name.endswith(".key")},
+        **{name: ("0o644", "root", "root") for name in fake_pki() if name.endswith(".crt")},
+        **{name: ("0o640", "root", "etcd") for name in fake_pki() if name.endswith(".key")},
     }
 
 
@@ -70,18 +70,18 @@ def test_keys_stay_secret() -> None:
 
 def test_a_generation_is_its_content() -> None:
     """Same files, same directory; one changed byte, another one. The link is relative, swapped at once."""
-    assert generation(pki()) == generation(dict(reversed(list(pki().items()))))
-    assert generation(pki()) != generation(pki(peer_key=b"other"))
-    assert len(generation(pki())) == 16
+    assert generation(fake_pki()) == generation(dict(reversed(list(fake_pki().items()))))
+    assert generation(fake_pki()) != generation(fake_pki(peer_key=b"other"))
+    assert len(generation(fake_pki())) == 16
     link = {one.path: one.target for one in spec().links}["/etc/etcd/pki/current"]
-    assert link == generation(pki())
+    assert link == generation(fake_pki())
 
 
 def test_programs_are_links_into_the_release() -> None:
     """Rollback is a symlink; 3.4 has no etcdutl."""
     links = {one.path: one.target for one in spec().links}
     assert links["/usr/local/bin/etcdutl"] == "/opt/etcd/v3.6.14/etcdutl"
-    old = {one.path for one in spec(wish(version="3.4.45")).links}
+    old = {one.path for one in spec(parse_inventory(version="3.4.45")).links}
     assert "/usr/local/bin/etcdctl" in old
     assert "/usr/local/bin/etcdutl" not in old
 
@@ -89,7 +89,7 @@ def test_programs_are_links_into_the_release() -> None:
 def test_no_bin_directory_changes_its_mode() -> None:
     """Others live there too; where it is missing its links make it."""
     for place in ("/usr/local/bin", "/opt/bin", "/srv/bin"):
-        made = spec(wish(extra=f"paths: {{bin: {place}}}\n"))
+        made = spec(parse_inventory(extra=f"paths: {{bin: {place}}}\n"))
         assert place not in {d.path for d in made.dirs}
         assert f"{place}/etcd" in {link.path for link in made.links}
 
@@ -106,7 +106,7 @@ def test_the_marker_lies_outside_the_data() -> None:
 def test_paths_and_user_are_followed_everywhere() -> None:
     """No default path is left when all of them are changed."""
     where = "paths: {bin: /b/bin, config: /b/conf, data: /b/data, wal: /b/wal}\nuser: kv\n"
-    found = spec(wish(extra=where), member="{}")
+    found = spec(parse_inventory(extra=where), member="{}")
     text = "".join(f.data.decode() for f in found.files)
     everything = text + repr(found.dirs) + repr(found.links)
     for default in ("/usr/local/bin", "/etc/etcd/", "/var/lib/etcd"):
@@ -143,13 +143,13 @@ def test_what_only_a_bootstrap_reads_restarts_nobody(changed: dict[str, str]) ->
 @pytest.mark.parametrize("leaf", ["server_crt", "server_key", "peer_crt", "peer_key", "etcdctl_crt"])
 def test_leaf_certificates_restart_nobody(leaf: str) -> None:
     """etcd reads them at every handshake."""
-    assert spec(files=pki(**{leaf: b"renewed"})).digest == spec().digest
+    assert spec(files=fake_pki(**{leaf: b"renewed"})).digest == spec().digest
 
 
 @pytest.mark.parametrize("bundle", ["ca_crt", "peer_ca_crt"])
 def test_a_ca_bundle_restarts(bundle: str) -> None:
     """etcd reads trusted CAs once, at start."""
-    assert spec(files=pki(**{bundle: b"old and new"})).digest != spec().digest
+    assert spec(files=fake_pki(**{bundle: b"old and new"})).digest != spec().digest
 
 
 @pytest.mark.parametrize(
@@ -170,12 +170,12 @@ def test_a_ca_bundle_restarts(bundle: str) -> None:
 )
 def test_what_is_read_at_start_restarts(extra: str) -> None:
     """Settings, unit options, paths, ports and user are in the digest."""
-    assert spec(wish(extra=extra)).digest != spec().digest
+    assert spec(parse_inventory(extra=extra)).digest != spec().digest
 
 
 def test_a_release_or_a_drop_in_restarts() -> None:
     """So do another release and a change of the operator's own drop-ins."""
-    cluster = wish()
+    cluster = parse_inventory()
     newer = replace(cluster, version=replace(cluster.version, patch=15))
     assert spec(newer).digest != spec().digest
     assert spec(dropins="abc").digest != spec().digest
@@ -184,16 +184,16 @@ def test_a_release_or_a_drop_in_restarts() -> None:
 def test_how_hosts_are_reached_restarts_nobody() -> None:
     """SSH, the release's address, lifetimes: none of etcd's business; nor is the order of nodes."""
     extra = "ssh: {user: ops, port: 2222}\nrelease: {url: 'https://mirror/etcd'}\npki: {leaf_days: 30}\n"
-    assert spec(wish(extra=extra)).digest == spec().digest
-    cluster = wish()
+    assert spec(parse_inventory(extra=extra)).digest == spec().digest
+    cluster = parse_inventory()
     turned = replace(cluster, nodes=tuple(reversed(cluster.nodes)))
-    same = host_spec(turned, turned.node("n1"), Membership("t", "new", pki()), Platform())
+    same = host_spec(turned, turned.node("n1"), Membership("t", "new", fake_pki()), Platform())
     assert same == spec()
 
 
 def test_another_node_changes_only_bootstrap_settings() -> None:
     """A scale-out rewrites the unit of the others, and restarts none of them."""
-    cluster = wish()
+    cluster = parse_inventory()
     grown = replace(
         cluster, nodes=(*cluster.nodes, replace(cluster.nodes[0], name="n4", address="10.0.0.14"))
     )

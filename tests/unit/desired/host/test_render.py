@@ -17,48 +17,52 @@ from etcdctl_remote.desired.host.hostspec import Membership, client_addresses, h
 from etcdctl_remote.desired.host.render import environment
 from etcdctl_remote.desired.host.spec import Platform
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
-from tests.unit.desired.wishes import pki, wish
+from tests.unit.desired.inventories import fake_pki, parse_inventory
 from tests.waiting import PATIENCE
 
 CASES = {
-    "plain": wish(),
-    "ipv6": wish('cluster: six\nversion: "3.6.14"\nnodes: {n1: "fd00::1", n2: "fd00::2", n3: "fd00::3"}\n'),
-    "nat": wish(
+    "plain": parse_inventory(),
+    "ipv6": parse_inventory(
+        'cluster: six\nversion: "3.6.14"\nnodes: {n1: "fd00::1", n2: "fd00::2", n3: "fd00::3"}\n'
+    ),
+    "nat": parse_inventory(
         'cluster: nat\nversion: "3.6.14"\nnodes:\n'
         "  n1: {address: 10.0.0.1, advertise: 203.0.113.1, host: h1}\n"
         "  n2: {address: 10.0.0.1, advertise: n2.example.org, host: h2}\n"
         "  n3: {address: 10.0.0.1, advertise: '2001:db8::3', host: h3}\n"
     ),
-    "wal and metrics": wish(extra="paths: {wal: /var/lib/etcd-wal}\nports: {metrics: 2381}\n"),
-    "overrides": wish(
+    "wal and metrics": parse_inventory(extra="paths: {wal: /var/lib/etcd-wal}\nports: {metrics: 2381}\n"),
+    "overrides": parse_inventory(
         extra="settings: {pre-vote: null, log-rotation-config-json: '{\"maxsize\": 100}', auth-token: 'jwt,pub-key=$k%d'}\n"
         "service: {Nice: null, LimitNOFILE: 1024, MemoryLow: 200M, Environment: [GOGC=50, A=b],"
         " ReadWritePaths: /var/log/etcd, UnsetEnvironment: LD_PRELOAD}\n"
         "paths: {bin: /opt/bin, config: /etc/kv, data: /data/kv}\nports: {client: 4001, peer: 7001}\nuser: kv\n"
     ),
-    "log files": wish(extra="settings: {log-outputs: [stderr, /var/log/etcd/etcd.log, /data/log/a.log]}\n"),
-    **{f"etcd {version}": wish(version=version) for version in ("3.4.45", "3.5.33", "3.7.1")},
+    "log files": parse_inventory(
+        extra="settings: {log-outputs: [stderr, /var/log/etcd/etcd.log, /data/log/a.log]}\n"
+    ),
+    **{f"etcd {version}": parse_inventory(version=version) for version in ("3.4.45", "3.5.33", "3.7.1")},
 }
 
 
 def unit(cluster: ClusterSpec) -> str:
-    spec = host_spec(cluster, cluster.nodes[0], Membership("token-1", "new", pki()), Platform())
+    spec = host_spec(cluster, cluster.nodes[0], Membership("token-1", "new", fake_pki()), Platform())
     return {file.path: file.data.decode() for file in spec.files}["/etc/systemd/system/etcd.service"]
 
 
 @pytest.mark.parametrize("key", ["ExecStartPre", "ExecStartPost"])
 def test_an_empty_line_under_service_does_not_clear_ours(key: str) -> None:
     """It is the habit of drop-ins to begin so; our lines mark a member and guard its data."""
-    cleared = unit(wish(extra=f'service: {{{key}: [/bin/false, "", /bin/true]}}\n'))
+    cleared = unit(parse_inventory(extra=f'service: {{{key}: [/bin/false, "", /bin/true]}}\n'))
     lines = [line for line in cleared.splitlines() if line.startswith(key)]
-    ours = [line for line in unit(wish()).splitlines() if line.startswith(key)]
+    ours = [line for line in unit(parse_inventory()).splitlines() if line.startswith(key)]
     assert lines == [*ours, f"{key}=/bin/true"]
 
 
 @pytest.mark.parametrize("case", CASES)
 def test_golden(case: str, snapshot: SnapshotAssertion) -> None:
     """Unit, environment and wrapper of each kind of cluster, whole."""
-    spec = host_spec(CASES[case], CASES[case].nodes[0], Membership("token-1", "new", pki()), Platform())
+    spec = host_spec(CASES[case], CASES[case].nodes[0], Membership("token-1", "new", fake_pki()), Platform())
     for file in spec.files[:3]:
         assert file.data.decode() == snapshot(name=file.path.rpartition("/")[2])
 
@@ -156,7 +160,7 @@ def test_proxies_are_taken_out_in_both_spellings() -> None:
 )
 def test_the_client_port_binds_the_loopback_of_its_family(address: str, bound: tuple[str, ...]) -> None:
     """The other family may be switched off; no address twice."""
-    cluster = wish(f'cluster: one\nversion: "3.6.14"\nnodes: {{n1: "{address}"}}\n')
+    cluster = parse_inventory(f'cluster: one\nversion: "3.6.14"\nnodes: {{n1: "{address}"}}\n')
     assert client_addresses(cluster.nodes[0]) == bound
 
 
@@ -202,7 +206,7 @@ def test_any_argument_comes_back(value: str) -> None:
 def wrapper(tmp_path: Path) -> Path:
     """The wrapper on this machine, around an etcdctl that prints its environment and arguments."""
     places = f"paths: {{bin: {tmp_path}/bin, config: {tmp_path}/conf}}\n"
-    cluster = wish(extra=places + "service: {PrivateTmp: null}\n")
+    cluster = parse_inventory(extra=places + "service: {PrivateTmp: null}\n")
     (tmp_path / "bin").mkdir()
     (tmp_path / "conf").mkdir()
     (tmp_path / "conf/etcdctl.env").write_text(render.etcdctl_env(cluster, cluster.nodes[0]), "utf-8")

@@ -7,7 +7,7 @@ import pytest
 from etcdctl_remote.desired.host import sandbox, service
 from etcdctl_remote.errors import UsageError
 from tests.cluster.walls import WALLS
-from tests.unit.desired.wishes import wish
+from tests.unit.desired.inventories import parse_inventory
 
 
 @pytest.mark.parametrize(("path", "options", "sees", "writes"), WALLS)
@@ -59,7 +59,7 @@ def test_our_own_defaults_hide_what_they_are_said_to() -> None:
 )
 def test_an_inventory_that_hides_etcds_own_directories(extra: str, said: str) -> None:
     """Each task warns, with the option that does it; a host may have a drop-in against it, and `check` decides there."""
-    assert any(said in line for line in wish(extra=f"{extra}\n").warnings)
+    assert any(said in line for line in parse_inventory(extra=f"{extra}\n").warnings)
 
 
 @pytest.mark.parametrize(
@@ -78,11 +78,11 @@ def test_an_inventory_that_hides_etcds_own_directories(extra: str, said: str) ->
 def test_a_place_with_which_no_cluster_lives(extra: str, said: str) -> None:
     """No release of ours took it."""
     with pytest.raises(UsageError) as caught:
-        wish(extra=f"{extra}\n")
+        parse_inventory(extra=f"{extra}\n")
     assert said in caught.value.message
 
 
 def test_an_option_that_lets_etcd_in_is_taken() -> None:
     """Read-only homes are opened by the line that the data directory has anyway."""
-    wish(extra="paths: {data: /home/kv}\nservice: {ProtectHome: read-only}\n")
-    wish(extra="paths: {data: /var/tmp/kv}\nservice: {PrivateTmp: false}\n")
+    parse_inventory(extra="paths: {data: /home/kv}\nservice: {ProtectHome: read-only}\n")
+    parse_inventory(extra="paths: {data: /var/tmp/kv}\nservice: {PrivateTmp: false}\n")

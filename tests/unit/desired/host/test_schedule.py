@@ -9,7 +9,7 @@ import pytest
 from etcdctl_remote.desired.host import schedule
 from etcdctl_remote.desired.host.schedule import Schedule
 from etcdctl_remote.errors import UsageError
-from tests.unit.desired.wishes import wish
+from tests.unit.desired.inventories import parse_inventory
 
 HOUR = timedelta(hours=1)
 
@@ -52,7 +52,7 @@ def test_what_is_no_size_is_refused(text: str) -> None:
 def test_the_script_tells_its_schedule() -> None:
     """So a run without flags changes nothing, from whatever laptop."""
     plan = Schedule(("a.b", "n-1", "n_2"), 2 * HOUR, 3, 4, 5 << 30)
-    script, _, _ = schedule.files(wish(), plan, "n-1")
+    script, _, _ = schedule.files(parse_inventory(), plan, "n-1")
     assert schedule.read(script.data.decode()) == plan
     assert schedule.read("#!/bin/sh\necho somebody else's\n") is None
 
@@ -92,7 +92,9 @@ def test_what_no_run_wrote_is_no_schedule(was: str, said: str) -> None:
 
 def test_the_service_has_the_walls_of_etcds() -> None:
     """As the operator has them, and none of what a member needs to run; the member's data is not for it."""
-    walled = wish(extra="paths: {data: /srv/data, wal: /srv/wal}\nservice: {ProtectHome: null, Nice: -5}\n")
+    walled = parse_inventory(
+        extra="paths: {data: /srv/data, wal: /srv/wal}\nservice: {ProtectHome: null, Nice: -5}\n"
+    )
     text = schedule.files(walled, Schedule(("n1",)), "n1")[1].data.decode()
     lines = text.splitlines()
     assert {"ProtectSystem=strict", "NoNewPrivileges=true", "CapabilityBoundingSet="} <= set(lines)

@@ -15,7 +15,7 @@ from etcdctl_remote.observed.certificates.acceptance import Acceptance, Protocol
 from etcdctl_remote.observed.certificates.tls import Stream, contexts
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.remote.tunnels import SshTunnel
-from tests.unit.preflight.wish import certificates
+from tests.unit.preflight.host_facts import certificates
 from tests.waiting import PATIENCE
 
 HELD = certificates()
@@ -26,7 +26,7 @@ Behave = Callable[[Stream], None]
 
 
 @pytest.fixture(autouse=True)
-def forbearing(monkeypatch: pytest.MonkeyPatch) -> None:
+def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
     """On a busy machine a good answer may take long."""
     monkeypatch.setattr(acceptance, "DIAL_SECONDS", PATIENCE)
 

@@ -24,8 +24,16 @@ from etcdctl_remote.pki import chain
 from etcdctl_remote.pki.authority import Authority
 from etcdctl_remote.pki.generation import Generation, renewed
 from etcdctl_remote.pki.profiles import Kind
-from tests.unit.observed.sights import BORN, CLUSTER, changed, generation, healthy, intermediate, with_files
-from tests.unit.observed.sights import file as on_disk
+from tests.unit.observed.certificates.certificate_states import (
+    BORN,
+    CLUSTER,
+    generation,
+    healthy_certificates,
+    intermediate,
+    pki_file,
+    with_files,
+    with_node,
+)
 
 DAY = timedelta(days=1)
 
@@ -44,12 +52,12 @@ def held(days: int = 1000, *, outside: bool = False) -> Generation:
 
 def seen(kept: Generation, now: timedelta = timedelta()) -> Survey:
     """As deployed, with what each port shows behind its leaf."""
-    sight = healthy(kept, BORN + now)
+    sight = healthy_certificates(kept, BORN + now)
     for node in CLUSTER.nodes:
         wire = sight.nodes[node.name].wire
         assert wire
         wire = replace(wire, client=split(wire.client), peer=split(wire.peer))
-        sight = changed(sight, node.name, wire=wire)
+        sight = with_node(sight, node.name, wire=wire)
     return sight
 
 
@@ -139,8 +147,8 @@ def test_a_file_without_it() -> None:
     bare = chain.pem(chain.load(kept.credential("n2", Kind.SERVER).certificate_pem)[:1])
     wire = sight.nodes["n2"].wire
     assert wire
-    sight = with_files(sight, "n2", {"server.crt": on_disk(bare)})
-    sight = changed(sight, "n2", wire=replace(wire, client=Served(bare, True, carried=b"")))
+    sight = with_files(sight, "n2", {"server.crt": pki_file(bare)})
+    sight = with_node(sight, "n2", wire=replace(wire, client=Served(bare, True, carried=b"")))
     found = {(row.node, row.place, row.verdict): row for row in between(sight) if row.faults}
     assert set(found) == {("n2", "disk", Verdict.MISSING), ("n2", "wire:2379", Verdict.MISSING)}
     disk, shown = found.values()
@@ -153,10 +161,10 @@ def test_a_file_without_it() -> None:
 
 def test_what_cannot_be_told_is_not_missing() -> None:
     """A Python that tells the leaf only; a port that shows nothing; a host out of reach."""
-    sight = healthy(held())
+    sight = healthy_certificates(held())
     wire = sight.nodes["n1"].wire
     assert wire
-    sight = changed(sight, "n1", wire=replace(wire, client=Served(error="Connection refused")))
+    sight = with_node(sight, "n1", wire=replace(wire, client=Served(error="Connection refused")))
     sight = replace(sight, nodes={name: node for name, node in sight.nodes.items() if name != "n3"})
     found = between(sight)
     assert {(row.node, row.place) for row in found} == {("-", "laptop"), ("n1", "disk"), ("n2", "disk")}

@@ -12,27 +12,10 @@ import pytest
 from etcdctl_remote.observed.certificates.tls import Stream, answer, call, contexts
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.tunnels import SshTunnel
-from tests.unit.preflight.wish import NOW, certificates, cluster
-from tests.waiting import PATIENCE
+from tests.unit.observed.certificates.tls_servers import connect_tls
+from tests.unit.preflight.host_facts import NOW, certificates, cluster
 
 ROLES = contexts(certificates(), ["n1", "n2"])
-
-
-def meet(serve: ssl.SSLContext, dial: ssl.SSLContext, host: str) -> None:
-    """Let a client call a server; raise what the client sees."""
-    ours, theirs = (SshTunnel(end) for end in socket.socketpair())
-
-    def server() -> None:
-        answer(theirs, serve, PATIENCE)
-        theirs.close()
-
-    thread = threading.Thread(target=server, daemon=True)
-    thread.start()
-    try:
-        call(ours, dial, host, PATIENCE)
-    finally:
-        ours.close()
-        thread.join(PATIENCE)
 
 
 @pytest.mark.parametrize("kind", ["client", "peer"])
@@ -40,7 +23,7 @@ def test_the_right_certificates_shake_hands(kind: str) -> None:
     """n2 dials n1 under n1's address, on either port; both ends take the other's certificate."""
     server = ROLES["n1"].serve[kind]
     before = server.session_stats()["accept_good"]
-    meet(server, ROLES["n2"].dial[kind], "10.226.82.11")
+    connect_tls(server, ROLES["n2"].dial[kind], "10.226.82.11")
     assert server.session_stats()["accept_good"] == before + 1
 
 
@@ -58,14 +41,14 @@ def test_an_application_that_writes_to_a_probe_is_not_told_that_it_has() -> None
 def test_a_server_at_another_address_is_found_out() -> None:
     """n1 answering where n2 is expected: the certificate is for somebody else."""
     with pytest.raises(ssl.SSLCertVerificationError, match="IP address mismatch"):
-        meet(ROLES["n1"].serve["peer"], ROLES["n2"].dial["peer"], "10.226.82.12")
+        connect_tls(ROLES["n1"].serve["peer"], ROLES["n2"].dial["peer"], "10.226.82.12")
 
 
 def test_the_client_certificate_does_not_open_the_peer_port() -> None:
     """Separate CAs: whoever may use the database may not speak raft."""
     files = ROLES["n2"].dial
     with pytest.raises((ssl.SSLError, ConnectionError)):
-        meet(ROLES["n1"].serve["peer"], files["client"], "10.226.82.11")
+        connect_tls(ROLES["n1"].serve["peer"], files["client"], "10.226.82.11")
 
 
 def test_another_clusters_client_is_turned_away() -> None:
@@ -75,7 +58,7 @@ def test_another_clusters_client_is_turned_away() -> None:
     loose.check_hostname = False
     loose.verify_mode = ssl.CERT_NONE
     with pytest.raises((ssl.SSLError, ConnectionError)):
-        meet(ROLES["n1"].serve["peer"], loose, "10.226.82.11")
+        connect_tls(ROLES["n1"].serve["peer"], loose, "10.226.82.11")
 
 
 def test_a_server_that_says_nothing_is_a_timeout() -> None:

@@ -19,7 +19,7 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.remote.host import Host, Tunnel
 from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.simulation.fake_hosts import CannedHost, fake_session
-from tests.unit.observed.sights import CLUSTER
+from tests.unit.observed.certificates.certificate_states import CLUSTER
 
 
 @cache

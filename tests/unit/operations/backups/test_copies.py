@@ -22,7 +22,7 @@ from etcdctl_remote.plan.events import BackedUp
 from etcdctl_remote.plan.journal import Journal, beside
 from etcdctl_remote.plan.steps.snapshot import Damaged
 from tests.simulation import fake_hosts
-from tests.unit.backups.stored import NOW, keyed, manifest
+from tests.unit.backups.manifests import NOW, manifest, with_signing_key
 from tests.unit.operations.backups.backup_files import flip_bit, put_backup, snapshot_bytes, with_checksums
 
 HOUR = timedelta(hours=1)
@@ -39,7 +39,7 @@ def cluster(tmp_path: Path) -> ClusterSpec:
 
 @pytest.fixture
 def signer(cluster: ClusterSpec) -> Signer:
-    return keyed(cluster.source.parent / "certs" / "demo")
+    return with_signing_key(cluster.source.parent / "certs" / "demo")
 
 
 @pytest.fixture
@@ -71,7 +71,8 @@ def test_a_forged_one_is_not_the_latest(
     assert (found.manifest, found.doubt, found.passed) == (known, "", ())
     forged = put_backup(stores[0], manifest(NOW + HOUR))
     stranger = put_backup(
-        stores[1], signed(with_checksums(manifest(NOW + 2 * HOUR)), keyed(cluster.source.parent / "x"))
+        stores[1],
+        signed(with_checksums(manifest(NOW + 2 * HOUR)), with_signing_key(cluster.source.parent / "x")),
     )
     untried = ours(stores[0], manifest(NOW + HOUR / 2, drilled=None), signer)
     with pytest.raises(

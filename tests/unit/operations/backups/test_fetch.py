@@ -21,7 +21,7 @@ from etcdctl_remote.pki.keyring import encrypt
 from etcdctl_remote.plan.steps.snapshot import Damaged
 from etcdctl_remote.secret import Secret
 from tests.simulation.fake_hosts import cluster_spec
-from tests.unit.backups.stored import NOW, manifest
+from tests.unit.backups.manifests import NOW, manifest
 from tests.unit.operations.backups.backup_files import flip_bit, put_backup, snapshot_bytes
 
 HOUR = timedelta(hours=1)

@@ -24,8 +24,8 @@ from etcdctl_remote.operations.backups.list import Report, listed, write_metrics
 from etcdctl_remote.operations.backups.prune import Pruned, prune
 from etcdctl_remote.operations.consent import Declined
 from etcdctl_remote.plan.events import Event, StepDone, StepFailed
-from tests.unit.backups.stored import NOW, keyed, manifest, store
-from tests.unit.memory import in_memory
+from tests.unit.backups.manifests import NOW, manifest, store, with_signing_key
+from tests.unit.memory_folders import in_memory
 from tests.unit.operations.backups.retention_specs import KEEP_ONE, retention_spec
 
 HOUR = timedelta(hours=1)
@@ -250,7 +250,7 @@ def test_what_nobody_speaks_for_is_shown_and_does_not_count(tmp_path: Path) -> N
     assert report.well
     assert f"\n{told}\n" in BackupsView(report).text(plain)
 
-    signer = keyed(tmp_path / "certs" / "demo")
+    signer = with_signing_key(tmp_path / "certs" / "demo")
     report = listed(spec, [folder], NOW)
     text = BackupsView(report).text(plain)
     assert not report.well

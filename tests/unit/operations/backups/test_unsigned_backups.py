@@ -22,10 +22,10 @@ from etcdctl_remote.operations.backups.fetch import Fetcher
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.journal import beside
 from tests import released
-from tests.unit.backups import stored
+from tests.unit.backups import manifests
 from tests.unit.program import PROGRAM, Done, run
 
-DATA = Path(stored.__file__).parent / "data"
+DATA = Path(manifests.__file__).parent / "data"
 SNAPSHOT = b"x" * 512 + hashlib.sha256(b"x" * 512).digest()
 HEAD = 'cluster: demo\nversion: "3.6.14"\nnodes: {n1: 127.0.0.1}\nssh: {port: 9, user: nobody}\n'
 

@@ -20,7 +20,7 @@ from etcdctl_remote.errors import Failed, Locked, Problem, Refused, UsageError
 from etcdctl_remote.operations.backups.drill import DrillSite
 from etcdctl_remote.operations.backups.verify import Verified, verify
 from tests.simulation.fake_hosts import fake_session
-from tests.unit.backups.stored import NOW, keyed, manifest, store
+from tests.unit.backups.manifests import NOW, manifest, store, with_signing_key
 
 BODY = bytes(range(256)) * 4
 SNAPSHOT = BODY + hashlib.sha256(BODY).digest()
@@ -149,12 +149,12 @@ def test_a_drill_makes_no_backup_ours(
     monkeypatch.chdir(laptop)
     known = stored(folder)
     assert known.content
-    signer = keyed(laptop / "certs" / "demo")
+    signer = with_signing_key(laptop / "certs" / "demo")
     for sound in (False, True):
         found = drill(known.content if sound else Unrestorable("etcd does not take it"))
         assert (found.doubt, told(folder)) == ("it is not signed", (sound, ""))
 
-    theirs = signed(known, keyed(laptop / "theirs"))
+    theirs = signed(known, with_signing_key(laptop / "theirs"))
     note(folder, theirs)
     found = drill(Unrestorable("etcd does not take it"))
     assert found.doubt == "it is not signed with this cluster's key"

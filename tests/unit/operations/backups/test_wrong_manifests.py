@@ -20,7 +20,7 @@ from etcdctl_remote.operations.backups.prune import prune, staying
 from etcdctl_remote.operations.backups.verify import verify
 from etcdctl_remote.operations.session import UserInterface
 from tests.simulation.fake_hosts import fake_session
-from tests.unit.backups.stored import NOW, manifest, store
+from tests.unit.backups.manifests import NOW, manifest, store
 from tests.unit.operations.backups.backup_files import put_backup
 from tests.unit.operations.backups.retention_specs import KEEP_ONE, retention_spec
 

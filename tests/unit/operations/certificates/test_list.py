@@ -23,8 +23,8 @@ from etcdctl_remote.pki.rotation import advanced, trust_both
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.remote.host import Tunnel
 from tests.simulation.fake_hosts import Answer, CannedHost, command_result, fake_session
-from tests.unit.memory import in_memory
-from tests.unit.observed.sights import CLUSTER
+from tests.unit.memory_folders import in_memory
+from tests.unit.observed.certificates.certificate_states import CLUSTER
 
 GONE = Unreachable("n3: no route to host", "is it up?")
 BLANK = command_result("\n@@facts\nMainPID=0\n@@end\n")

@@ -14,13 +14,13 @@ from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.verdicts import Fault, Report, Row, Survey, Verdict
 from etcdctl_remote.operations import prometheus
 from etcdctl_remote.operations.certificates import metrics
-from tests.unit.observed.sights import BORN, healthy, with_files
+from tests.unit.observed.certificates.certificate_states import BORN, healthy_certificates, with_files
 
 LINE = re.compile(r'([a-z_]+)\{((?:[a-z_]+="(?:[^"\\\n]|\\[\\"n])*",?)*)\} (-?\d+)')
 
 
 def report(sight: Survey | None = None) -> Report:
-    sight = sight or healthy()
+    sight = sight or healthy_certificates()
     return Report("demo", BORN, judge(sight), unreachable={"n9": "gone"})
 
 
@@ -68,7 +68,7 @@ def test_the_dates() -> None:
 
 def test_what_is_wrong_is_zero() -> None:
     """Also where there is no certificate; its date is then not told. Old age alone is told by the date."""
-    lost = with_files(healthy(), "n1", {"server.crt": None})
+    lost = with_files(healthy_certificates(), "n1", {"server.crt": None})
     found = samples(metrics.exposition(report(replace(lost, now=BORN + timedelta(days=300)))))
     bad = [
         labels for (name, labels), value in found.items() if name.endswith("certificate_ok") and value == 0

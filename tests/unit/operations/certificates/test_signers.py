@@ -31,10 +31,10 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.secret import Secret
 from tests.simulation.fake_hosts import cluster_spec
-from tests.unit.memory import in_memory
-from tests.unit.pki import openssl, shaking
+from tests.unit.memory_folders import in_memory
+from tests.unit.pki import handshakes, openssl
+from tests.unit.pki.passphrases import PassphraseTypist
 from tests.unit.pki.stores import contents
-from tests.unit.pki.test_sealing import Person
 
 RIGHT = "correct horse"
 
@@ -55,7 +55,7 @@ def plain(tmp_path: Path) -> ClusterSpec:
 def sealed(plain: ClusterSpec) -> ClusterSpec:
     """Three nodes whose CA key is sealed by a passphrase."""
     spec = replace(plain, pki=PkiSpec(peer_ca="same", ca_key=CaKeySpec("passphrase")))
-    return stored(spec, Keyring(spec.pki.ca_key, Person()))
+    return stored(spec, Keyring(spec.pki.ca_key, PassphraseTypist()))
 
 
 @pytest.fixture
@@ -105,8 +105,8 @@ def root(spec: ClusterSpec) -> Path:
     return Store.beside(spec).root
 
 
-def asking(spec: ClusterSpec, types: str = RIGHT) -> tuple[Keyring, Person]:
-    person = Person(types)
+def asking(spec: ClusterSpec, types: str = RIGHT) -> tuple[Keyring, PassphraseTypist]:
+    person = PassphraseTypist(types)
     return Keyring(spec.pki.ca_key, person), person
 
 
@@ -127,7 +127,9 @@ def accepted(spec: ClusterSpec, out: Path, name: str, folder: Path) -> tuple[str
     own = Credential((out / f"{name}.crt").read_bytes(), Secret((out / f"{name}.key").read_bytes()))
     member = held(spec)
     server = member.credential("n1", Kind.SERVER)
-    return shaking.shake(folder, server, member.ca_bundle, "10.0.0.1", own, (out / "ca.crt").read_bytes())
+    return handshakes.handshake(
+        folder, server, member.ca_bundle, "10.0.0.1", own, (out / "ca.crt").read_bytes()
+    )
 
 
 # -- a sealed key --------------------------------------------------------------------------------

@@ -12,7 +12,7 @@ from etcdctl_remote.observed.state import ClusterState, HostState
 from etcdctl_remote.operations.connect import unreachable_hosts
 from etcdctl_remote.operations.rollout import lost_certificates
 from tests.simulation.fake_hosts import CannedHost, fake_session
-from tests.unit.observed.test_vacancies import BLANK, inventory, without
+from tests.unit.observed.host_states import BLANK_HOST, hosts_without, inventory_of
 
 GONE = Unreachable("n3: no route to host", "see that the host is up")
 
@@ -30,18 +30,18 @@ def told(spec: ClusterSpec, hosts: dict[str, HostState], problem: Problem = GONE
 
 def test_the_way_without_it(monkeypatch: pytest.MonkeyPatch) -> None:
     """By the host that was named for it; else off the list. Where nothing can be signed nobody new comes."""
-    four, three = inventory("n1", "n2", "n3", "n4"), inventory("n1", "n2", "n3")
+    four, three = inventory_of("n1", "n2", "n3", "n4"), inventory_of("n1", "n2", "n3")
     instead = "see that the host is up; if n3 is lost permanently, run `replace-node --name n3 --with n4`"
     off = "see that the host is up; if n3 is lost permanently, run `remove-node --name n3`"
-    assert told(four, without("n3", n4=BLANK)) == instead
-    assert told(three, without("n3")).startswith(off)
+    assert told(four, hosts_without("n3", n4=BLANK_HOST)) == instead
+    assert told(three, hosts_without("n3")).startswith(off)
     monkeypatch.setattr(lost_certificates, "keyless", lambda session: True)
-    assert told(four, without("n3", n4=BLANK)).startswith(off)
+    assert told(four, hosts_without("n3", n4=BLANK_HOST)).startswith(off)
 
 
 def test_who_is_not_lost() -> None:
     """A host that answers, or a cluster that is none yet."""
     fresh = {name: HostState(name) for name in ("n1", "n2")}
-    assert told(inventory("n1", "n2", "n3"), fresh) == "see that the host is up"
+    assert told(inventory_of("n1", "n2", "n3"), fresh) == "see that the host is up"
     key = HostKeyRefused("n3: unknown key", "`ssh-keyscan`")
-    assert told(inventory("n1", "n2", "n3"), without("n3"), key) == "`ssh-keyscan`"
+    assert told(inventory_of("n1", "n2", "n3"), hosts_without("n3"), key) == "`ssh-keyscan`"

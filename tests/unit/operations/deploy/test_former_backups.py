@@ -9,7 +9,7 @@ from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.desired.inventory.model import BackupSpec
 from etcdctl_remote.operations.status.status import status
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
-from tests.unit.backups.stored import manifest, store
+from tests.unit.backups.manifests import manifest, store
 
 
 def test_blank_hosts_of_a_cluster_with_backups(tmp_path: Path) -> None:

@@ -50,7 +50,7 @@ from tests.simulation.fake_hosts import (
     fake_session,
 )
 from tests.simulation.snapshots import SnapshotWorld
-from tests.unit.observed.logs import Log
+from tests.unit.observed.wal_records import Log
 from tests.unit.operations.recovery.restore_plans import (
     BACKUP,
     observe_for_restore,

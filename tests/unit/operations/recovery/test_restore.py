@@ -41,7 +41,7 @@ from tests.simulation.consent import unattended_consent
 from tests.simulation.deployment import new_deployment
 from tests.simulation.fake_hosts import CannedHost, command_result, fake_session
 from tests.simulation.snapshots import SnapshotWorld, restored_revision
-from tests.unit.backups.stored import manifest
+from tests.unit.backups.manifests import manifest
 from tests.unit.operations.recovery.restore_plans import (
     AT,
     BACKUP,

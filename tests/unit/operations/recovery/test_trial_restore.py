@@ -17,7 +17,7 @@ from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.recovery.trial_restore import trial_restore
 from tests.simulation.builders import blank_world, deployed_world, desired_cluster
 from tests.simulation.fake_hosts import fake_session
-from tests.unit.backups.stored import manifest
+from tests.unit.backups.manifests import manifest
 
 Try = Callable[..., Restored | None]
 

@@ -8,7 +8,7 @@ from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.observed.state import ClusterState, Endpoint, HostState, Member, UnitState
 from etcdctl_remote.operations.rollout.check_links import judge, refuse_partitioned
 from tests.simulation.fake_hosts import CannedHost, fake_session
-from tests.unit.preflight.wish import certificates
+from tests.unit.preflight.host_facts import certificates
 
 CLOSED = [
     Finding("n1", "network", Result.FAIL, "port 2380 of n1 cannot be reached from n2"),

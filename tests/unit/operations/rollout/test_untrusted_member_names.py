@@ -36,18 +36,18 @@ from etcdctl_remote.operations.upkeep import compact
 from etcdctl_remote.remote import fence
 from etcdctl_remote.remote.host import Host
 from tests.simulation.fake_hosts import CannedHost, cluster_spec, command_result, fake_session
-from tests.unit import hostile
+from tests.unit import untrusted_input
 from tests.unit.desired import systemd
-from tests.unit.observed.test_observe import seen
+from tests.unit.observed.recorded_answers import recorded_host
 
-UNIT = (seen("deployed").paths[Layout.UNIT].text or "").replace("10.212.158.1", "10.0.0.")
+UNIT = (recorded_host("deployed").paths[Layout.UNIT].text or "").replace("10.212.158.1", "10.0.0.")
 CLUSTER = cluster_spec()
 IDS = {"n1": 0xA1, "n2": 0xA2, "n3": 0xA3}
 OURS = [
     {"ID": id, "name": name, "peerURLs": [f"https://10.0.0.{name[1]}:2380"], "clientURLs": ["https://x:1"]}
     for name, id in IDS.items()
 ]
-URLS = st.lists(st.just("https://10.9.9.9:2380") | hostile.TEXT, max_size=3)
+URLS = st.lists(st.just("https://10.9.9.9:2380") | untrusted_input.TEXT, max_size=3)
 TOLD = UnitConfig(
     "/var/lib/etcd", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://10.0.0.1:2379", "token"
 )
@@ -72,8 +72,8 @@ def state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterSt
     return ClusterState({node.name: host(node.name) for node in spec.nodes})
 
 
-@hostile.few
-@given(hostile.TEXT, URLS)
+@untrusted_input.few_examples
+@given(untrusted_input.TEXT, URLS)
 def test_units_of_others_have_the_lines_that_they_should_have(name: str, urls: list[str]) -> None:
     """The list of members is one argument, of a name and an address each; nothing else changes."""
     members = listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls})
@@ -97,8 +97,8 @@ def test_units_of_others_have_the_lines_that_they_should_have(name: str, urls: l
     assert all(untrusted.url(url) for _, _, url in pairs)
 
 
-@hostile.few
-@given(hostile.TEXT, URLS)
+@untrusted_input.few_examples
+@given(untrusted_input.TEXT, URLS)
 def test_it_can_be_taken_out(name: str, urls: list[str]) -> None:
     """By what the gate, and so `members`, calls it; and nobody else goes in its place."""
     now = state(listed({"ID": 0xBAD, "name": name, "peerURLs": urls, "clientURLs": urls}))
@@ -132,17 +132,19 @@ def test_who_calls_itself_by_the_id_of_another() -> None:
 # -- what else they say ------------------------------------------------------------------------
 
 
-@hostile.few
+@untrusted_input.few_examples
 @given(
-    hostile.damaged('[{"Endpoint":"e","HashKV":{"header":{"revision":5},"hash":7,"compact_revision":1}}]')
-    | hostile.TEXT
+    untrusted_input.damaged_json(
+        '[{"Endpoint":"e","HashKV":{"header":{"revision":5},"hash":7,"compact_revision":1}}]'
+    )
+    | untrusted_input.TEXT
 )
 def test_hashes(text: str) -> None:
     """Numbers, or Failed."""
     host = cast(
         Host, CannedHost("n1", {"compute the hash": command_result(text.encode("utf-8", "replace").decode())})
     )
-    found, why = hostile.refused(lambda: data_checks.hashed(host, TOLD, 0), Failed)
+    found, why = untrusted_input.result_or_refusal(lambda: data_checks.hashed(host, TOLD, 0), Failed)
     if found is None:
         assert "returned no hash" in why
         return
@@ -164,15 +166,18 @@ def test_the_hash_of_a_member_that_was_never_compacted(before: str) -> None:
     assert data_checks.hashed(host, TOLD, data_checks.AT_NOW) == data_checks.Hash(3, 0, 3628877040)
 
 
-@hostile.few
-@given(hostile.damaged('{"header":{"revision":5},"kvs":[{"key":"eA==","value":"NDI="}]}') | hostile.TEXT)
+@untrusted_input.few_examples
+@given(
+    untrusted_input.damaged_json('{"header":{"revision":5},"kvs":[{"key":"eA==","value":"NDI="}]}')
+    | untrusted_input.TEXT
+)
 def test_a_key_that_every_client_may_write(text: str) -> None:
     """In it kube-apiservers agree on who compacts: nothing of its value is in what is said."""
     answer = command_result(text.encode("utf-8", "replace").decode())
     opened = fake_session(
         *(CannedHost(node.name, {"read compact_rev_key": answer}) for node in CLUSTER.nodes)
     )
-    told, why = hostile.refused(lambda: compact.apiserver(opened, state(listed())), Failed)
+    told, why = untrusted_input.result_or_refusal(lambda: compact.apiserver(opened, state(listed())), Failed)
     if told is None:
         assert "unexpected output from `etcdctl get`" in why
         return
@@ -190,18 +195,21 @@ def test_one_member_does_not_say_how_far_the_cluster_is() -> None:
     assert compact.reached(now) == compact.reached(replace(now, hosts={**now.hosts, "n3": odd})) == (5, 1)
 
 
-@hostile.few
-@given(hostile.damaged('{"__REALTIME_TIMESTAMP":"1795242735594963","MESSAGE":"started"}') | hostile.LINE)
+@untrusted_input.few_examples
+@given(
+    untrusted_input.damaged_json('{"__REALTIME_TIMESTAMP":"1795242735594963","MESSAGE":"started"}')
+    | untrusted_input.LINE
+)
 def test_journals(text: str) -> None:
     """Each line an entry with a time that a date can hold, or none."""
-    host = cast(Host, CannedHost("n1", journal=(text, *hostile.DEEP)))
+    host = cast(Host, CannedHost("n1", journal=(text, *untrusted_input.DEEP)))
     for at, node, _ in logs.entries(host, 1, follow=False):
         assert node == "n1"
         assert 0 <= at < 10**16
 
 
-@hostile.few
-@given(hostile.TEXT | st.from_regex(r"\d{4,5}\d{4}T\d{6}( \w+)*", fullmatch=True))
+@untrusted_input.few_examples
+@given(untrusted_input.TEXT | st.from_regex(r"\d{4,5}\d{4}T\d{6}( \w+)*", fullmatch=True))
 def test_the_note_before_a_restore(text: str) -> None:
     """Its stamp becomes part of a path: it is one as we write it, or there is no note."""
     now = state(listed())
@@ -216,11 +224,11 @@ def test_the_note_before_a_restore(text: str) -> None:
         assert found.task in restore_state.TASKS
 
 
-@hostile.few
+@untrusted_input.few_examples
 @given(
-    hostile.damaged('{"who": "ann", "task": "deploy", "since": "now"}') | hostile.TEXT,
-    hostile.TEXT,
-    hostile.TEXT,
+    untrusted_input.damaged_json('{"who": "ann", "task": "deploy", "since": "now"}') | untrusted_input.TEXT,
+    untrusted_input.TEXT,
+    untrusted_input.TEXT,
 )
 def test_who_has_the_lock(holder: str, process: str, number: str) -> None:
     """Told in one line; a command is only given for a process that is a number."""
@@ -229,15 +237,15 @@ def test_who_has_the_lock(holder: str, process: str, number: str) -> None:
         fence.still_busy("n1", f"{holder} {process}"),
     ):
         assert isinstance(problem, Problem)
-        assert hostile.one_line(problem.message)
-        assert hostile.one_line(problem.hint)
+        assert untrusted_input.is_one_line(problem.message)
+        assert untrusted_input.is_one_line(problem.hint)
     hint = fence.taken("n1", f"{{}}\n{process}\n{number}\n").hint
     assert "sudo kill" not in hint or process.strip().split("\n")[0].isdigit()
 
 
-@hostile.few
+@untrusted_input.few_examples
 @given(
-    hostile.garbled(
+    untrusted_input.garbled_output(
         "2: eth0    inet 10.8.0.11/24 brd 10.8.0.255 scope global eth0\\       valid_lft forever\n3: eth0 inet6 fd00::1/64\n"
     )
 )

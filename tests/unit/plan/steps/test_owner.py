@@ -21,8 +21,8 @@ from etcdctl_remote.preflight import disk
 from etcdctl_remote.remote import files
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost
-from tests.unit.memory import in_memory
-from tests.unit.plan.released import MOVE_ASIDE
+from tests.unit.memory_folders import in_memory
+from tests.unit.plan.released_scripts import MOVE_ASIDE
 
 pytestmark = [
     runs(),

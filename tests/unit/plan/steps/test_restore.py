@@ -22,8 +22,8 @@ from etcdctl_remote.plan.steps.restore import Places, PrepareData, PutBack, Swap
 from etcdctl_remote.remote.host import Command
 from tests.shells import runs
 from tests.simulation.fake_hosts import CannedHost, LocalHost
-from tests.unit.memory import in_memory
-from tests.unit.plan.released import PREPARE, SWAP
+from tests.unit.memory_folders import in_memory
+from tests.unit.plan.released_scripts import PREPARE, SWAP
 
 ETCD = "daemon" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
 """Whose the data is: a user who may do nothing else, where we can become one."""

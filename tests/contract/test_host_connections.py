@@ -13,7 +13,7 @@ from etcdctl_remote.preflight.bash_dial import connected, dial
 from etcdctl_remote.preflight.connections import Connection, Trial
 from tests.ports import free_port
 
-from .conftest import Connect
+from .connections import Connect
 from .sshd import Sshd
 
 

@@ -14,10 +14,10 @@ from etcdctl_remote.pki.generation import Due, Generation
 from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 
-from . import openssl, shaking
+from . import handshakes, openssl
 
 
-def by(
+def signed_by(
     cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, command: list[str], peer: list[str]
 ) -> ClusterSpec:
     root = ca.certificate.with_name("root.crt")
@@ -25,7 +25,7 @@ def by(
     return replace(cluster, pki=PkiSpec(external=spec))
 
 
-def planned(cluster: ClusterSpec, due: Due | None = None) -> Generation:
+def planned_generation(cluster: ClusterSpec, due: Due | None = None) -> Generation:
     return Store.beside(cluster).prepare(cluster, datetime.now(UTC), due or Due())
 
 
@@ -46,21 +46,21 @@ def refusal(cluster: ClusterSpec, kind: type[Problem], due: Due | None = None) -
     return caught.value
 
 
-def fine(found: Generation, cluster: ClusterSpec, tmp_path: Path) -> None:
+def assert_mutual_trust(found: Generation, cluster: ClusterSpec, tmp_path: Path) -> None:
     """Both ends accept each other on both ports, only roots are trusted, and nothing is left to do."""
     server, client = found.credential("n1", Kind.SERVER), found.client("n2")
     assert server.certificate_pem.count(b"BEGIN CERT") == 2
-    met = shaking.shake(tmp_path, server, found.ca_bundle, "10.0.0.1", client, found.ca_bundle)
+    met = handshakes.handshake(tmp_path, server, found.ca_bundle, "10.0.0.1", client, found.ca_bundle)
     assert met == ("etcd-server-n1", "etcdctl-n2")
     one, two = found.credential("n1", Kind.PEER), found.credential("n2", Kind.PEER)
-    met = shaking.shake(tmp_path, one, found.peer_ca_bundle, "10.0.0.1", two, found.peer_ca_bundle)
+    met = handshakes.handshake(tmp_path, one, found.peer_ca_bundle, "10.0.0.1", two, found.peer_ca_bundle)
     assert met == ("etcd-peer-n1", "etcd-peer-n2")
     assert found.ca_bundle.count(b"BEGIN CERT") == found.peer_ca_bundle.count(b"BEGIN CERT") == 1
-    assert planned(cluster).issued == ()
+    assert planned_generation(cluster).issued == ()
     assert not list(Store.beside(cluster).root.glob("ca/*/*.key*"))
 
 
-def answer(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, pattern: str = "*") -> None:
+def sign_requests(cluster: ClusterSpec, ca: openssl.Made, peer_ca: openssl.Made, pattern: str = "*") -> None:
     """Sign what waits, as a person at the CA would."""
     external = cluster.pki.external
     assert external

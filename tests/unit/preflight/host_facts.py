@@ -37,15 +37,15 @@ def certificates() -> Generation:
     return replace(made, token="0123456789abcdef" * 2, new_authorities=False)
 
 
-def deployed(node: str = "n1") -> Facts:
+def deployed_facts(node: str = "n1") -> Facts:
     """Read the facts of a node on which our etcd runs."""
     return facts.read(cluster(), node, OUTPUT.read_text(encoding="utf-8"))
 
 
-def fresh(node: str = "n1") -> Facts:
+def fresh_facts(node: str = "n1") -> Facts:
     """Give a node as the first deploy finds it: nothing of ours, nothing in the way."""
     return replace(
-        deployed(node),
+        deployed_facts(node),
         clock=NOW.timestamp(),
         asked_at=NOW.timestamp(),
         user_exists=False,

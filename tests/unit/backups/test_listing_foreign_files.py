@@ -21,7 +21,7 @@ from etcdctl_remote.backups.store import Sent, at_most, listed
 from etcdctl_remote.errors import Problem, Refused, Unreachable
 from etcdctl_remote.plan.steps.snapshot import Damaged
 
-from .stored import NOW, keyed, manifest, store
+from .manifests import NOW, manifest, store, with_signing_key
 
 HOUR = timedelta(hours=1)
 FAILED = Drill(NOW, "n1", False, 1.0, "HashKV differs")
@@ -34,7 +34,7 @@ def folder(tmp_path: Path) -> Folder:
 
 @pytest.fixture
 def by(tmp_path: Path) -> Provenance:
-    return Provenance(keyed(tmp_path / "certs"))
+    return Provenance(with_signing_key(tmp_path / "certs"))
 
 
 def test_a_higher_number_hides_nothing(folder: Folder, by: Provenance) -> None:
@@ -126,12 +126,12 @@ def test_a_file_that_only_its_owner_reads(folder: Folder, by: Provenance) -> Non
     ours = signed(manifest(), by.signer)
     for each in (ours, manifest(NOW + HOUR)):
         store(folder, each)
-    grudging = Grudging(folder.path)
-    assert look(grudging, "demo", by).manifests == (ours,)
-    assert look(grudging, "demo", by).unknown == {manifest(NOW + HOUR).name: "Permission denied"}
-    grudging.kind = Unreachable
+    scripted_store = Grudging(folder.path)
+    assert look(scripted_store, "demo", by).manifests == (ours,)
+    assert look(scripted_store, "demo", by).unknown == {manifest(NOW + HOUR).name: "Permission denied"}
+    scripted_store.kind = Unreachable
     with pytest.raises(Unreachable):
-        look(grudging, "demo", by)
+        look(scripted_store, "demo", by)
 
 
 def test_links_and_pipes(folder: Folder, tmp_path: Path) -> None:

@@ -8,38 +8,34 @@ from datetime import timedelta
 import pytest
 
 from etcdctl_remote.observed.certificates.judging import judge
-from etcdctl_remote.observed.certificates.verdicts import GRAVITY, MILD, Report, Row, Verdict
+from etcdctl_remote.observed.certificates.verdicts import GRAVITY, MILD, Report, Verdict
 from etcdctl_remote.observed.state import Served, Wire
-from etcdctl_remote.pki.authority import Authority, Credential
+from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.issued import Issued
 from etcdctl_remote.pki.profiles import Kind
-from tests.unit.observed.sights import (
+from tests.unit.observed.certificates.certificate_states import (
     BORN,
     CLUSTER,
-    bad,
-    changed,
+    DAY,
+    OTHER_CA,
+    bad_verdicts,
+    fault_text,
     generation,
-    healthy,
-    holding,
+    healthy_certificates,
     intermediate,
-    issued,
-    placed,
-    rows,
+    issue_leaf,
+    judged_rows,
     with_files,
+    with_leaf,
+    with_node,
+    with_stored_leaf,
 )
-
-DAY = timedelta(days=1)
-STRANGER = Authority.create("another CA", "ecdsa-p256", 3650, BORN)
-
-
-def said(row: Row) -> str:
-    return " | ".join(f"{fault.verdict}: {fault.seen} → {fault.do}" for fault in row.faults)
 
 
 def test_a_healthy_cluster() -> None:
     """Two CAs in four places each; nine leaves on laptop and disk, six of them on the wire; nothing to say."""
-    found = judge(healthy())
+    found = judge(healthy_certificates())
     assert [row for row in found if row.faults] == []
     assert len([row for row in found if row.authority]) == 2 * (1 + 3)
     assert len([row for row in found if not row.authority]) == 9 + 9 + 6
@@ -64,9 +60,11 @@ def test_a_healthy_cluster() -> None:
 )
 def test_the_end(days: int, within: int | None, verdict: str) -> None:
     """A third of its life, or what was asked for; the day itself is over."""
-    sight = replace(healthy(now=BORN + days * DAY), within=None if within is None else within * DAY)
+    sight = replace(
+        healthy_certificates(now=BORN + days * DAY), within=None if within is None else within * DAY
+    )
     for place in ("laptop", "disk", "wire:2380"):
-        row = rows(sight)["n2", "peer", place]
+        row = judged_rows(sight)["n2", "peer", place]
         assert str(row.verdict) == verdict
         assert row.days == 365 - days
         assert [fault.do for fault in row.faults] == ["`rotate-certs`"] * (verdict != "ok")
@@ -74,25 +72,29 @@ def test_the_end(days: int, within: int | None, verdict: str) -> None:
 
 def test_a_ca_is_due_when_its_leaves_would_be_cut_short() -> None:
     """Not years before, a third of ten years; then leaves that end with it need the new CA, too."""
-    assert not any(row.faults for row in judge(healthy(now=BORN + 200 * DAY)))
+    assert not any(row.faults for row in judge(healthy_certificates(now=BORN + 200 * DAY)))
     late = BORN + 3300 * DAY
-    young = placed(
-        healthy(holding(Kind.SERVER, c := issued(Kind.SERVER, at=late, days=900)), late), Kind.SERVER, c
+    young = with_leaf(
+        healthy_certificates(
+            with_stored_leaf(Kind.SERVER, c := issue_leaf(Kind.SERVER, at=late, days=900)), late
+        ),
+        Kind.SERVER,
+        c,
     )
-    row = rows(young)["n1", "server", "disk"]
+    row = judged_rows(young)["n1", "server", "disk"]
     assert str(row.verdict) == "ok"
-    ending = rows(replace(young, now=late + 250 * DAY))
-    assert said(ending["n1", "server", "disk"]).endswith("in 100 days → `rotate-certs --ca`")
-    assert said(ending["-", "client CA", "laptop"]).endswith("→ `rotate-certs --ca`")
-    assert said(rows(young)["n1", "client CA", "disk"]).startswith("expiring")
+    ending = judged_rows(replace(young, now=late + 250 * DAY))
+    assert fault_text(ending["n1", "server", "disk"]).endswith("in 100 days → `rotate-certs --ca`")
+    assert fault_text(ending["-", "client CA", "laptop"]).endswith("→ `rotate-certs --ca`")
+    assert fault_text(judged_rows(young)["n1", "client CA", "disk"]).startswith("expiring")
 
 
 def test_the_clock_of_a_node_that_lags() -> None:
     """By its clock nothing has begun: all it verifies is refused. Only the clock is to be set."""
-    found = rows(changed(healthy(), "n2", ahead=-DAY))
+    found = judged_rows(with_node(healthy_certificates(), "n2", ahead=-DAY))
     for role, place in (("server", "disk"), ("peer", "wire:2380"), ("client CA", "disk")):
         assert str(found["n2", role, place].verdict) == "not yet valid"
-        assert "by the clock of n2, which shows 2030-05-16 12:00 UTC → correct the clock of n2" in said(
+        assert "by the clock of n2, which shows 2030-05-16 12:00 UTC → correct the clock of n2" in fault_text(
             found["n2", role, place]
         )
     assert not found["n2", "server", "laptop"].faults
@@ -101,22 +103,22 @@ def test_the_clock_of_a_node_that_lags() -> None:
 
 def test_the_clock_of_a_node_that_is_ahead() -> None:
     """Expired there, and only there."""
-    found = rows(changed(healthy(), "n2", ahead=366 * DAY))
-    assert "expired by the clock of n2" in said(found["n2", "server", "wire:2379"])
+    found = judged_rows(with_node(healthy_certificates(), "n2", ahead=366 * DAY))
+    assert "expired by the clock of n2" in fault_text(found["n2", "server", "wire:2379"])
     assert found["n2", "server", "wire:2379"].faults[0].do == "correct the clock of n2"
     assert not found["n2", "server", "laptop"].faults
 
 
 def test_small_differences_of_clocks_are_none() -> None:
     """A round trip is no lag; a clock that was not told is not judged."""
-    assert bad(changed(healthy(), "n1", ahead=timedelta(seconds=-200))) == {}
-    assert bad(changed(healthy(), "n1", ahead=None)) == {}
+    assert bad_verdicts(with_node(healthy_certificates(), "n1", ahead=timedelta(seconds=-200))) == {}
+    assert bad_verdicts(with_node(healthy_certificates(), "n1", ahead=None)) == {}
 
 
 def test_what_begins_in_the_future() -> None:
     """No clock of a node is to blame."""
-    sight = placed(healthy(), Kind.SERVER, issued(Kind.SERVER, at=BORN + 2 * DAY))
-    row = rows(sight)["n1", "server", "disk"]
+    sight = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 2 * DAY))
+    row = judged_rows(sight)["n1", "server", "disk"]
     assert str(row.verdict) == "not yet valid"
     assert "check the clocks" in row.faults[0].do
 
@@ -126,67 +128,73 @@ def test_what_begins_in_the_future() -> None:
 
 def test_names_that_the_inventory_asks_for() -> None:
     """What lacks one is named with it; names beyond that are no harm."""
-    sight = placed(healthy(), Kind.PEER, issued(Kind.PEER, dns=("n1", "more"), addresses=()))
-    row = rows(sight)["n1", "peer", "wire:2380"]
-    assert "wrong names: it lacks 10.0.0.1 → `deploy` installs the files from the certificate store" in said(
-        row
+    sight = with_leaf(
+        healthy_certificates(), Kind.PEER, issue_leaf(Kind.PEER, dns=("n1", "more"), addresses=())
+    )
+    row = judged_rows(sight)["n1", "peer", "wire:2380"]
+    assert (
+        "wrong names: it lacks 10.0.0.1 → `deploy` installs the files from the certificate store"
+        in fault_text(row)
     )
     assert [str(fault.verdict) for fault in row.faults] == ["wrong names", "differs from laptop"]
-    assert "more" not in said(row)
+    assert "more" not in fault_text(row)
     node = replace(CLUSTER.nodes[0], names=("new.example",))
-    wider = replace(healthy(), cluster=replace(CLUSTER, nodes=(node, *CLUSTER.nodes[1:])))
-    assert said(rows(wider)["n1", "server", "disk"]) == "wrong names: it lacks new.example → `rotate-certs`"
+    wider = replace(healthy_certificates(), cluster=replace(CLUSTER, nodes=(node, *CLUSTER.nodes[1:])))
+    assert (
+        fault_text(judged_rows(wider)["n1", "server", "disk"])
+        == "wrong names: it lacks new.example → `rotate-certs`"
+    )
     nameless = replace(CLUSTER.nodes[0], address=None, interface="eth0")
-    unknown = replace(healthy(), cluster=replace(CLUSTER, nodes=(nameless, *CLUSTER.nodes[1:])))
-    assert bad(unknown) == {}, "an address that is not known cannot be missed"
+    unknown = replace(healthy_certificates(), cluster=replace(CLUSTER, nodes=(nameless, *CLUSTER.nodes[1:])))
+    assert bad_verdicts(unknown) == {}, "an address that is not known cannot be missed"
 
 
 def test_usages() -> None:
     """A peer certificate for servers only: the cluster would never form."""
-    sight = placed(healthy(), Kind.PEER, issued(Kind.PEER, usages=("server",)))
-    assert "wrong usages: it cannot be used as a client certificate" in said(
-        rows(sight)["n1", "peer", "disk"]
+    sight = with_leaf(healthy_certificates(), Kind.PEER, issue_leaf(Kind.PEER, usages=("server",)))
+    assert "wrong usages: it cannot be used as a client certificate" in fault_text(
+        judged_rows(sight)["n1", "peer", "disk"]
     )
 
 
 def test_an_issuer_whom_nobody_trusts() -> None:
     """By the bundle here, and by the node's own."""
-    sight = placed(healthy(), Kind.SERVER, issued(Kind.SERVER, ca=STRANGER))
-    row = rows(sight)["n1", "server", "wire:2379"]
+    sight = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
+    row = judged_rows(sight)["n1", "server", "wire:2379"]
     assert row.verdict is Verdict.WRONG_ISSUER
-    assert f"{STRANGER.common_name} is not in the certificate store or in ca.crt of n1" in said(row)
+    assert f"{OTHER_CA.common_name} is not in the certificate store or in ca.crt of n1" in fault_text(row)
 
 
 def test_a_ca_that_signs_no_longer() -> None:
     """Trusted while both are in the bundle; its leaves are to be replaced before it is dropped."""
     held = generation()
-    new = replace(held.authorities, client=STRANGER)
-    both = held.ca_bundle + STRANGER.certificate
-    sight = healthy(replace(held, authorities=new, ca_bundle=both))
-    found = rows(sight)
-    assert f", but the current CA is {STRANGER.common_name} → `rotate-certs`" in said(
+    new = replace(held.authorities, client=OTHER_CA)
+    both = held.ca_bundle + OTHER_CA.certificate
+    sight = healthy_certificates(replace(held, authorities=new, ca_bundle=both))
+    found = judged_rows(sight)
+    assert f", but the current CA is {OTHER_CA.common_name} → `rotate-certs`" in fault_text(
         found["n1", "server", "disk"]
     )
     assert not found["n1", "peer", "disk"].faults
     signing = {row.leaf.subject for row in judge(sight) if row.signs and row.role == "client CA" and row.leaf}
-    assert signing == {STRANGER.common_name}
+    assert signing == {OTHER_CA.common_name}
 
 
 def test_an_intermediate_in_the_file_leads_to_the_ca() -> None:
     """What stands behind it in the file counts."""
-    sight = healthy()
+    sight = healthy_certificates()
     inner, chain = intermediate(generation().authorities.client)
-    leaf = issued(Kind.SERVER, ca=inner)
+    leaf = issue_leaf(Kind.SERVER, ca=inner)
     whole = Credential(leaf.certificate_pem + chain, leaf.key_pem)
-    held = holding(Kind.SERVER, whole)
+    held = with_stored_leaf(Kind.SERVER, whole)
     held = replace(held, authorities=replace(held.authorities, client=inner))
-    found = rows(placed(healthy(held), Kind.SERVER, whole))
+    found = judged_rows(with_leaf(healthy_certificates(held), Kind.SERVER, whole))
     for place in ("laptop", "disk"):
-        assert not found["n1", "server", place].faults, said(found["n1", "server", place])
-    bare = changed(
-        placed(sight, Kind.SERVER, leaf), "n1", wire=Wire(Served(leaf.certificate_pem, True), Served())
+        assert not found["n1", "server", place].faults, fault_text(found["n1", "server", place])
+    bare = with_node(
+        with_leaf(sight, Kind.SERVER, leaf), "n1", wire=Wire(Served(leaf.certificate_pem, True), Served())
     )
-    assert rows(bare)["n1", "server", "disk"].verdict is Verdict.WRONG_ISSUER
+    assert judged_rows(bare)["n1", "server", "disk"].verdict is Verdict.WRONG_ISSUER
 
 
 # -- what was not seen -----------------------------------------------------------------------
@@ -194,20 +202,20 @@ def test_an_intermediate_in_the_file_leads_to_the_ca() -> None:
 
 def test_a_host_out_of_reach() -> None:
     """The laptop's own are judged; all else says why it was not seen."""
-    sight = healthy()
+    sight = healthy_certificates()
     nodes = {name: seen for name, seen in sight.nodes.items() if name != "n3"}
-    found = rows(replace(sight, nodes=nodes, unreachable={"n3": "no route to host"}))
+    found = judged_rows(replace(sight, nodes=nodes, unreachable={"n3": "no route to host"}))
     gone = [row for (node, _, place), row in found.items() if node == "n3" and place != "laptop"]
     assert len(gone) == 2 + 3 + 2
-    assert {said(row) for row in gone} == {"not seen: no route to host → make n3 reachable"}
+    assert {fault_text(row) for row in gone} == {"not seen: no route to host → make n3 reachable"}
     assert not found["n3", "server", "laptop"].faults
 
 
 def test_a_member_that_is_down() -> None:
     """Its disk is judged, its ports are closed."""
     closed = Wire(Served(error="Connection refused"), Served(error="Connection refused"))
-    found = rows(changed(healthy(), "n1", running=False, wire=closed))
-    assert said(found["n1", "peer", "wire:2380"]) == (
+    found = judged_rows(with_node(healthy_certificates(), "n1", running=False, wire=closed))
+    assert fault_text(found["n1", "peer", "wire:2380"]) == (
         "not seen: etcd is not running → `logs --node n1`, then `start`"
     )
     assert not found["n1", "peer", "disk"].faults
@@ -216,9 +224,9 @@ def test_a_member_that_is_down() -> None:
 def test_a_host_where_nothing_is_installed() -> None:
     """A new node, say: what to do is deploy."""
     closed = Wire(Served(error="Connection refused"), Served(error="Connection refused"))
-    found = rows(changed(healthy(), "n1", files={}, running=False, wire=closed))
+    found = judged_rows(with_node(healthy_certificates(), "n1", files={}, running=False, wire=closed))
     for role, place in (("server", "disk"), ("client CA", "disk"), ("peer", "wire:2380")):
-        assert "etcd is not installed on n1 → `deploy`" in said(found["n1", role, place])
+        assert "etcd is not installed on n1 → `deploy`" in fault_text(found["n1", role, place])
 
 
 @pytest.mark.parametrize(
@@ -226,29 +234,31 @@ def test_a_host_where_nothing_is_installed() -> None:
 )
 def test_a_certificate_that_is_refused(error: str, closed: bool) -> None:
     """It is told of the one that was shown, not of the port's; without its list etcd sends no alert."""
-    wire = healthy().nodes["n1"].wire
+    wire = healthy_certificates().nodes["n1"].wire
     assert wire
     refusing = replace(wire.client, accepted=False, error=error, closed=closed)
-    sight = changed(healthy(), "n1", wire=replace(wire, client=refusing))
-    assert bad(sight) == {("n1", "client", "laptop"): "refused"}
-    assert f"n1 refuses it on port 2379: {error}" in said(rows(sight)["n1", "client", "laptop"])
+    sight = with_node(healthy_certificates(), "n1", wire=replace(wire, client=refusing))
+    assert bad_verdicts(sight) == {("n1", "client", "laptop"): "refused"}
+    assert f"n1 refuses it on port 2379: {error}" in fault_text(judged_rows(sight)["n1", "client", "laptop"])
 
 
 def test_no_certificates_on_the_laptop() -> None:
     """Nothing is compared with it, and nothing is missing there; issuers are held against the disk's bundle."""
-    sight = replace(healthy(), held=None)
-    assert bad(sight) == {}
-    assert "laptop" not in {place for _, _, place in rows(sight)}
-    strange = placed(sight, Kind.SERVER, issued(Kind.SERVER, ca=STRANGER))
-    assert rows(strange)["n1", "server", "disk"].verdict is Verdict.WRONG_ISSUER
+    sight = replace(healthy_certificates(), held=None)
+    assert bad_verdicts(sight) == {}
+    assert "laptop" not in {place for _, _, place in judged_rows(sight)}
+    strange = with_leaf(sight, Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
+    assert judged_rows(strange)["n1", "server", "disk"].verdict is Verdict.WRONG_ISSUER
 
 
 def test_a_leaf_that_was_never_issued() -> None:
     """A node that is new in the inventory."""
     held = generation()
     fewer = {slot: leaf for slot, leaf in held.leaves.items() if slot != ("n2", Kind.PEER)}
-    row = rows(replace(healthy(), held=replace(held, leaves=fewer)))["n2", "peer", "laptop"]
-    assert said(row) == "missing: it was never issued → `deploy` issues it"
+    row = judged_rows(replace(healthy_certificates(), held=replace(held, leaves=fewer)))[
+        "n2", "peer", "laptop"
+    ]
+    assert fault_text(row) == "missing: it was never issued → `deploy` issues it"
 
 
 # -- the whole -------------------------------------------------------------------------------
@@ -256,8 +266,10 @@ def test_a_leaf_that_was_never_issued() -> None:
 
 def test_the_gravest_comes_first() -> None:
     """Expired, of another CA and without its names: all are told, the worst is the verdict."""
-    pair = issued(Kind.SERVER, ca=STRANGER, at=BORN, dns=("x",), addresses=(), days=10)
-    row = rows(replace(placed(healthy(), Kind.SERVER, pair), now=BORN + 20 * DAY))["n1", "server", "disk"]
+    pair = issue_leaf(Kind.SERVER, ca=OTHER_CA, at=BORN, dns=("x",), addresses=(), days=10)
+    row = judged_rows(replace(with_leaf(healthy_certificates(), Kind.SERVER, pair), now=BORN + 20 * DAY))[
+        "n1", "server", "disk"
+    ]
     assert [str(fault.verdict) for fault in row.faults] == [
         "expired",
         "wrong issuer",
@@ -269,33 +281,33 @@ def test_the_gravest_comes_first() -> None:
 
 def test_applications() -> None:
     """Judged by its dates; of a CA that was replaced it is shown until it ends, and calls nobody."""
-    good = issued(Kind.CLIENT, days=30)
-    strange = issued(Kind.CLIENT, ca=STRANGER)
+    good = issue_leaf(Kind.CLIENT, days=30)
+    strange = issue_leaf(Kind.CLIENT, ca=OTHER_CA)
     named = [
         Issued("", "billing", "", "", good.certificate_pem, good.key_pem, read_leaf(good.certificate_pem)),
         Issued(
             "", "old", "", "", strange.certificate_pem, strange.key_pem, read_leaf(strange.certificate_pem)
         ),
     ]
-    sight = replace(healthy(now=BORN + 25 * DAY), applications=tuple(named))
-    found = rows(sight)
-    assert said(found["billing", "application", "laptop"]).endswith("→ `certs.issue --name billing`")
+    sight = replace(healthy_certificates(now=BORN + 25 * DAY), applications=tuple(named))
+    found = judged_rows(sight)
+    assert fault_text(found["billing", "application", "laptop"]).endswith("→ `certs.issue --name billing`")
     old = found["old", "application", "laptop"]
     assert (old.verdict, old.gone, old.failing(4000 * DAY)) == (Verdict.RETIRED, True, False)
-    ended = rows(replace(sight, now=BORN + 4000 * DAY))
+    ended = judged_rows(replace(sight, now=BORN + 4000 * DAY))
     assert ("billing", "application", "laptop") in ended
     assert ("old", "application", "laptop") not in ended
 
 
 def test_what_ends_within_a_span_that_was_asked_for() -> None:
     """Not due yet: the cure has the same span."""
-    (fault,) = rows(replace(healthy(), within=400 * DAY))["n1", "server", "disk"].faults
+    (fault,) = judged_rows(replace(healthy_certificates(), within=400 * DAY))["n1", "server", "disk"].faults
     assert (fault.verdict, fault.do) == (Verdict.EXPIRING, "`rotate-certs --within 400d`")
 
 
 def test_what_ends_first_and_what_fails() -> None:
     """A CA before the leaves that end with it; mild verdicts fail only by their date."""
-    sight = healthy(now=BORN + 300 * DAY)
+    sight = healthy_certificates(now=BORN + 300 * DAY)
     report = Report("demo", sight.now, judge(sight))
     assert report.first
     assert (report.first.role, report.first.days) == ("server", 65)

@@ -15,7 +15,7 @@ from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.answers import SECONDS, Answers, MemberConnections
 from etcdctl_remote.remote.tunnels import SshTunnel
 from tests.conftest import Release
-from tests.contract.test_canary import Etcd, Here, running
+from tests.contract.tls_member import LoopbackHost, TlsMember, running_member
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.contract
 ADDRESS = "127.0.0.1"
 
 
-class Counting(Here):
+class Counting(LoopbackHost):
     """This machine as a host, and how often it was dialled from."""
 
     dialled = 0
@@ -34,11 +34,11 @@ class Counting(Here):
         return super().dial(address, port, timeout)
 
 
-def lines(etcd: Etcd) -> MemberConnections:
+def lines(etcd: TlsMember) -> MemberConnections:
     return MemberConnections(etcd.session([]).tls_context)
 
 
-def told(etcd: Etcd) -> Answers:
+def told(etcd: TlsMember) -> Answers:
     """What `etcdctl` tells."""
     listed = etcd.etcdctl("member", "list", "-w", "json")
     endpoint = etcdctl.endpoint(etcd.etcdctl("endpoint", "status", "-w", "json"))
@@ -46,11 +46,11 @@ def told(etcd: Etcd) -> Answers:
     return Answers(endpoint, etcdctl.members(listed), etcdctl.listed_by(listed))
 
 
-@pytest.mark.usefixtures("forbearing")
+@pytest.mark.usefixtures("long_timeouts")
 @pytest.mark.parametrize("version", FOR_TESTS)
 def test_the_same_as_by_etcdctl(version: str, programs: Release, tmp_path: Path) -> None:
     """Each release, to the last field; over one connection, and over another once etcd has hung."""
-    with running(programs(version), tmp_path, version) as etcd:
+    with running_member(programs(version), tmp_path, version) as etcd:
         etcd.etcdctl("put", "a", "b")
         here, asked, port = Counting(), lines(etcd), etcd.cluster.ports.client
         assert told(etcd).endpoint.revision == 2
@@ -77,17 +77,17 @@ def test_the_same_as_by_etcdctl(version: str, programs: Release, tmp_path: Path)
 def test_a_gateway_that_is_off(programs: Release, tmp_path: Path) -> None:
     """Then only `etcdctl` can tell."""
     version = FOR_TESTS[0]
-    with running(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as etcd:
-        assert lines(etcd).ask(Here(), ADDRESS, etcd.cluster.ports.client) is None  # type: ignore[arg-type]
+    with running_member(programs(version), tmp_path, version, "--enable-grpc-gateway=false") as etcd:
+        assert lines(etcd).ask(LoopbackHost(), ADDRESS, etcd.cluster.ports.client) is None  # type: ignore[arg-type]
 
 
 def test_auth_that_is_on(programs: Release, tmp_path: Path) -> None:
     """The gateway takes no user from a certificate, `etcdctl` does."""
     version = FOR_TESTS[0]
-    with running(programs(version), tmp_path, version) as etcd:
+    with running_member(programs(version), tmp_path, version) as etcd:
         for words in ("user add root:secret", "user grant-role root root", "auth enable"):
             assert etcd.etcdctl(*words.split())
-        assert lines(etcd).ask(Here(), ADDRESS, etcd.cluster.ports.client) is None  # type: ignore[arg-type]
+        assert lines(etcd).ask(LoopbackHost(), ADDRESS, etcd.cluster.ports.client) is None  # type: ignore[arg-type]
 
 
 def test_nobody_there() -> None:
@@ -96,4 +96,4 @@ def test_nobody_there() -> None:
     def nothing(node: str) -> None:
         raise Failed(f"there are no certificates for {node} here")
 
-    assert MemberConnections(nothing).ask(Here(), ADDRESS, free_port()) is None  # type: ignore[arg-type]
+    assert MemberConnections(nothing).ask(LoopbackHost(), ADDRESS, free_port()) is None  # type: ignore[arg-type]

@@ -23,9 +23,13 @@ from etcdctl_remote.observed.host_activity import read_activity
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.state import Data, Member, PathState, Served, UnitState, Wire
 from etcdctl_remote.pki.profiles import Kind
-from tests.unit import hostile
-
-from .sights import changed, healthy, issued, with_files
+from tests.unit import untrusted_input
+from tests.unit.observed.certificates.certificate_states import (
+    healthy_certificates,
+    issue_leaf,
+    with_files,
+    with_node,
+)
 
 DATA = Path(__file__).parent / "data"
 HOSTS = {path.stem: path.read_text("utf-8") for path in sorted(DATA.glob("*.txt"))}
@@ -56,18 +60,20 @@ def plain(member: Member) -> bool:
 
 
 @pytest.mark.parametrize("parser", ANSWERS, ids=lambda parser: parser.__name__)
-@hostile.few
+@untrusted_input.few_examples
 @given(st.data())
 def test_answers_of_members(parser: Callable[[str], Any], data: st.DataObject) -> None:
     """etcdctl's JSON with any part replaced: what is read can be shown, and a name or an address is one."""
-    found = hostile.read(parser, data.draw(hostile.damaged(ANSWERS[parser]) | hostile.TEXT))
-    assert all(map(hostile.one_line, hostile.texts(found)))
+    found = untrusted_input.parse_or_none(
+        parser, data.draw(untrusted_input.damaged_json(ANSWERS[parser]) | untrusted_input.TEXT)
+    )
+    assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(found)))
     if parser is etcdctl.members:
         assert all(map(plain, found or ()))
 
 
 @pytest.mark.parametrize("parser", ANSWERS, ids=lambda parser: parser.__name__)
-@pytest.mark.parametrize("text", hostile.DEEP, ids=lambda text: text[:5])
+@pytest.mark.parametrize("text", untrusted_input.DEEP, ids=lambda text: text[:5])
 def test_json_beyond_what_python_reads(parser: Callable[[str], Any], text: str) -> None:
     """Nested or written too long: that is no answer, and no crash."""
     for good in (text, LIST.replace("[", text, 1), STATUS.replace("3", text, 1)):
@@ -85,15 +91,18 @@ class Says:
         return json.loads(self.said.get(path, "{}"))
 
 
-@hostile.few
-@given(hostile.damaged(json.dumps(json.loads(STATUS)[0]["Status"])), hostile.damaged(LIST))
+@untrusted_input.few_examples
+@given(
+    untrusted_input.damaged_json(json.dumps(json.loads(STATUS)[0]["Status"])),
+    untrusted_input.damaged_json(LIST),
+)
 def test_answers_of_the_gateway(status: str, members: str) -> None:
     """The same over etcd's JSON gateway, which writes numbers as texts."""
     try:
         found = answers.asked(cast(Gateway, Says(status, members)))
     except answers.TROUBLE:
         return
-    assert all(map(hostile.one_line, hostile.texts(found)))
+    assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(found)))
     assert all(map(plain, found.members))
 
 
@@ -135,13 +144,13 @@ RAW = {PathState: {"text", "content"}, UnitState: {"flags"}}
 """The content of files, which goes back to the same host, and the words that a process runs with."""
 
 
-@hostile.few
+@untrusted_input.few_examples
 @given(st.data())
 def test_what_a_host_says(data: st.DataObject) -> None:
     """A whole observation with lines replaced: it is always read, and names no path that no inventory could give."""
-    text = data.draw(hostile.garbled(HOSTS[data.draw(st.sampled_from(sorted(HOSTS)))]))
+    text = data.draw(untrusted_input.garbled_output(HOSTS[data.draw(st.sampled_from(sorted(HOSTS)))]))
     seen = parse("n1", text)
-    assert all(map(hostile.one_line, hostile.texts(seen, RAW)))
+    assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(seen, RAW)))
     assert not any(untrusted.CONTROL.search(word) for word in seen.unit.flags or ())
     assert all(map(plain, seen.members or ()))
     if seen.installed:
@@ -154,14 +163,14 @@ SECTIONS = sorted({line[2:] for text in HOSTS.values() for line in text.split("\
 
 
 @pytest.mark.parametrize(
-    "text", [*hostile.DEEP, *hostile.PIECES[:14], "9" * 20], ids=lambda text: repr(text)[:8]
+    "text", [*untrusted_input.DEEP, *untrusted_input.PIECES[:14], "9" * 20], ids=lambda text: repr(text)[:8]
 )
 def test_a_section_that_is_nonsense(text: str) -> None:
     """Of each section alone: as a line of it, as a value, and behind what was there."""
     for name in SECTIONS:
         for line in (text, f"0\n{text}", f"MainPID={text}", f"{text}|{text}|700|{text}|{text}", f"a  {text}"):
             seen = parse("n1", f"\n@@{name}\n{line}\n@@end\n")
-            assert all(map(hostile.one_line, hostile.texts(seen, RAW)))
+            assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(seen, RAW)))
 
 
 @pytest.mark.parametrize("path", ["/etc" * 1000, "/a/../b", "/a b", "/proc/1", "relative", "/a;b", "/$(id)"])
@@ -184,24 +193,24 @@ def test_what_came_first_counts() -> None:
     assert parse("n1", told).data is Data.MEMBER
 
 
-@hostile.few
+@untrusted_input.few_examples
 @given(
     st.lists(
         st.builds(
             "{}={}".format,
             st.sampled_from(["uptime", "stat", "scheduled", "lock", "pid", "job"]),
-            hostile.LINE,
+            untrusted_input.LINE,
         )
     )
 )
 def test_what_goes_on_around(lines: list[str]) -> None:
     """Uptimes, shutdowns and locks of package managers."""
-    assert all(map(hostile.one_line, hostile.texts(read_activity(lines))))
+    assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(read_activity(lines))))
 
 
-@hostile.few
+@untrusted_input.few_examples
 @given(
-    hostile.garbled(
+    untrusted_input.garbled_output(
         "@@facts\nclock=1795242735.5\nconfig=/etc/etcd\nwanted=a\nMainPID=5\n@@stat\nca.crt|644|root|root\n@@end\n"
     )
 )
@@ -211,21 +220,21 @@ def test_certificates_on_a_disk(text: str) -> None:
     assert found.ahead is None or abs(found.ahead.days) < 200_000
 
 
-@hostile.few
-@given(hostile.TEXT)
+@untrusted_input.few_examples
+@given(untrusted_input.TEXT)
 def test_the_last_word_of_etcdctl(text: str) -> None:
     """Its errors in one line."""
-    assert hostile.one_line(etcdctl.error_line(text))
+    assert untrusted_input.is_one_line(etcdctl.error_line(text))
     took = etcdctl.milliseconds(text)
     assert took is None or took < 1e30
 
 
-ISSUED = ssl.PEM_cert_to_DER_cert(issued(Kind.PEER).certificate_pem.decode())
+ISSUED = ssl.PEM_cert_to_DER_cert(issue_leaf(Kind.PEER).certificate_pem.decode())
 VERSION = ISSUED.index(bytes.fromhex("a003020102")) + 4
 
 
 @pytest.mark.filterwarnings("ignore::cryptography.utils.CryptographyDeprecationWarning")
-@hostile.few
+@untrusted_input.few_examples
 @given(st.dictionaries(st.integers(0, len(ISSUED) - 1), st.integers(0, 255), max_size=3))
 @example({VERSION: 9})
 @example({ISSUED.index(bytes.fromhex("2a8648ce3d0201")) + 6: 9})
@@ -233,8 +242,8 @@ def test_certificates_that_are_none(changes: Mapping[int, int]) -> None:
     """On a disk and on the wire: it is judged, or told as unreadable, and the other nodes' are judged all the same."""
     der = bytes(changes.get(at, byte) for at, byte in enumerate(ISSUED))
     pem = ssl.DER_cert_to_PEM_cert(der).encode()
-    odd = with_files(healthy(), "n1", {"peer.crt": File(0o644, "root", "root", pem)})
-    odd = changed(odd, "n1", wire=Wire(Served(pem), Served(pem, carried=pem)))
+    odd = with_files(healthy_certificates(), "n1", {"peer.crt": File(0o644, "root", "root", pem)})
+    odd = with_node(odd, "n1", wire=Wire(Served(pem), Served(pem, carried=pem)))
     assert [row for row in judge(odd) if row.node == "n2"] == [
-        row for row in judge(healthy()) if row.node == "n2"
+        row for row in judge(healthy_certificates()) if row.node == "n2"
     ]

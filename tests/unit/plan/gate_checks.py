@@ -9,7 +9,7 @@ from typing import Any
 
 from etcdctl_remote.observed.state import ClusterState, Marker, Member, Served, UnitState, Wire
 from tests.unit.plan.clusters import CLUSTER, Voter, lost, observed
-from tests.unit.plan.gate import ACTS, BEHIND, Case, Gate, agrees, cases, said, severed
+from tests.unit.plan.gate_model import ACTS, BEHIND, Case, Gate, actual_verdict, agrees, cases, cut_link_cases
 
 # -- what it says ------------------------------------------------------------------------------
 
@@ -51,7 +51,7 @@ def says_why(gate: Gate) -> None:
 def spare_or_thin(gate: Gate) -> None:
     """Just a quorum for a moment is what every restart of three is like; with another one away it is not."""
     for kinds, answer in ((("steady",) * 3, "spare"), (("steady",) * 4 + ("dead",), "thin")):
-        assert said(Case("restart", (0,), kinds).asked(gate)) == answer
+        assert actual_verdict(Case("restart", (0,), kinds).asked(gate)) == answer
     both = gate.Verdict(risks=(gate.Risk.SPARE, gate.Risk.THIN))
     assert both.named == (gate.Risk.THIN,), "only that takes the cluster's name"
 
@@ -65,7 +65,7 @@ def counts_links(gate: Gate) -> None:
         cuts = {one: frozenset({other})}
         members = tuple(gate.MemberView(name, cut=cuts.get(name, frozenset())) for name in ("n0", "n1", "n2"))
         told = gate.judge(gate.Act.RESTART, ["n0"], gate.QuorumView(members, ("n0", "n1", "n2")))
-        assert said(told) == "no", "one side that says so is enough"
+        assert actual_verdict(told) == "no", "one side that says so is enough"
 
 
 def bad_data(gate: Gate) -> None:
@@ -102,16 +102,16 @@ def untold(gate: Gate) -> None:
     """Where nobody may judge nothing is allowed but an outage that somebody takes."""
     on = gate.QuorumView((gate.MemberView("n0"),), ("n0", "n1"), untold="denied")
     assert gate.judge(gate.Act.RESTART, ["n0"], on).refusals == ("denied",)
-    assert said(gate.judge(gate.Act.STOP, ["n0", "n1"], on)) == "outage"
+    assert actual_verdict(gate.judge(gate.Act.STOP, ["n0", "n1"], on)) == "outage"
     dark = gate.QuorumView((), ("n0", "n1"), uncertain=("n1",))
     why = "etcd is running on n1 but does not report whether it has a quorum: see `health` and `logs`"
     assert gate.judge(gate.Act.RESTART, ["n0"], dark).refusals == (why,)
-    assert said(gate.judge(gate.Act.RESTART, ["n0", "n1"], dark)) == "outage"
+    assert actual_verdict(gate.judge(gate.Act.RESTART, ["n0", "n1"], dark)) == "outage"
     denied = gate.QuorumView((), ("n0",), untold="denied")
-    assert said(gate.judge(gate.Act.STOP, ["n0"], denied)) == "outage"
+    assert actual_verdict(gate.judge(gate.Act.STOP, ["n0"], denied)) == "outage"
     quiet = gate.QuorumView((), ("n0", "n1"))
-    assert said(gate.judge(gate.Act.STOP, ["n0", "n1"], quiet)) == "yes"
-    assert said(gate.judge(gate.Act.STOP, ["n0"], gate.QuorumView((), ()))) == "yes"
+    assert actual_verdict(gate.judge(gate.Act.STOP, ["n0", "n1"], quiet)) == "yes"
+    assert actual_verdict(gate.judge(gate.Act.STOP, ["n0"], gate.QuorumView((), ()))) == "yes"
 
 
 def half_a_cluster(gate: Gate) -> None:
@@ -123,8 +123,8 @@ def half_a_cluster(gate: Gate) -> None:
         (gate.MemberView("n2", live=False, known=False), "no"),
     ):
         on = gate.QuorumView((*seen, other), ("n0", "n1"))
-        assert said(gate.judge(gate.Act.RESTART, ["n0", "n1"], on)) == answer, other
-        assert said(gate.judge(gate.Act.STOP, ["n0", "n1"], on)) == "outage"
+        assert actual_verdict(gate.judge(gate.Act.RESTART, ["n0", "n1"], on)) == answer, other
+        assert actual_verdict(gate.judge(gate.Act.STOP, ["n0", "n1"], on)) == "outage"
 
 
 def edges(gate: Gate) -> None:
@@ -389,4 +389,4 @@ def all_small(gate: Gate) -> None:
     """Every state of up to three members, and every cut between them."""
     for size in (1, 2, 3):
         agrees(gate, cases(size))
-        agrees(gate, severed(size))
+        agrees(gate, cut_link_cases(size))

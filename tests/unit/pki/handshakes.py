@@ -1,4 +1,4 @@
-"""Shake hands in memory, as strictly as OpenSSL can."""
+"""TLS handshakes in memory, as strict as OpenSSL can make them."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pathlib import Path
 from etcdctl_remote.pki.authority import Credential
 
 
-def shake(
+def handshake(
     folder: Path, server: Credential, trust: bytes, name: str, client: Credential | None, roots: bytes
 ) -> tuple[str, str]:
     """The listener demands a certificate of `trust`, the dialler dials `name` and trusts `roots`.

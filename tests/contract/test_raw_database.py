@@ -16,8 +16,8 @@ from etcdctl_remote.errors import UsageError
 from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, located
 from etcdctl_remote.plan.steps.snapshot import Damaged
 from tests.conftest import NEWEST, Release
-from tests.contract.test_drill import files
-from tests.contract.test_first_start import etcd, serves
+from tests.contract.node_certificates import issue_node_files
+from tests.contract.plain_member import running_etcd, wait_for_leader
 from tests.simulation.fake_hosts import cluster_spec
 from tests.waiting import PATIENCE
 
@@ -45,14 +45,14 @@ def test_a_database_file(programs: Release, tmp_path: Path) -> None:
         folder.mkdir(mode=0o700)
     early = b""
     for value in "ab":
-        with etcd(release, data) as (process, client):
-            assert serves(process, client)
+        with running_etcd(release, data) as (process, client):
+            assert wait_for_leader(process, client)
             write(client, value)
             process.terminate()
             process.wait()
         early = early or (data / "member/snap/db").read_bytes()
     late = (data / "member/snap/db").read_bytes()
-    given = files(tmp_path / "pki", datetime.now(UTC))
+    given = issue_node_files(tmp_path / "pki", datetime.now(UTC))
 
     def fetched(text: Path) -> FetchedBackup:
         stores, name = located(cluster_spec(), str(text))

@@ -16,7 +16,7 @@ from etcdctl_remote.observed.observe import Question, command
 from tests.conftest import Release
 from tests.simulation.fake_hosts import LocalHost, cluster_spec
 
-from .test_first_start import etcd
+from .plain_member import running_etcd
 
 pytestmark = pytest.mark.contract
 
@@ -32,7 +32,7 @@ def test_who_runs_is_known_by_the_database_it_has_open(programs: Release, tmp_pa
     """With its version, size and ports, whatever its name and places are; stopped, if it lies where ours would go."""
     data, wanted = tmp_path / "theirs" / "kv", tmp_path / "theirs"
     wanted.mkdir()
-    with etcd(programs(FOR_TESTS[0]), data) as (process, client):
+    with running_etcd(programs(FOR_TESTS[0]), data) as (process, client):
         while not (seen := found(data, tmp_path / "elsewhere")):
             assert process.poll() is None
     assert (seen.runs, seen.version, bool(seen.size)) == (True, FOR_TESTS[0], True)

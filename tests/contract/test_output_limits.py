@@ -20,9 +20,9 @@ from etcdctl_remote.remote.host import Command
 from etcdctl_remote.remote.ssh_host import SshHost
 from tests.waiting import until
 
-from .conftest import PATIENT, Connect
+from .connections import PATIENT, Connect
+from .processes import still_running
 from .sshd import Sshd
-from .test_commands import still_running
 
 MARK = f"endless-answer-{os.getpid()}"
 ANSWERS = ["cat /dev/zero", "cat /dev/zero >&2", "yes"]

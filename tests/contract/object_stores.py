@@ -19,7 +19,7 @@ from etcdctl_remote.lab.releases import cache
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 
-from .amazon import LOCKED
+from .s3_server import LOCKED
 
 SECRET = "dGVzdA=="
 KEYS = {
@@ -42,7 +42,7 @@ CACHE = cache()
 def moto() -> Iterator[int]:
     """Run moto's server with the buckets `backups` and `locked`; gives its port."""
     port = free_port()
-    words = (sys.executable, "-m", "tests.contract.amazon", str(port))
+    words = (sys.executable, "-m", "tests.contract.s3_server", str(port))
     bucket = Request(f"http://127.0.0.1:{port}/backups", method="PUT")
     with _serving(words, lambda: bucket):
         _lock(f"http://127.0.0.1:{port}/{LOCKED}")

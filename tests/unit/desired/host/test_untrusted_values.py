@@ -20,16 +20,16 @@ from etcdctl_remote.desired.host.spec import Platform
 from etcdctl_remote.desired.inventory import words
 from etcdctl_remote.desired.inventory.model import ClusterSpec, Version
 from etcdctl_remote.desired.layout import Layout
-from tests.unit import hostile
+from tests.unit import untrusted_input
 from tests.unit.desired import systemd
-from tests.unit.desired.wishes import pki, wish
+from tests.unit.desired.inventories import fake_pki, parse_inventory
 
-CLUSTER = wish()
-SHOWN = hostile.TEXT.filter(lambda text: "\ud800" not in text and "\udc80" not in text)
+CLUSTER = parse_inventory()
+SHOWN = untrusted_input.TEXT.filter(lambda text: "\ud800" not in text and "\udc80" not in text)
 """What can be written into a file."""
 
 
-MEMBER = Membership("token-1", "existing", pki())
+MEMBER = Membership("token-1", "existing", fake_pki())
 """Its unit has no variable at all, so any that a value brought in would show."""
 
 
@@ -44,7 +44,7 @@ def keys(text: str) -> list[tuple[str, str]]:
     return [(section, key) for section, key, _ in systemd.lines(text)]
 
 
-@hostile.few
+@untrusted_input.few_examples
 @given(SHOWN)
 def test_a_setting_stays_one_argument(text: str) -> None:
     """Whatever the inventory allows there comes to etcd as it was typed, and the unit has no line more."""
@@ -62,12 +62,12 @@ def test_a_setting_stays_one_argument(text: str) -> None:
     assert f"--log-rotation-config-json={text}" in systemd.arguments(command)
 
 
-@hostile.few
+@untrusted_input.few_examples
 @given(SHOWN)
 def test_a_list_of_members_stays_one_argument(text: str) -> None:
     """It holds what others call themselves."""
-    joining = Membership("token-1", "existing", pki(), initial_cluster=f"{text}=https://10.0.0.1:2380")
-    found, why = hostile.refused(lambda: unit(CLUSTER, joining), ValueError)
+    joining = Membership("token-1", "existing", fake_pki(), initial_cluster=f"{text}=https://10.0.0.1:2380")
+    found, why = untrusted_input.result_or_refusal(lambda: unit(CLUSTER, joining), ValueError)
     if found is None:
         assert "control character" in why
         return
@@ -76,7 +76,7 @@ def test_a_list_of_members_stays_one_argument(text: str) -> None:
     assert f"--initial-cluster={joining.initial_cluster}" in systemd.arguments(command)
 
 
-@hostile.few
+@untrusted_input.few_examples
 @given(
     st.sampled_from(["Environment", "ReadWritePaths", "UnsetEnvironment", "Nice", "MemoryMax"]),
     SHOWN.filter(str.strip),
@@ -110,16 +110,16 @@ PLAIN: tuple[Callable[[str], str], ...] = (
 
 
 @pytest.mark.parametrize("check", PLAIN, ids=lambda check: check.__name__)
-@hostile.few
+@untrusted_input.few_examples
 @given(SHOWN)
 def test_all_other_values_are_plain(check: Callable[[str], str], text: str) -> None:
     """An inventory lets nothing in there that a shell would not take for one word, or systemd for more than text."""
-    found = hostile.read(check, text)
+    found = untrusted_input.parse_or_none(check, text)
     assert found is None or (shlex.quote(found) == found and "%" not in found)
 
 
-@hostile.few
-@given(st.text("a \"'%$", max_size=4), st.sampled_from([*hostile.ENDS[:7], "\0", "\x7f", "\x1b"]))
+@untrusted_input.few_examples
+@given(st.text("a \"'%$", max_size=4), st.sampled_from([*untrusted_input.ENDS[:7], "\0", "\x7f", "\x1b"]))
 def test_no_file_takes_a_control_character(text: str, end: str) -> None:
     """Should one get past all checks it is a bug, and ends there: no template gains a line."""
     odd = f"{text}{end}{text}"
@@ -137,19 +137,22 @@ def test_shells_read_the_scripts() -> None:
         subprocess.run(["sh", "-n"], input=text.encode(), check=True)
 
 
-@hostile.few
-@given(hostile.damaged(Identity("demo", "ab12", "cd34", "n1").encode().decode()) | hostile.TEXT)
+@untrusted_input.few_examples
+@given(
+    untrusted_input.damaged_json(Identity("demo", "ab12", "cd34", "n1").encode().decode())
+    | untrusted_input.TEXT
+)
 def test_a_marker_is_one_or_none(text: str) -> None:
     """What it names may be shown, and compared; whatever else lies there is no marker."""
-    found = hostile.read(Identity.decode, text.encode("utf-8", "replace"))  # type: ignore[arg-type]
+    found = untrusted_input.parse_or_none(Identity.decode, text.encode("utf-8", "replace"))  # type: ignore[arg-type]
     if found:
-        assert all(shlex.quote(word) == word for word in hostile.texts(found))
+        assert all(shlex.quote(word) == word for word in untrusted_input.texts_in(found))
         assert int(found.cluster_id, 16) < 1 << 64
         assert Identity.decode(found.encode()) == found
         assert json.loads(found.encode())["name"] == found.name
 
 
-@pytest.mark.parametrize("text", hostile.DEEP, ids=lambda text: text[:5])
+@pytest.mark.parametrize("text", untrusted_input.DEEP, ids=lambda text: text[:5])
 def test_a_marker_beyond_what_python_reads(text: str) -> None:
     """That is none, and no crash."""
     with pytest.raises(ValueError, match="not a member marker"):
@@ -158,4 +161,4 @@ def test_a_marker_beyond_what_python_reads(text: str) -> None:
 
 def test_versions_are_numbers() -> None:
     """A release becomes part of paths."""
-    assert hostile.read(Version.parse, "3.6.14/../../x") is None
+    assert untrusted_input.parse_or_none(Version.parse, "3.6.14/../../x") is None

@@ -11,37 +11,41 @@ from etcdctl_remote.observed.certificates.verdicts import Verdict
 from etcdctl_remote.observed.state import Served, Wire
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.profiles import Kind
-from tests.unit.observed.sights import (
+from tests.unit.observed.certificates.certificate_states import (
     BORN,
-    bad,
-    changed,
-    file,
+    bad_verdicts,
     generation,
-    healthy,
-    holding,
-    issued,
-    placed,
-    rows,
+    healthy_certificates,
+    issue_leaf,
+    judged_rows,
+    pki_file,
     with_files,
+    with_leaf,
+    with_node,
+    with_stored_leaf,
 )
 
-from .test_judging import DAY, STRANGER, said
+from .certificate_states import DAY, OTHER_CA, fault_text
 
 
 def test_a_node_with_something_newer() -> None:
     """Somebody else rotated: putting the older one back would be wrong."""
-    sight = placed(healthy(now=BORN + 60 * DAY), Kind.SERVER, issued(Kind.SERVER, at=BORN + 30 * DAY))
-    row = rows(sight)["n1", "server", "disk"]
-    assert said(row).startswith(
+    sight = with_leaf(
+        healthy_certificates(now=BORN + 60 * DAY), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 30 * DAY)
+    )
+    row = judged_rows(sight)["n1", "server", "disk"]
+    assert fault_text(row).startswith(
         "differs from laptop: the certificate store has a different one, "
         "which expires on 2031-05-17 → another copy"
     )
-    assert not rows(sight)["n1", "server", "laptop"].faults
+    assert not judged_rows(sight)["n1", "server", "laptop"].faults
 
 
 def test_nothing_older_is_to_be_put_beside_something_newer() -> None:
     """One way out for all that was found: get the newer certificates."""
-    sight = placed(healthy(now=BORN + 60 * DAY), Kind.SERVER, issued(Kind.SERVER, at=BORN + 30 * DAY))
+    sight = with_leaf(
+        healthy_certificates(now=BORN + 60 * DAY), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 30 * DAY)
+    )
     found = judge(with_files(sight, "n2", {"peer.crt": None}))
     told = {fault.do for row in found for fault in row.faults if fault.verdict is not Verdict.NOT_SEEN}
     assert told == {
@@ -52,10 +56,10 @@ def test_nothing_older_is_to_be_put_beside_something_newer() -> None:
 
 def test_a_process_that_serves_another_file() -> None:
     """etcd reads them at each handshake: then it is another process, or another file."""
-    held = holding(Kind.SERVER, other := issued(Kind.SERVER))
-    sight = healthy(held)
+    held = with_stored_leaf(Kind.SERVER, other := issue_leaf(Kind.SERVER))
+    sight = healthy_certificates(held)
     old = Wire(Served(generation().credential("n1", Kind.SERVER).certificate_pem, True), Served())
-    found = rows(changed(sight, "n1", wire=old))
+    found = judged_rows(with_node(sight, "n1", wire=old))
     assert [str(f.verdict) for f in found["n1", "server", "wire:2379"].faults] == [
         "differs from disk",
         "differs from laptop",
@@ -65,19 +69,22 @@ def test_a_process_that_serves_another_file() -> None:
 
 def test_a_swapped_key() -> None:
     """The certificate is the laptop's, its key is not: etcd fails at each handshake."""
-    key = file(issued(Kind.SERVER).key_pem)
-    sight = with_files(healthy(), "n1", {"server.key": key})
-    sight = changed(
+    key = pki_file(issue_leaf(Kind.SERVER).key_pem)
+    sight = with_files(healthy_certificates(), "n1", {"server.key": key})
+    sight = with_node(
         sight,
         "n1",
         wire=replace(sight.nodes["n1"].wire or Wire(Served(), Served()), client=Served(error="alert")),
     )
-    assert bad(sight) == {("n1", "server", "disk"): "wrong key", ("n1", "server", "wire:2379"): "not seen"}
+    assert bad_verdicts(sight) == {
+        ("n1", "server", "disk"): "wrong key",
+        ("n1", "server", "wire:2379"): "not seen",
+    }
     assert (
-        said(rows(sight)["n1", "server", "wire:2379"])
+        fault_text(judged_rows(sight)["n1", "server", "wire:2379"])
         == "not seen: alert → `deploy` installs the files from the certificate store"
     )
-    assert said(rows(sight)["n1", "server", "disk"]) == (
+    assert fault_text(judged_rows(sight)["n1", "server", "disk"]) == (
         "wrong key: server.key is not the key of this certificate → `deploy` installs the files from the "
         "certificate store"
     )
@@ -85,16 +92,16 @@ def test_a_swapped_key() -> None:
 
 def test_a_swapped_key_on_the_laptop() -> None:
     """Nothing on the nodes is wrong, but the next write of these files would break a member."""
-    pair = Credential(generation().credential("n1", Kind.PEER).certificate_pem, issued(Kind.PEER).key_pem)
-    found = rows(replace(healthy(), held=holding(Kind.PEER, pair)))
-    assert "belongs to another certificate → `rotate-certs`" in said(found["n1", "peer", "laptop"])
+    pair = Credential(generation().credential("n1", Kind.PEER).certificate_pem, issue_leaf(Kind.PEER).key_pem)
+    found = judged_rows(replace(healthy_certificates(), held=with_stored_leaf(Kind.PEER, pair)))
+    assert "belongs to another certificate → `rotate-certs`" in fault_text(found["n1", "peer", "laptop"])
 
 
 def test_a_key_that_everybody_can_read() -> None:
     """The certificate serves on, and is to be replaced."""
-    key = replace(healthy().nodes["n1"].files["peer.key"], mode=0o644)
-    row = rows(with_files(healthy(), "n1", {"peer.key": key}))["n1", "peer", "disk"]
-    assert said(row).startswith("open key: peer.key has mode 0644")
+    key = replace(healthy_certificates().nodes["n1"].files["peer.key"], mode=0o644)
+    row = judged_rows(with_files(healthy_certificates(), "n1", {"peer.key": key}))["n1", "peer", "disk"]
+    assert fault_text(row).startswith("open key: peer.key has mode 0644")
 
 
 @pytest.mark.parametrize(
@@ -107,10 +114,10 @@ def test_a_key_that_everybody_can_read() -> None:
 )
 def test_a_lost_file(name: str, where: tuple[str, str, str]) -> None:
     """Only it is missing; the process serves on."""
-    sight = with_files(healthy(), "n1", {name: None})
-    assert bad(sight) == {where: "missing"}
+    sight = with_files(healthy_certificates(), "n1", {name: None})
+    assert bad_verdicts(sight) == {where: "missing"}
     assert (
-        said(rows(sight)[where])
+        fault_text(judged_rows(sight)[where])
         == f"missing: {name} does not exist → `deploy` installs the files from the certificate store"
     )
 
@@ -121,32 +128,38 @@ def test_a_lost_file(name: str, where: tuple[str, str, str]) -> None:
 @pytest.mark.parametrize(("name", "role"), [("server.crt", "server"), ("ca.crt", "client CA")])
 def test_a_file_that_is_no_certificate(content: bytes, name: str, role: str) -> None:
     """Said of this file alone."""
-    assert bad(with_files(healthy(), "n1", {name: file(content)})) == {("n1", role, "disk"): "unreadable"}
+    assert bad_verdicts(with_files(healthy_certificates(), "n1", {name: pki_file(content)})) == {
+        ("n1", role, "disk"): "unreadable"
+    }
 
 
 def test_bundles_that_differ() -> None:
     """A CA too many, and one too few: the states of a CA rotation that did not end."""
     held = generation()
-    foreign = file(held.ca_bundle + STRANGER.certificate)
-    more = [r for r in judge(with_files(healthy(), "n2", {"ca.crt": foreign})) if r.faults]
+    foreign = pki_file(held.ca_bundle + OTHER_CA.certificate)
+    more = [r for r in judge(with_files(healthy_certificates(), "n2", {"ca.crt": foreign})) if r.faults]
     assert [(r.node, r.role, str(r.verdict)) for r in more] == [("n2", "client CA", "differs from laptop")]
-    wider = replace(held, ca_bundle=held.ca_bundle + STRANGER.certificate)
-    less = [r for r in judge(replace(healthy(), held=wider)) if r.faults]
+    wider = replace(held, ca_bundle=held.ca_bundle + OTHER_CA.certificate)
+    less = [r for r in judge(replace(healthy_certificates(), held=wider)) if r.faults]
     assert {(r.node, r.role, str(r.verdict)) for r in less} == {
         (n, "client CA", "missing") for n in ("n1", "n2", "n3")
     }
-    assert "lacks this CA, which is in the certificate store" in said(less[0])
+    assert "lacks this CA, which is in the certificate store" in fault_text(less[0])
 
 
 def test_a_leaf_in_place_of_a_ca() -> None:
     """It may sign nothing."""
-    leaf = file(generation().ca_bundle + issued(Kind.SERVER).certificate_pem)
-    found = [r for r in judge(with_files(healthy(), "n2", {"ca.crt": leaf})) if r.faults]
+    leaf = pki_file(generation().ca_bundle + issue_leaf(Kind.SERVER).certificate_pem)
+    found = [r for r in judge(with_files(healthy_certificates(), "n2", {"ca.crt": leaf})) if r.faults]
     assert [str(r.verdict) for r in found] == ["wrong usages"]
 
 
 def test_a_process_older_than_its_unit() -> None:
     """CA files are read once, at the start: what lies there now may not be what it trusts."""
-    sight = changed(healthy(), "n3", stale=True)
-    assert bad(sight) == {("n3", role, "disk"): "not loaded" for role in ("client CA", "peer CA")}
-    assert bad(changed(sight, "n3", running=False, wire=None)).keys().isdisjoint({("n3", "peer CA", "disk")})
+    sight = with_node(healthy_certificates(), "n3", stale=True)
+    assert bad_verdicts(sight) == {("n3", role, "disk"): "not loaded" for role in ("client CA", "peer CA")}
+    assert (
+        bad_verdicts(with_node(sight, "n3", running=False, wire=None))
+        .keys()
+        .isdisjoint({("n3", "peer CA", "disk")})
+    )

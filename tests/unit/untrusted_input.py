@@ -1,4 +1,4 @@
-"""What may come from a host that somebody took over: words that mean something to systemd, a shell, a terminal or us."""
+"""Hypothesis strategies for the answers of a compromised host: text that is special to systemd, a shell or a terminal."""
 
 from __future__ import annotations
 
@@ -54,12 +54,12 @@ TREES = st.recursive(
 DEEP = ("[" * 100_000, '{"a":' * 100_000, "1" * 5000, "-", '"', "[" + "1," * 50_000 + "1]")
 """JSON that is nested, or written, beyond what Python reads."""
 
-few = settings(max_examples=40, derandomize=True, deadline=None)
+few_examples = settings(max_examples=40, derandomize=True, deadline=None)
 """Enough for each piece to come, the same ones each time; no time limit, for a busy machine."""
 
 
 @st.composite
-def damaged(draw: st.DrawFn, good: str) -> str:
+def damaged_json(draw: st.DrawFn, good: str) -> str:
     """A good answer in JSON of which one part, somewhere, is anything."""
     tree = [json.loads(good)]
     place, key = tree, 0
@@ -71,7 +71,7 @@ def damaged(draw: st.DrawFn, good: str) -> str:
 
 
 @st.composite
-def garbled(draw: st.DrawFn, good: str) -> str:
+def garbled_output(draw: st.DrawFn, good: str) -> str:
     """A script's answer in which some lines are anything, whole or from some character on."""
     lines = good.split("\n")
     for _ in range(draw(st.integers(1, 4))):
@@ -80,7 +80,7 @@ def garbled(draw: st.DrawFn, good: str) -> str:
     return "\n".join(lines)
 
 
-def texts(value: object, but: Mapping[type, set[str]] = {}) -> Iterator[str]:
+def texts_in(value: object, but: Mapping[type, set[str]] = {}) -> Iterator[str]:
     """Every text in what a parser returned; of some types these fields are left out."""
     if isinstance(value, str):
         yield value
@@ -88,28 +88,28 @@ def texts(value: object, but: Mapping[type, set[str]] = {}) -> Iterator[str]:
         left_out = but.get(type(value), set())
         for field in fields(value):
             if field.name not in left_out:
-                yield from texts(getattr(value, field.name), but)
+                yield from texts_in(getattr(value, field.name), but)
     elif isinstance(value, Mapping):
         for key, item in value.items():
-            yield from texts(key, but)
-            yield from texts(item, but)
+            yield from texts_in(key, but)
+            yield from texts_in(item, but)
     elif isinstance(value, tuple | list | set | frozenset):
         for item in value:
-            yield from texts(item, but)
+            yield from texts_in(item, but)
 
 
-def one_line(text: str) -> bool:
+def is_one_line(text: str) -> bool:
     """Whether a terminal shows it in one line, from left to right."""
     kinds = {unicodedata.category(char) for char in text}
     return len(text) <= 2000 and not kinds & {"Cc", "Cs", "Zl", "Zp"} and "\u202e" not in text
 
 
-def read(parser: Callable[[str], Any], text: str) -> Any:
+def parse_or_none(parser: Callable[[str], Any], text: str) -> Any:
     """Return what a parser makes of a text; None where it says that it cannot read it: it may say that in no other way."""
-    return refused(lambda: parser(text), ValueError)[0]
+    return result_or_refusal(lambda: parser(text), ValueError)[0]
 
 
-def refused(call: Callable[[], T], kind: type[Exception]) -> tuple[T | None, str]:
+def result_or_refusal(call: Callable[[], T], kind: type[Exception]) -> tuple[T | None, str]:
     """Return what a call gives, or None and what it said; any other exception than this one fails the test."""
     try:
         return call(), ""

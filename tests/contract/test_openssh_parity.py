@@ -12,9 +12,9 @@ from etcdctl_remote.errors import ConnectionLost, HostKeyRefused, LoginFailed, U
 from etcdctl_remote.remote.host import Command
 from tests.waiting import PATIENCE, until
 
-from .conftest import PATIENT, freeze
+from .connections import PATIENT, freeze
+from .processes import is_sleeping, long_sleep
 from .sshd import USER, make_key, public
-from .test_commands import asleep, forever
 
 HELLO = Command("echo hello", root=False, writes=False)
 
@@ -348,9 +348,9 @@ def test_nothing_stays_once_we_are_gone(by_ssh):
     """The ssh that logged in ends at once, also while a command runs on the host."""
     server, host = by_ssh
     with ThreadPoolExecutor(1) as beside:
-        long = Command(f"echo >&2; {forever(8)}", root=False, writes=False, timeout=PATIENCE)
+        long = Command(f"echo >&2; {long_sleep(8)}", root=False, writes=False, timeout=PATIENCE)
         running = beside.submit(host.run, long)
-        until(lambda: asleep(forever(8)))
+        until(lambda: is_sleeping(long_sleep(8)))
         host.link.close()
         with pytest.raises(ConnectionLost):
             running.result()

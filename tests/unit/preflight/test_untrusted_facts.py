@@ -10,9 +10,9 @@ from etcdctl_remote.preflight import facts, network, sockets
 from etcdctl_remote.preflight.checks import _failure
 from etcdctl_remote.preflight.facts import Facts
 from etcdctl_remote.preflight.host_checks import judge
-from tests.unit import hostile
+from tests.unit import untrusted_input
 
-from .wish import OUTPUT, certificates, cluster, deployed
+from .host_facts import OUTPUT, certificates, cluster, deployed_facts
 
 GOOD = OUTPUT.read_text("utf-8")
 SECTIONS = [line[2:] for line in GOOD.split("\n") if line.startswith("@@")]
@@ -25,23 +25,23 @@ def seen(text: str) -> Facts | None:
     except ValueError as error:
         said = _failure("n1", error)
         assert (said.check, said.result) == ("facts", Result.FAIL)
-        assert hostile.one_line(said.message)
+        assert untrusted_input.is_one_line(said.message)
         assert said.message.startswith("cannot parse the host's response")
         return None
 
 
 def judged(found: Facts) -> None:
     """Judge it beside a host in good order, which stays so."""
-    findings = judge(cluster(), certificates(), {"n1": found, "n2": deployed("n2")})
-    alone = judge(cluster(), certificates(), {"n2": deployed("n2")})
+    findings = judge(cluster(), certificates(), {"n1": found, "n2": deployed_facts("n2")})
+    alone = judge(cluster(), certificates(), {"n2": deployed_facts("n2")})
     off = {"clock"}  # by the median of all
     assert [one for one in findings if one.node == "n2" and one.check not in off] == [
         one for one in alone if one.check not in off
     ]
 
 
-@hostile.few
-@given(hostile.garbled(GOOD))
+@untrusted_input.few_examples
+@given(untrusted_input.garbled_output(GOOD))
 def test_any_line_may_be_anything(text: str) -> None:
     """What can be read is judged; numbers beyond all reason and dates beyond the calendar included."""
     if found := seen(text):
@@ -49,7 +49,7 @@ def test_any_line_may_be_anything(text: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "text", [*hostile.DEEP, *hostile.PIECES[:14], "9" * 20], ids=lambda text: repr(text)[:8]
+    "text", [*untrusted_input.DEEP, *untrusted_input.PIECES[:14], "9" * 20], ids=lambda text: repr(text)[:8]
 )
 def test_a_section_that_is_nonsense(text: str) -> None:
     """Each alone, in all places that a number or a name may have there."""
@@ -59,8 +59,8 @@ def test_a_section_that_is_nonsense(text: str) -> None:
                 judged(found)
 
 
-@hostile.few
-@given(hostile.garbled(GOOD.partition("@@listen\n")[2].partition("\n\n")[0]))
+@untrusted_input.few_examples
+@given(untrusted_input.garbled_output(GOOD.partition("@@listen\n")[2].partition("\n\n")[0]))
 def test_tables_of_connections(text: str) -> None:
     """Whatever is no line of a socket's is left out."""
     for found in sockets.parse(text.split("\n")):
@@ -71,7 +71,7 @@ def test_tables_of_connections(text: str) -> None:
 def test_no_process_can_begin_a_section() -> None:
     """A name that a program gives itself ends no line, whatever Python takes for the end of one."""
     text = GOOD.replace("5218 etcd", "5218 \u2028@@token\u2028x")
-    assert facts.read(cluster(), "n1", text).token == deployed().token
+    assert facts.read(cluster(), "n1", text).token == deployed_facts().token
 
 
 def test_what_went_wrong_is_one_line() -> None:

@@ -16,7 +16,7 @@ nodes: {{n1: 10.0.0.11, n2: 10.0.0.12, n3: 10.0.0.13}}
 """
 
 
-def wish(text: str = PLAIN, version: str = "3.6.14", extra: str = "") -> ClusterSpec:
+def parse_inventory(text: str = PLAIN, version: str = "3.6.14", extra: str = "") -> ClusterSpec:
     """Parse an inventory, the three plain nodes if nothing else is said."""
     return reader.parse(
         text.replace("{version}", version).replace("{{", "{").replace("}}", "}") + extra, HERE
@@ -26,7 +26,7 @@ def wish(text: str = PLAIN, version: str = "3.6.14", extra: str = "") -> Cluster
 HERE = Path("/somewhere/inventory.yaml")
 
 
-def pki(**changed: bytes) -> Pki:
+def fake_pki(**changed: bytes) -> Pki:
     """Make up a node's files: `server_crt=b"x"` changes server.crt."""
     names = ("ca.crt", "server.crt", "peer-ca.crt", "peer.crt", "etcdctl.crt")
     found: dict[str, bytes | Secret] = {name: f"certificate {name}\n".encode() for name in names}

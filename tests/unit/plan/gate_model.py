@@ -1,4 +1,4 @@
-"""What the gate has to hold, told once more and differently; for the gate itself and for its mutants.
+"""An independent model of the rules of the gate; the gate and its mutants are compared with it.
 
 Every function takes the modules it judges, as one, so that a changed copy of it can be tried as well.
 """
@@ -107,10 +107,10 @@ def majority(voters: int) -> int:
     return (voters + 2) // 2 if voters % 2 == 0 else (voters + 1) // 2
 
 
-def spec(case: Case) -> str:
+def expected_verdict(case: Case) -> str:
     """`yes`, `spare`, `thin`, `outage` or `no`, by the rules as they are written in the docs."""
     live, voters = case.live(), case.voters()
-    if case.act in ("stop", "restart") and whole(case):
+    if case.act in ("stop", "restart") and targets_all_hosts(case):
         return "outage" if live else "yes"
     if not live:
         return "yes" if case.act in ("stop", "restart") else "no"
@@ -134,7 +134,7 @@ def spec(case: Case) -> str:
     return "no"
 
 
-def whole(case: Case) -> bool:
+def targets_all_hosts(case: Case) -> bool:
     """Whether every host is meant; and for a restart every voter, wherever it is."""
     spared = [kind for number, kind in enumerate(case.kinds) if number not in case.targets]
     return all(kind == "ghost learner" or (kind == "ghost" and case.act == "stop") for kind in spared)
@@ -156,7 +156,7 @@ def forbidden(case: Case, target: int) -> bool:
     return case.act == "move-leader" and "steady" not in others
 
 
-def said(verdict: Any) -> str:
+def actual_verdict(verdict: Any) -> str:
     """The verdict in one word."""
     if verdict.refusals:
         return "no"
@@ -183,7 +183,7 @@ def cases(size: int) -> Iterator[Case]:
                 yield from (Case(act, (target,), members) for act in ACTS)
 
 
-def together(size: int) -> Iterator[Case]:
+def multi_member_cases(size: int) -> Iterator[Case]:
     """Every combination of kinds, and what can be done to two or three of them at one time."""
     for members in itertools.combinations_with_replacement(KINDS, size):
         for count in range(2, min(size, 3) + 1):
@@ -192,7 +192,7 @@ def together(size: int) -> Iterator[Case]:
                     yield Case(act, targets, members)
 
 
-def severed(size: int, kinds: tuple[str, ...] = ("steady",)) -> Iterator[Case]:
+def cut_link_cases(size: int, kinds: tuple[str, ...] = ("steady",)) -> Iterator[Case]:
     """Every way in which links between members of these kinds can be cut."""
     pairs = [frozenset(pair) for pair in itertools.combinations(range(size), 2)]
     for members in itertools.product(kinds, repeat=size):
@@ -207,7 +207,7 @@ def agrees(gate: Gate, tried: Iterator[Case]) -> int:
     allowed = 0
     for case in tried:
         found = case.asked(gate)
-        assert said(found) == spec(case), (case, found)
+        assert actual_verdict(found) == expected_verdict(case), (case, found)
         keeps_the_quorum(case, found)
         allowed += not found.refusals
     return allowed
@@ -219,7 +219,7 @@ def keeps_the_quorum(case: Case, found: Any) -> None:
     Exactly a quorum where there were more is left only by what has a risk to be taken, and less
     than one only by what says that the cluster stops answering, or takes nobody who answers.
     """
-    live, answer = case.live(), said(found)
+    live, answer = case.live(), actual_verdict(found)
     if answer == "no":
         return
     left, listed = case.after()

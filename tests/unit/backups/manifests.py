@@ -36,7 +36,7 @@ def manifest(taken_at: datetime = NOW, *, drilled: bool | None = True, cluster: 
     return found if drilled is None else found.after(Drill(taken_at, "laptop", drilled, 1.5))
 
 
-def keyed(store: Path) -> Signer:
+def with_signing_key(store: Path) -> Signer:
     """Lay a key that signs into a store of certificates, which may have nothing else."""
     store.mkdir(parents=True, exist_ok=True)
     (store / backup_key.FILE).touch(0o600)

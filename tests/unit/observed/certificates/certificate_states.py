@@ -24,6 +24,7 @@ from etcdctl_remote.pki.inspect import read_leaf
 from etcdctl_remote.pki.profiles import Kind, Profile, node_profiles
 from etcdctl_remote.secret import Secret
 
+DAY = timedelta(days=1)
 BORN = datetime(2030, 5, 17, 12, tzinfo=UTC)
 NODES = tuple(NodeSpec(f"n{i}", f"h{i}", address=f"10.0.0.{i}") for i in (1, 2, 3))
 CLUSTER = ClusterSpec("demo", Version(3, 6, 14), NODES, Path("inventory.yaml"))
@@ -37,32 +38,34 @@ def generation() -> Generation:
     return renewed(begin(CLUSTER, BORN), CLUSTER, BORN)
 
 
-def healthy(held: Generation | None = None, now: datetime = BORN) -> Survey:
+def healthy_certificates(held: Generation | None = None, now: datetime = BORN) -> Survey:
     """Everything as deployed, seen at `now`."""
     held = held or generation()
-    return Survey(CLUSTER, held, {node.name: on_node(held, node.name) for node in NODES}, {}, now)
+    return Survey(CLUSTER, held, {node.name: node_certificates(held, node.name) for node in NODES}, {}, now)
 
 
-def on_node(held: Generation, node: str) -> NodeCertificates:
+def node_certificates(held: Generation, node: str) -> NodeCertificates:
     """A node that holds and serves what the laptop holds for it."""
-    files = {name: file(content) for name, content in held.node_files(node).items()}
-    wire = Wire(shown(held.credential(node, Kind.SERVER)), shown(held.credential(node, Kind.PEER)))
+    files = {name: pki_file(content) for name, content in held.node_files(node).items()}
+    wire = Wire(
+        serving_port(held.credential(node, Kind.SERVER)), serving_port(held.credential(node, Kind.PEER))
+    )
     return NodeCertificates(node, "/etc/etcd/pki/current", files, timedelta(), True, False, wire)
 
 
-def file(content: bytes | Secret) -> File:
+def pki_file(content: bytes | Secret) -> File:
     """A certificate or a key as deploy writes it."""
     if isinstance(content, Secret):
         return File(0o640, "root", "etcd", sha256=hashlib.sha256(content.reveal).hexdigest())
     return File(0o644, "root", "root", content)
 
 
-def shown(credential: Credential) -> Served:
+def serving_port(credential: Credential) -> Served:
     """A port that serves this certificate, and takes ours."""
     return Served(credential.certificate_pem, True)
 
 
-def changed(sight: Survey, node: str, **changes: Any) -> Survey:
+def with_node(sight: Survey, node: str, **changes: Any) -> Survey:
     """The same with something else about one node."""
     return replace(sight, nodes={**sight.nodes, node: replace(sight.nodes[node], **changes)})
 
@@ -70,10 +73,10 @@ def changed(sight: Survey, node: str, **changes: Any) -> Survey:
 def with_files(sight: Survey, node: str, files: Mapping[str, File | None]) -> Survey:
     """The same with other files on one node; None removes one."""
     merged = {**sight.nodes[node].files, **files}
-    return changed(sight, node, files={name: each for name, each in merged.items() if each})
+    return with_node(sight, node, files={name: each for name, each in merged.items() if each})
 
 
-def issued(
+def issue_leaf(
     kind: Kind, node: str = "n1", ca: Authority | None = None, at: datetime = BORN, **says: Any
 ) -> Credential:
     """Another certificate of a node, different in what is given."""
@@ -81,22 +84,22 @@ def issued(
     return (ca or generation().authorities.signer(kind)).issue(profile, at)
 
 
-def placed(sight: Survey, kind: Kind, credential: Credential, node: str = "n1") -> Survey:
+def with_leaf(sight: Survey, kind: Kind, credential: Credential, node: str = "n1") -> Survey:
     """The same with this pair on a node's disk, which its member serves."""
     files = {
-        f"{kind.stem}.crt": file(credential.certificate_pem),
-        f"{kind.stem}.key": file(credential.key_pem),
+        f"{kind.stem}.crt": pki_file(credential.certificate_pem),
+        f"{kind.stem}.key": pki_file(credential.key_pem),
     }
     sight, wire = with_files(sight, node, files), sight.nodes[node].wire
     assert wire
     if kind is Kind.CLIENT:
         return sight
     if kind is Kind.SERVER:
-        return changed(sight, node, wire=replace(wire, client=shown(credential)))
-    return changed(sight, node, wire=replace(wire, peer=shown(credential)))
+        return with_node(sight, node, wire=replace(wire, client=serving_port(credential)))
+    return with_node(sight, node, wire=replace(wire, peer=serving_port(credential)))
 
 
-def holding(kind: Kind, credential: Credential, node: str = "n1") -> Generation:
+def with_stored_leaf(kind: Kind, credential: Credential, node: str = "n1") -> Generation:
     """The laptop's certificates with another one."""
     held, slot = generation(), (node, kind)
     leaf = read_leaf(credential.certificate_pem, credential.key_pem)
@@ -121,11 +124,18 @@ def intermediate(root: Authority, days: int = 1000) -> tuple[Authority, bytes]:
     return Authority(pem + root.certificate, own.key), pem
 
 
-def rows(sight: Survey) -> dict[Where, Row]:
+def judged_rows(sight: Survey) -> dict[Where, Row]:
     """Judge, by where each is; of several CAs in a bundle the last."""
     return {(row.node, row.role, row.place): row for row in judge(sight)}
 
 
-def bad(sight: Survey) -> dict[Where, str]:
+def bad_verdicts(sight: Survey) -> dict[Where, str]:
     """The verdicts that are not ok."""
-    return {where: str(row.verdict) for where, row in rows(sight).items() if row.faults}
+    return {where: str(row.verdict) for where, row in judged_rows(sight).items() if row.faults}
+
+
+OTHER_CA = Authority.create("another CA", "ecdsa-p256", 3650, BORN)
+
+
+def fault_text(row: Row) -> str:
+    return " | ".join(f"{fault.verdict}: {fault.seen} → {fault.do}" for fault in row.faults)

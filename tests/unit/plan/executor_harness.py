@@ -1,4 +1,4 @@
-"""A stage for the executor: steps that call a function, a clock that moves when told, hosts that are a name."""
+"""A harness for the executor: steps that call a function, a fake clock, and hosts that are only a name."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def nothing(host: str, progress: Progress) -> None:
 
 
 @dataclass(frozen=True)
-class Do:
+class FunctionStep:
     """A step that calls a function."""
 
     host: str
@@ -41,14 +41,14 @@ class Do:
 
 
 @dataclass(frozen=True)
-class Named:
+class NamedHost:
     """A host that is only a name."""
 
     name: str
 
 
 @dataclass
-class Time:
+class FakeClock:
     """A clock that moves when somebody sleeps, or is told to."""
 
     now: float = 1000.0
@@ -61,10 +61,10 @@ class Time:
 
 
 @dataclass
-class Scene:
+class ExecutorHarness:
     """An executor, what it observes, and what it told."""
 
-    time: Time = field(default_factory=Time)
+    time: FakeClock = field(default_factory=FakeClock)
     told: list[Event] = field(default_factory=list)
     explained: list[str] = field(default_factory=list)
     observations: int = 0
@@ -96,7 +96,7 @@ class Scene:
         seen: ClusterState | None = None,
         disturbs: Callable[[Step], object] = disturbance,
     ) -> None:
-        fleet = Fleet({name: Named(name) for name in hosts})  # type: ignore[misc]
+        fleet = Fleet({name: NamedHost(name) for name in hosts})  # type: ignore[misc]
         executor = Executor(
             fleet,
             self.observe,

@@ -1,6 +1,6 @@
 """moto's server, and the one rule of Amazon's that it lacks: what a locked bucket takes has its sum with it, each part too.
 
-`python -m tests.contract.amazon PORT`
+`python -m tests.contract.s3_server PORT`
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ MISSING = (
 )
 
 
-class Strict:
+class RequireChecksums:
     """Refuses an upload as Amazon does: without a sum, or with that of something else."""
 
     def __init__(self, server: Callable[..., Iterable[bytes]]) -> None:
@@ -53,5 +53,5 @@ def refused(start: Callable[..., Any], code: str, message: str) -> list[bytes]:
 
 
 if __name__ == "__main__":
-    served = Strict(DomainDispatcherApplication(create_backend_app))
+    served = RequireChecksums(DomainDispatcherApplication(create_backend_app))
     run_simple("127.0.0.1", int(sys.argv[1]), served, threaded=True, request_handler=MotoRequestHandler)

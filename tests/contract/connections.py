@@ -1,0 +1,37 @@
+"""Timeouts, prompts and fixture types for tests that connect to a real sshd."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Callable
+
+from etcdctl_remote.remote.fleet import Fleet
+from etcdctl_remote.remote.ssh_host import SshHost
+from etcdctl_remote.remote.wire import Timeouts
+from etcdctl_remote.secret import Secret
+from tests.contract.sshd import Sshd, signal_all
+from tests.waiting import PATIENCE
+
+QUICK = Timeouts(connect=5.0, ask_after=0.5, lost_after=2.0)
+"""For peers that are silent for good: one that lives may be silent as long on a busy machine."""
+PATIENT = Timeouts(connect=PATIENCE, lost_after=PATIENCE)
+Start = Callable[..., Sshd]
+Connect = Callable[..., Fleet]
+
+
+def freeze(server: Sshd, host: SshHost) -> None:
+    """Have a peer say nothing any more, and soon lose patience with it; until now it could be as slow as it is."""
+    for session in server.sessions():
+        signal_all(session, signal.SIGSTOP)
+    host.link.patience = QUICK
+
+
+class RecordingPrompt:
+    """Answers prompts, and remembers them."""
+
+    def __init__(self, answer: str) -> None:
+        self.answer, self.prompts = answer, list[str]()
+
+    def __call__(self, prompt: str) -> Secret:
+        self.prompts.append(prompt)
+        return Secret(self.answer.encode())

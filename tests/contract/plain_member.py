@@ -1,0 +1,56 @@
+"""One real etcd member on loopback, without TLS."""
+
+from __future__ import annotations
+
+import http.client
+import os
+import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from pathlib import Path
+
+from tests.ports import free_port
+from tests.waiting import PATIENCE
+
+SECONDS = PATIENCE
+SEGMENT = "member/wal/0000000000000000-0000000000000000.wal"
+
+
+@contextmanager
+def running_etcd(programs: Path, data: Path, *more: str) -> Iterator[tuple[subprocess.Popen[bytes], str]]:
+    """Start a cluster of one, as `new`; whatever is left of it is killed."""
+    client, peer = (f"127.0.0.1:{free_port()}" for _ in range(2))
+    flags = (
+        "--name=n1",
+        f"--data-dir={data}",
+        f"--listen-client-urls=http://{client}",
+        f"--advertise-client-urls=http://{client}",
+        f"--listen-peer-urls=http://{peer}",
+        "--initial-advertise-peer-urls=http://127.0.0.1:1",
+        "--initial-cluster=n1=http://127.0.0.1:1",
+        "--initial-cluster-token=t",
+        "--heartbeat-interval=10",
+        "--election-timeout=100",
+        *more,
+    )
+    env = {"PATH": os.environ["PATH"], "ETCD_UNSUPPORTED_ARCH": "arm64"}
+    with (data.parent / "log").open("wb") as log:
+        process = subprocess.Popen([str(programs / "etcd"), *flags], stdout=log, stderr=log, env=env)
+    try:
+        yield process, client
+    finally:
+        process.kill()
+        process.wait()
+
+
+def wait_for_leader(process: subprocess.Popen[bytes], client: str) -> bool:
+    """Wait until a member has a leader; False if it ends, or takes too long."""
+    end = time.monotonic() + SECONDS
+    while time.monotonic() < end and process.poll() is None:
+        connection = http.client.HTTPConnection(client, timeout=5)
+        with closing(connection), suppress(OSError, http.client.HTTPException):
+            connection.request("GET", "/health")
+            if b'"true"' in connection.getresponse().read():
+                return True
+    return False

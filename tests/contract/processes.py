@@ -1,0 +1,27 @@
+"""Commands that run for long, and whether they still run on this machine."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+
+def still_running(text: str) -> bool:
+    """Whether any process of this machine has this in its arguments."""
+    for path in Path("/proc").glob("[0-9]*/cmdline"):
+        try:
+            if text.encode() in path.read_bytes():
+                return True
+        except OSError:
+            continue
+    return False
+
+
+def long_sleep(number: int) -> str:
+    """Ten minutes of sleep, which nobody else on this machine asks for."""
+    return f"sleep 600.{number:02}{os.getpid()}s"
+
+
+def is_sleeping(command: str) -> bool:
+    """Whether it sleeps, anywhere on this machine."""
+    return still_running(command.replace(" ", "\0"))

@@ -1,0 +1,109 @@
+"""TLS servers on this machine, with real certificates, and a host that dials them."""
+
+from __future__ import annotations
+
+import socket
+import ssl
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+from etcdctl_remote.desired.inventory.model import PkiSpec
+from etcdctl_remote.observed.certificates.tls import Stream, answer, call
+from etcdctl_remote.pki.generation import Generation
+from etcdctl_remote.pki.store import Store
+from etcdctl_remote.remote.tunnels import SshTunnel
+from tests.unit.preflight.host_facts import cluster
+from tests.waiting import PATIENCE
+
+
+def connect_tls(serve: ssl.SSLContext, dial: ssl.SSLContext, host: str) -> None:
+    """Let a client call a server; raise what the client sees."""
+    ours, theirs = (SshTunnel(end) for end in socket.socketpair())
+
+    def server() -> None:
+        answer(theirs, serve, PATIENCE)
+        theirs.close()
+
+    thread = threading.Thread(target=server, daemon=True)
+    thread.start()
+    try:
+        call(ours, dial, host, PATIENCE)
+    finally:
+        ours.close()
+        thread.join(PATIENCE)
+
+
+def issued(days_ago: int = 0) -> Generation:
+    wish = replace(cluster(), pki=PkiSpec(leaf_days=90, ca_days=3650))
+    return Store(Path("/nowhere")).prepare(wish, datetime.now(UTC) - timedelta(days=days_ago))
+
+
+OURS, OTHERS = issued(), issued()
+
+
+def http_response(body: str, *, chunked: bool = False) -> bytes:
+    """An HTTP answer."""
+    head = "HTTP/1.1 200 OK\r\n"
+    data = body.encode()
+    if not chunked:
+        return f"{head}Content-Length: {len(data)}\r\n\r\n".encode() + data
+    pieces = [data[at : at + 5000] for at in range(0, len(data), 5000)]
+    parts = b"".join(f"{len(piece):x}\r\n".encode() + piece + b"\r\n" for piece in pieces)
+    return f"{head}Transfer-Encoding: chunked\r\n\r\n".encode() + parts + b"0\r\n\r\n"
+
+
+@contextmanager
+def tls_server(
+    context: ssl.SSLContext | None, answer: bytes | None, *, abrupt: bool = False
+) -> Iterator[int]:
+    """Answer one connection; None says nothing until the test is over. Without a context not even TLS.
+
+    `abrupt` drops the connection with our request unread.
+    """
+    over = threading.Event()
+
+    def serve() -> None:
+        with suppress(OSError):
+            plain, _ = listener.accept()
+            with plain:
+                if context is None:
+                    over.wait(PATIENCE) if answer is None else plain.sendall(answer)
+                    return
+                stream = Stream(SshTunnel(plain), context, None, PATIENCE)
+                try:
+                    stream.handshake()
+                except ssl.SSLError:
+                    plain.shutdown(socket.SHUT_WR)
+                    while not abrupt and plain.recv(1 << 14):
+                        pass  # what is left unread would turn the alert into a reset
+                    return
+                stream.receive()
+                if answer is None:
+                    over.wait(PATIENCE)
+                for at in range(0, len(answer or b""), 8192):
+                    stream.send((answer or b"")[at : at + 8192])
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        thread = threading.Thread(target=serve, daemon=True)
+        thread.start()
+        yield listener.getsockname()[1]
+        over.set()
+        thread.join(PATIENCE)
+
+
+@dataclass
+class LoopbackHost:
+    """A host whose connections begin on this machine."""
+
+    name: str = "n1"
+    ports: dict[int, int] = field(default_factory=dict)
+    """Where the servers of a test really listen."""
+    dialled: list[tuple[str, int]] = field(default_factory=list)
+
+    def dial(self, address: str, port: int, timeout: float) -> SshTunnel:
+        self.dialled.append((address, port))
+        return SshTunnel(socket.create_connection(("127.0.0.1", self.ports.get(port, port)), timeout))

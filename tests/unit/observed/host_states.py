@@ -1,0 +1,83 @@
+"""Hosts of a cluster of three in common states, and the status that is made of them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Version
+from etcdctl_remote.observed.report import Status, status
+from etcdctl_remote.observed.state import (
+    ClusterState,
+    Data,
+    Endpoint,
+    HostState,
+    Marker,
+    Member,
+    UnitConfig,
+    UnitState,
+)
+
+BLANK_HOST = HostState("n4", data=Data.ABSENT)
+NAMES = ("n1", "n2", "n3")
+IDS = {"n1": 0xA1, "n2": 0xA2, "n3": 0xA3, "n4": 0xA4}
+RUNNING = UnitState("active", "running", pid=7)
+TOLD = UnitConfig("/data", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://127.0.0.1:2379", "t0")
+
+
+def cluster_spec(*names: str) -> ClusterSpec:
+    """Return an inventory of these nodes."""
+    nodes = tuple(NodeSpec(name, f"h{name}", address=f"10.0.0.1{name[1:]}") for name in names or NAMES)
+    return ClusterSpec("demo", Version(3, 6, 14), nodes, Path("inventory.yaml"))
+
+
+def member(name: str, *, started: bool = True, learner: bool = False) -> Member:
+    """Return a node's entry in the member list."""
+    client = (f"https://10.0.0.1{name[1:]}:2379",) if started else ()
+    return Member(IDS[name], name if started else "", (f"https://10.0.0.1{name[1:]}:2380",), client, learner)
+
+
+LIST = tuple(member(name) for name in NAMES)
+
+
+def serving_host(name: str, members: tuple[Member, ...] | None = LIST, **changes: object) -> HostState:
+    """Return a host whose member serves; `changes` go to its endpoint."""
+    endpoint = Endpoint(0xC1, IDS[name], "3.6.14", IDS["n1"], 3, 100, 100, 20480, 16384, False, 5)
+    return HostState(
+        name,
+        unit=RUNNING,
+        data=Data.MEMBER,
+        endpoint=replace(endpoint, **changes),  # type: ignore[arg-type]
+        members=members,
+    )
+
+
+def healthy_hosts() -> dict[str, HostState]:
+    """Return three serving hosts."""
+    return {name: serving_host(name) for name in NAMES}
+
+
+def status_of(hosts: dict[str, HostState], *, want: ClusterSpec | None = None, **lost: str) -> Status:
+    """Report on these hosts; `lost` are the unreachable ones and why."""
+    return status(want or cluster_spec(), ClusterState(hosts, lost), {"n1": 300})
+
+
+def stopped_host(name: str, **changes: object) -> HostState:
+    """Return a stopped member of ours with its data; `changes` go to the host."""
+    marker = Marker("demo", 0xC1, IDS[name], name)
+    stopped = HostState(name, installed=TOLD, marker=marker, data=Data.MEMBER)
+    return replace(stopped, **changes)  # type: ignore[arg-type]
+
+
+HANGING_HOST = replace(stopped_host("n3"), unit=RUNNING, endpoint_error="context deadline exceeded")
+
+
+def inventory_of(*names: str) -> ClusterSpec:
+    known = {node.name: node for node in cluster_spec().nodes} | {
+        "n4": NodeSpec("n4", "n4", address="10.0.0.14")
+    }
+    return replace(cluster_spec(), nodes=tuple(known[name] for name in names))
+
+
+def hosts_without(*names: str, **more: HostState) -> dict[str, HostState]:
+    return {name: host for name, host in healthy_hosts().items() if name not in names} | more

@@ -1,0 +1,30 @@
+"""Observations of a cluster in which some links between members are missing."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdctl_remote.observed.state import Served, Wire
+from tests.unit.plan.clusters import Voter, observed
+
+ALL = frozenset((1, 2, 3))
+N1, N2, N3 = "10.226.82.11", "10.226.82.12", "10.226.82.13"
+
+
+def state_with_links(links, *members, age=60.0):
+    """Three members, or others; each has all links but those of `links`."""
+    now = observed(members or [Voter()] * 3)
+    hosts = {
+        name: replace(
+            host,
+            members=host.members
+            and tuple(
+                replace(member, peer_urls=(f"https://10.226.82.1{member.id}:2380",))
+                for member in host.members
+            ),
+            unit=replace(host.unit, age=age),
+            wire=Wire(Served(), Served(), links.get(name, ALL - {host.member_id})),
+        )
+        for name, host in now.hosts.items()
+    }
+    return replace(now, hosts=hosts)

@@ -1,0 +1,16 @@
+"""What real hosts answered to the script that observes them."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from etcdctl_remote.observed.host_answer import parse
+from etcdctl_remote.observed.state import HostState
+
+DATA = Path(__file__).parent / "data"
+ANSWERS = {path.stem: path.read_text("utf-8") for path in sorted(DATA.glob("*.txt"))}
+
+
+def recorded_host(name: str) -> HostState:
+    """Return what a stored answer means."""
+    return parse("n1", ANSWERS[name])

@@ -1,0 +1,12 @@
+"""A made-up release archive: its version, name, content and checksum."""
+
+from __future__ import annotations
+
+import hashlib
+
+from etcdctl_remote.desired.inventory.model import Version
+
+VERSION = Version(3, 6, 14)
+NAME = "etcd-v3.6.14-linux-amd64.tar.gz"
+CONTENT = bytes(range(256)) * 5000
+SUM = hashlib.sha256(CONTENT).hexdigest()
