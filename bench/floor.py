@@ -15,7 +15,7 @@ from pathlib import Path
 
 from etcdctl_remote.desired.host.spec import HostSpec
 from etcdctl_remote.desired.inventory.model import ClusterSpec
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from etcdctl_remote.observed import etcdctl
 
 Script = tuple[str, ...]
@@ -74,15 +74,15 @@ class Floor:
         ]
         return ("bash", "-c", " && ".join(lines))
 
-    def _restarted(self, node: Node) -> str:
+    def _restarted(self, node: LabNode) -> str:
         return f"systemctl restart etcd && until {self._health(node)} 2>/dev/null; do sleep 0.1; done"
 
-    def _certificates(self, node: Node) -> str:
+    def _certificates(self, node: LabNode) -> str:
         script = f"tar -x -C / && chgrp -R {self.cluster.user} {self.cluster.paths.config}/pki"
         unpack = self._ssh(node, f"sudo sh -c {shlex.quote(script)}")
         return f"{unpack} <{shlex.quote(str(self.small / f'{node.name}.pki.tar'))}"
 
-    def _bytes(self, node: Node) -> str:
+    def _bytes(self, node: LabNode) -> str:
         release = f"/opt/etcd/v{self.cluster.version}"
         unpack = f"sudo mkdir -p {release} && sudo tar -xz -C {release} --strip-components=1 --no-same-owner"
         return (
@@ -90,7 +90,7 @@ class Floor:
             f"{self._ssh(node, 'sudo tar -x -C /')} <{shlex.quote(str(self.small / f'{node.name}.tar'))}"
         )
 
-    def _start(self, node: Node) -> str:
+    def _start(self, node: LabNode) -> str:
         user, data = self.cluster.user, self.cluster.paths.data
         script = (
             f"useradd --system {user} && chown -R {user}: {data} && chgrp -R {user} {self.cluster.paths.config} && "
@@ -99,15 +99,15 @@ class Floor:
         )
         return self._ssh(node, f"sudo sh -c {shlex.quote(script)}")
 
-    def _health(self, node: Node) -> str:
+    def _health(self, node: LabNode) -> str:
         return shlex.join((*etcdctl.argv(self.cluster, self.cluster.node(node.name)), "endpoint", "health"))
 
-    def _ssh(self, node: Node, command: str) -> str:
+    def _ssh(self, node: LabNode, command: str) -> str:
         options = ("-F", "none", "-o", "BatchMode=yes", "-o", f"UserKnownHostsFile={self.lab.known_hosts}")
         argv = ("ssh", *options, "-i", str(self.lab.key), f"ops@{node.address}", command)
         return shlex.join(argv)
 
-    def _parallel(self, do: Callable[[Node], str]) -> Script:
+    def _parallel(self, do: Callable[[LabNode], str]) -> Script:
         starts = "".join(f'({do(node)}) & pids="$pids $!"\n' for node in self.lab.nodes)
         return ("bash", "-c", f"pids=\n{starts}for pid in $pids; do wait $pid || exit 1; done")
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 
 LAUNCH = Path(__file__).with_name("launch.py")
 
@@ -58,7 +58,7 @@ class Stopwatch:
         return sum(each(self.lab.nodes, _burnt))
 
 
-def _burnt(node: Node) -> float:
+def _burnt(node: LabNode) -> float:
     """Read the CPU seconds of a container's cgroup, of either generation; 0 if it is not found."""
     id = node.handle().id or ""
     for place in (f"cpuacct/docker/{id}", f"docker/{id}", f"system.slice/docker-{id}.scope"):

@@ -45,7 +45,7 @@ def acquire(release: ReleaseSpec, version: Version, arch: str, cache: Path, say:
         return _local(release, version, arch)
     url = names.archive_url(release, version, arch)
     path = _place(release, version, arch, cache)
-    expected = names.pinned(release, version, arch) or _told_sum(release, version, path, say)
+    expected = names.pinned(release, version, arch) or _published_sum(release, version, path, say)
     if path.exists():
         found = _hashed(path)
         if found.sha256 == expected:
@@ -75,7 +75,7 @@ def look(release: ReleaseSpec, version: Version, arch: str, cache: Path, say: Sa
     if release.archive:
         return f"{_local(release, version, arch).path} exists and has the right checksum"
     path = _place(release, version, arch, cache)
-    expected = names.pinned(release, version, arch) or _told_sum(release, version, path, say)
+    expected = names.pinned(release, version, arch) or _published_sum(release, version, path, say)
     if path.exists() and _hashed(path).sha256 == expected:
         return f"{path} exists and has the right checksum"
     url = names.archive_url(release, version, arch)
@@ -102,9 +102,9 @@ def _local(release: ReleaseSpec, version: Version, arch: str) -> Archive:
     if not path.is_file():
         hint = "put the archive there, or fix `release.archive` ({version} and {arch} are filled in)"
         raise UsageError(f"{path}: there is no such archive (etcd {version}, {arch})", hint)
-    expected, told = names.pinned(release, version, arch), "release.sha256"
+    expected, origin = names.pinned(release, version, arch), "release.sha256"
     if expected is None:
-        expected, told = _cached_sum(path), str(path.with_name(names.SUMS))
+        expected, origin = _cached_sum(path), str(path.with_name(names.SUMS))
     if expected is None:
         hint = (
             f"put the release's {names.SUMS} beside the archive, or set `release.sha256: {{{path.name}: …}}`"
@@ -113,12 +113,12 @@ def _local(release: ReleaseSpec, version: Version, arch: str) -> Archive:
     found = _hashed(path)
     if found.sha256 != expected:
         hint = "the file is damaged or incomplete, or the checksum belongs to another file: download it again"
-        raise Failed(f"{path}: wrong checksum\n{_compare(expected, told, found)}", hint)
+        raise Failed(f"{path}: wrong checksum\n{_compare(expected, origin, found)}", hint)
     return found
 
 
-def _compare(expected: str, told: str, found: Archive) -> str:
-    return f"  expected {expected} ({told})\n  seen     {found.sha256} ({found.size} bytes)"
+def _compare(expected: str, origin: str, found: Archive) -> str:
+    return f"  expected {expected} ({origin})\n  seen     {found.sha256} ({found.size} bytes)"
 
 
 def _cached_sum(path: Path) -> str | None:
@@ -130,7 +130,7 @@ def _cached_sum(path: Path) -> str | None:
     return names.parse_sums(text).get(path.name)
 
 
-def _told_sum(release: ReleaseSpec, version: Version, path: Path, say: Say) -> str:
+def _published_sum(release: ReleaseSpec, version: Version, path: Path, say: Say) -> str:
     """Get the checksum from the mirror each time: an attacker who changes a cached archive can change its sums too.
 
     Without a network, use the cached checksum and say so.
@@ -186,13 +186,13 @@ def _download(archive: Download, path: Path, sha256: str) -> Archive:
             archive.into(file)
         found = _hashed(part)
         if found.sha256 != sha256:
-            told = "from the inventory or SHA256SUMS"
+            origin = "from the inventory or SHA256SUMS"
             cut = (
                 ""
                 if archive.measured
                 else "the transfer may have been cut, so run the task again; otherwise "
             )
-            raise Failed(f"{archive.url}: wrong checksum\n{_compare(sha256, told, found)}", cut + WRONG_SUM)
+            raise Failed(f"{archive.url}: wrong checksum\n{_compare(sha256, origin, found)}", cut + WRONG_SUM)
         part.replace(path)
     return Archive(path, found.sha256, found.size)
 

@@ -22,7 +22,7 @@ from .untrusted import line
 CHUNK = 1 << 20
 TIMEOUT = 30.0
 """Seconds without a single byte before a request is given up."""
-NEWS = 2.0
+PROGRESS_GAP = 2.0
 """Seconds between two progress lines."""
 PAUSES = (1, 2, 4, 8)
 """Seconds before each retry. They start over whenever the transfer gets further than before."""
@@ -36,7 +36,7 @@ ABSENT = (404, 410)
 """HTTP codes for a release that is not published there. Trying again does not help."""
 UNKNOWN = (401, 407)
 """HTTP codes of a server or proxy that needs a login, or rejects the one it got."""
-WHO = (
+LOGIN_HINT = (
     "put the login in `release.url` (https://user:password@host/…; write an @ as %40) or in ~/.netrc "
     f"(machine HOST login USER password PASSWORD), and a proxy's login in $https_proxy; {BY_HAND}"
 )
@@ -75,13 +75,13 @@ class Download:
 
     def probe(self) -> None:
         """Request the file, and close the answer at once."""
-        self._patiently(lambda: self._open(0).close())
+        self._retrying(lambda: self._open(0).close())
 
     def into(self, file: IO[bytes], most: float = float("inf")) -> None:
         """Write the content to an empty file. Stop reading after about `most` bytes."""
-        self._patiently(lambda: self._append(file, most))
+        self._retrying(lambda: self._append(file, most))
 
-    def _patiently(self, attempt: Callable[[], None]) -> None:
+    def _retrying(self, attempt: Callable[[], None]) -> None:
         failures = 0
         while True:
             before = self._furthest
@@ -109,13 +109,13 @@ class Download:
             if not answer.headers.get("Content-Range", "").startswith(f"bytes {file.tell()}-"):
                 file.seek(0)
                 file.truncate()
-            total, told = answer.length and file.tell() + answer.length, monotonic()
+            total, reported_at = answer.length and file.tell() + answer.length, monotonic()
             self.measured = total is not None or bool(answer.chunked)
             while file.tell() < most and (piece := answer.read1(CHUNK)):
                 file.write(piece)
                 self._furthest = max(self._furthest, file.tell())
-                if monotonic() - told > NEWS:
-                    told, name = monotonic(), self.url.rpartition("/")[2]
+                if monotonic() - reported_at > PROGRESS_GAP:
+                    reported_at, name = monotonic(), self.url.rpartition("/")[2]
                     self.say(f"{name}: {size(file.tell())}{f' of {size(total)}' if total else ''}")
             if total and file.tell() < min(total, most):
                 raise http.client.IncompleteRead(b"", total - file.tell())
@@ -150,7 +150,7 @@ class Download:
         if isinstance(cause, ssl.SSLCertVerificationError):
             return Failed(seen, TRUST)
         if code in UNKNOWN or (code in ABSENT and isinstance(error, HTTPError)):
-            return UsageError(f"{seen}; nothing was changed", WHO if code in UNKNOWN else published)
+            return UsageError(f"{seen}; nothing was changed", LOGIN_HINT if code in UNKNOWN else published)
         if self._temporary(error):
             return Failed(seen, f"run the task again later, {BY_HAND}")
         if other:
@@ -189,5 +189,5 @@ def _status(error: Exception) -> int:
 
 
 def _retry_after(error: Exception) -> int:
-    told = error.headers.get("Retry-After", "") if isinstance(error, HTTPError) else ""
-    return int(told) if re.fullmatch(r"[0-9]{1,9}", told) else 0
+    header = error.headers.get("Retry-After", "") if isinstance(error, HTTPError) else ""
+    return int(header) if re.fullmatch(r"[0-9]{1,9}", header) else 0

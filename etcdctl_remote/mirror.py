@@ -24,7 +24,7 @@ def ask(
     """Open an http or https URL, from byte `start` if the server can. Raise HTTPError if the answer is not a file."""
     headers = {"User-Agent": "etcdctl-remote"} | ({"Range": f"bytes={start}-"} if start else {})
     request = urllib.request.Request(url, headers=headers)  # noqa: S310 (see `words.release_url`)
-    opener = urllib.request.build_opener(_Introduced(url, login, visit))
+    opener = urllib.request.build_opener(_BasicAuth(url, login, visit))
     answer: http.client.HTTPResponse = opener.open(request, timeout=timeout)
     return answer
 
@@ -39,7 +39,7 @@ def proxy_note(url: str) -> str:
     return f" (through the proxy {place} from ${parts.scheme}_proxy)"
 
 
-class _Introduced(urllib.request.BaseHandler):
+class _BasicAuth(urllib.request.BaseHandler):
     """Adds logins: the inventory's to every request to the mirror, and that of `~/.netrc` when a host asks.
 
     It runs for every request, also after a redirect, because each login is for one host only.
@@ -53,7 +53,7 @@ class _Introduced(urllib.request.BaseHandler):
         self._visit(request.full_url)
         request.remove_header("Proxy-authorization")
         if self._login and _origin(request.full_url) == self._mirror:
-            _introduce(request, self._login)
+            _add_login(request, self._login)
         return request
 
     https_request = ftp_request = http_request
@@ -65,7 +65,7 @@ class _Introduced(urllib.request.BaseHandler):
         if login is None:
             return None
         answer.close()
-        _introduce(request, login)
+        _add_login(request, login)
         return self.parent.open(request, timeout=request.timeout)
 
     def http_error_404(self, request: urllib.request.Request, answer: IO[bytes], *_: Any) -> Any:
@@ -91,9 +91,9 @@ def netrc_login(host: str) -> Login | None:
     return Login(found[0], Secret((found[2] or "").encode())) if found else None
 
 
-def _introduce(request: urllib.request.Request, login: Login) -> None:
-    told = b64encode(login.user.encode() + b":" + login.password.reveal).decode()
-    request.add_unredirected_header("Authorization", f"Basic {told}")
+def _add_login(request: urllib.request.Request, login: Login) -> None:
+    basic = b64encode(login.user.encode() + b":" + login.password.reveal).decode()
+    request.add_unredirected_header("Authorization", f"Basic {basic}")
 
 
 def _origin(url: str) -> tuple[str, str | None, int | None]:

@@ -22,13 +22,13 @@ PART = ".part"
 ABANDONED = 86400.0
 """Seconds after which an unchanged partial file counts as abandoned."""
 FORBIDDEN = (errno.EACCES, errno.EPERM, errno.EROFS)
-_HALF = re.compile(r"\..+-[0-9]{8}T[0-9]{6}Z\.db.*\.part")
+_PARTIAL = re.compile(r"\..+-[0-9]{8}T[0-9]{6}Z\.db.*\.part")
 """The name of a partial backup or manifest. Other `.part` files are not ours."""
 
 
 def is_abandoned(name: str, changed: float) -> bool:
     """Whether a file is a partial backup that a killed run left; `changed` is in seconds since 1970."""
-    return _HALF.fullmatch(name) is not None and changed < time.time() - ABANDONED
+    return _PARTIAL.fullmatch(name) is not None and changed < time.time() - ABANDONED
 
 
 @contextmanager

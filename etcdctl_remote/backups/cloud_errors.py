@@ -9,7 +9,7 @@ from ..errors import Failed, Problem, Refused, Unreachable, UsageError
 CREDENTIALS = (
     "check the credentials in the environment, or in the configuration files of the cloud provider's tool"
 )
-_WHO = ["InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken", "AuthenticationFailed"]
+_BAD = ["InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken", "AuthenticationFailed"]
 """The error codes of a store that rejects the credentials."""
 _SUMS = re.compile(r"Content-MD5|x-amz-(?:sdk-)?checksum-", re.I)
 _CERTIFICATE = re.compile(r"InvalidCertificate\(\s*(?:Other\(\s*OtherError\(\s*)?(\w+)")
@@ -45,7 +45,7 @@ def describe(what: str, error: Exception, kind: str) -> Problem:
     said = f"{what}: {_reason(page)}"
     if isinstance(error, FileNotFoundError):
         return Missing(said)
-    if isinstance(error, UnauthenticatedError) or any(code in page for code in _WHO):
+    if isinstance(error, UnauthenticatedError) or any(code in page for code in _BAD):
         return UsageError(said, CREDENTIALS)
     if isinstance(error, PermissionDeniedError) or "403 Forbidden" in page:
         return Refused(

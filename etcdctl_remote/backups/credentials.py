@@ -50,7 +50,7 @@ _AZURE = (
 )
 _UNUSABLE_AMAZON = ("sso_session", "sso_start_url", "role_arn", "credential_process", "login_session")
 _UNUSABLE_AZURE = ("AZURE_STORAGE_CONNECTION_STRING", "AZURE_STORAGE_KEY", "AZURE_CLIENT_CERTIFICATE_PATH")
-_WAYS = {
+_HINTS = {
     "s3": "export AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or run `aws configure`; with SSO, a role or a "
     'container\'s credentials, first run `eval "$(aws configure export-credentials --format env)"`',
     "gs": "run `gcloud auth application-default login`, or export GOOGLE_APPLICATION_CREDENTIALS=FILE.json with the key "
@@ -215,4 +215,4 @@ def _any(names: Iterable[str], values: Mapping[str, str]) -> str:
 
 
 def _refusal(place: StoreAddress, why: str = "no credentials were found") -> UsageError:
-    return UsageError(f"{place.kind}://{place.host}: {why}", _WAYS[place.kind])
+    return UsageError(f"{place.kind}://{place.host}: {why}", _HINTS[place.kind])

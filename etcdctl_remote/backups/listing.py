@@ -47,7 +47,7 @@ def look(store: Store, cluster: str, by: Provenance | None = None) -> Listing:
     files = _by_backup(store.sizes(), cluster)
     backups = {name: name for name in files}
     answers = Fleet({}).spread(backups, lambda name: known(store, name, files[name], by))
-    _refuse_mute(answers.values())
+    _refuse_unresponsive(answers.values())
     found, unknown = [], {}
     for backup, answer in answers.items():
         if isinstance(answer, Manifest) and not (other := _other(answer, backup, cluster)):
@@ -72,7 +72,7 @@ def _other(found: Manifest, backup: str, cluster: str) -> str:
     return ""
 
 
-def _refuse_mute(answers: Collection[Manifest | Exception | None]) -> None:
+def _refuse_unresponsive(answers: Collection[Manifest | Exception | None]) -> None:
     """Raise if the store does not respond, so that its backups do not look damaged. One unreadable file is only listed."""
     lost = [each for each in answers if isinstance(each, Exception) and not isinstance(each, NoManifest)]
     grave = [each for each in lost if isinstance(each, Unreachable) or not isinstance(each, Problem)]

@@ -71,21 +71,21 @@ def look(cluster: ClusterSpec, host: Host) -> OnNode:
 
 def parse(cluster: ClusterSpec, node: str, text: str, now: datetime) -> OnNode:
     """Turn the answer's sections into what is known; what cannot be read is unknown."""
-    told = defaultdict[str, list[str]](list, sections(text))
-    found, passed = _manifests(told["backups"], now)
-    said, said_at = _said(told["said"])
-    has = schedule.read("\n".join(told["schedule"]))
+    answer = defaultdict[str, list[str]](list, sections(text))
+    found, passed = _manifests(answer["backups"], now)
+    said, said_at = _said(answer["said"])
+    has = schedule.read("\n".join(answer["schedule"]))
     return OnNode(
         node,
         has,
-        told["timer"] == ["active", "enabled"],
-        _time(next(iter(told["next"]), "")),
-        line(next(iter(told["result"]), ""), 40),
+        answer["timer"] == ["active", "enabled"],
+        _time(next(iter(answer["next"]), "")),
+        line(next(iter(answer["result"]), ""), 40),
         said,
         said_at,
         found,
         passed,
-        has is None or _lines(schedule.files(cluster, has, node)[0].data.decode()) == told["schedule"],
+        has is None or _lines(schedule.files(cluster, has, node)[0].data.decode()) == answer["schedule"],
     )
 
 

@@ -27,7 +27,7 @@ ALWAYS = frozenset({NEWEST, DRILLED, CERTIFICATES})
 
 
 @dataclass(frozen=True)
-class Verdict:
+class Decision:
     """What becomes of one backup."""
 
     manifest: Manifest
@@ -43,7 +43,7 @@ def judge(
     now: datetime,
     strange: Collection[str] = (),
     made: Sequence[str] = (),
-) -> tuple[Verdict, ...]:
+) -> tuple[Decision, ...]:
     """Judge the backups of one cluster in one store, newest first. The origin of the `strange` ones is not proven.
 
     If dates and revisions disagree, a backup stays if either order keeps it, unless `made` gives the true order.
@@ -52,12 +52,14 @@ def judge(
     they may be the last copy of the CAs' keys.
     """
     everything = sorted(manifests, key=lambda each: (each.taken_at, each.name), reverse=True)
-    ahead = [Verdict(each, ("its age is not known",), why) for each in everything if (why := each.ahead(now))]
+    ahead = [
+        Decision(each, ("its age is not known",), why) for each in everything if (why := each.ahead(now))
+    ]
     known = everything[len(ahead) :]
     found, other = (newest_first(known, strange, made, by_revision=by) for by in (False, True))
     kept = [*_staying(found, keep, strange), *(_staying(other, keep, strange) if other != found else ())]
     judged = (
-        Verdict(each, tuple(why for why in kept[0] if any(each in one[why] for one in kept)))
+        Decision(each, tuple(why for why in kept[0] if any(each in one[why] for one in kept)))
         for each in found
     )
     return (*ahead, *judged)

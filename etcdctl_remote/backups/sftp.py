@@ -26,8 +26,8 @@ from .store import Sent, listed
 
 if TYPE_CHECKING:
     from ..remote.connection import Link
-    from ..remote.login import Keyring
-    from ..remote.sftp import Entry, Sftp
+    from ..remote.login import SshKeys
+    from ..remote.sftp import RemoteFile, Sftp
 
 T = TypeVar("T")
 
@@ -53,7 +53,7 @@ class SftpFolder:
     pauses: tuple[float, ...] = PAUSES
     made: bool = field(default=False, init=False)
     _link: Link | None = None
-    _keyring: Keyring | None = None
+    _keyring: SshKeys | None = None
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     @property
@@ -63,31 +63,31 @@ class SftpFolder:
 
     def sizes(self) -> dict[str, int]:
         """List the files; where there is no folder yet, there are none."""
-        with self._told("its files cannot be listed"):
-            there = self._persisting(self._files)
+        with self._reporting("its files cannot be listed"):
+            there = self._retrying(self._files)
             return listed({name: found.size for name, found in there.items()})
 
     def put(self, name: str, source: Path, sent: Sent) -> None:
         """Store a file; see `Store.put`. After a lost connection it resumes near where it stopped."""
-        with self._told(f"{name} cannot be stored"), source.open("rb") as file:
-            upload = Upload(file, sent)
-            self._persisting(lambda server: self._put(server, name, upload), lambda: upload.furthest)
+        with self._reporting(f"{name} cannot be stored"), source.open("rb") as file:
+            upload = SftpUpload(file, sent)
+            self._retrying(lambda server: self._put(server, name, upload), lambda: upload.furthest)
 
     def get(self, name: str, into: Path, sent: Sent) -> None:
         """Fetch a file; see `Store.get`. After a lost connection it resumes where it stopped."""
-        with writing(into) as file, self._told(f"{name} cannot be fetched"):
+        with writing(into) as file, self._reporting(f"{name} cannot be fetched"):
             take, path = piece_writer(file, into, sent), posixpath.join(self.folder, name)
-            self._persisting(lambda server: server.read(path, file.tell(), take), file.tell)
+            self._retrying(lambda server: server.read(path, file.tell(), take), file.tell)
 
     def remove(self, name: str) -> None:
         """Delete a file; see `Store.remove`."""
-        with self._told(f"{name} cannot be deleted"):
-            self._persisting(lambda server: server.remove(posixpath.join(self.folder, name)))
+        with self._reporting(f"{name} cannot be deleted"):
+            self._retrying(lambda server: server.remove(posixpath.join(self.folder, name)))
 
-    def _files(self, server: Sftp) -> dict[str, Entry]:
+    def _files(self, server: Sftp) -> dict[str, RemoteFile]:
         return {} if server.size(self.folder) is None else server.files(self.folder)
 
-    def _put(self, server: Sftp, name: str, upload: Upload) -> None:
+    def _put(self, server: Sftp, name: str, upload: SftpUpload) -> None:
         """Write under a temporary name, check the hash, then rename. An SFTP rename never replaces a file."""
         path, half = (posixpath.join(self.folder, each) for each in (name, f".{name}{PART}"))
         if server.size(path) is not None:
@@ -133,7 +133,7 @@ class SftpFolder:
         server.read(path, 0, total.update)
         return total.hexdigest()
 
-    def _persisting(self, do: Callable[[Sftp], T], moved: Callable[[], int] = lambda: 0) -> T:
+    def _retrying(self, do: Callable[[Sftp], T], moved: Callable[[], int] = lambda: 0) -> T:
         """Do something over SFTP. If the connection is lost, retry over a new one."""
         waits, before = iter(self.pauses), moved()
         while True:
@@ -153,20 +153,20 @@ class SftpFolder:
     def _connected(self) -> Link:
         """Return the connection, or open one. It stays open until the program exits."""
         from ..remote.jump_hosts import Gateways, open_route
-        from ..remote.login import Keyring
+        from ..remote.login import SshKeys
         from ..remote.wire import Timeouts
 
         with self._lock:
             if self._link is None or not self._link.alive:
                 ask = self.ask
                 if self._keyring is None:
-                    self._keyring = Keyring(lambda path: ask(f"passphrase of {path}")) if ask else Keyring()
+                    self._keyring = SshKeys(lambda path: ask(f"passphrase of {path}")) if ask else SshKeys()
                 way = route(SshSpec(self.place.user, self.place.port), self.place.host)
                 gateways = Gateways(self._keyring, Timeouts())
                 self._link = open_route(way, self.place.host, gateways, gateways.patience)
             return self._link
 
-    def _told(self, what: str) -> AbstractContextManager[None]:
+    def _reporting(self, what: str) -> AbstractContextManager[None]:
         """Report a server's error together with what was tried."""
         return explain_errors(
             f"{self.url}: {what}",
@@ -175,7 +175,7 @@ class SftpFolder:
 
 
 @dataclass
-class Upload:
+class SftpUpload:
     """A file being uploaded, and its progress."""
 
     file: BinaryIO

@@ -21,14 +21,14 @@ def alarms_table(found: Alarms) -> Table:
     )
     after = () if rows else (Cell("no alarm is active", "green"),)
     unknown = Cell("the alarms are unknown: no member responds; see `status`", "red")
-    return Table(HEADINGS, rows, after=after if found.told else (unknown,))
+    return Table(HEADINGS, rows, after=after if found.known else (unknown,))
 
 
 def alarms_document(found: Alarms) -> dict[str, object]:
     """Return the JSON shape of `alarms`; ids are hex strings."""
     return {
         "cluster": found.cluster,
-        "told": found.told,
+        "told": found.known,
         "alarms": [
             {
                 "node": each.node,

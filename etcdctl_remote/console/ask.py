@@ -15,7 +15,7 @@ from .output import Output
 
 
 @dataclass(frozen=True)
-class Asker:
+class TerminalAsker:
     """The person: questions go to standard error, answers come from standard input."""
 
     output: Output
@@ -30,7 +30,7 @@ class Asker:
 
     def confirm(self, question: str) -> bool:
         """Ask yes or no. Anything but yes means no, and the user is told so."""
-        self._insist(question, "check the plan first (`plan` or `--dry-run`), then give --yes")
+        self._require_terminal(question, "check the plan first (`plan` or `--dry-run`), then give --yes")
         answer = self._answer(f"{one_line(question)} [y/N]: ")
         if answer.lower() in ("y", "yes"):
             return True
@@ -56,13 +56,13 @@ class Asker:
     def password(self, prompt: str) -> Secret:
         """Read a password or passphrase without echo; it is kept in memory only."""
         hint = "run the task from a terminal"
-        self._insist(prompt, hint)
+        self._require_terminal(prompt, hint)
         try:
             return Secret(self.hidden(f"{one_line(prompt)}: ").encode())
         except EOFError:
             raise UsageError(f"{one_line(prompt)}: nothing was typed", hint) from None
 
-    def _insist(self, question: str, hint: str) -> None:
+    def _require_terminal(self, question: str, hint: str) -> None:
         if not self.present:
             asked = one_line(question)
             end = " Cannot" if asked.endswith("?") else ": cannot"

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from ..backups.manifest import Manifest
-from ..backups.retention import ALWAYS, Verdict
+from ..backups.retention import ALWAYS, Decision
 from ..installed import page
-from ..operations.backups.list import Report, StoreListing
+from ..operations.backups.list import Listings, StoreListing
 from ..operations.backups.prune import Pruned
 from ..quantities import age, size
 from .style import Paint
@@ -28,7 +28,7 @@ VERSIONED = (
 class BackupsView:
     """One table for each backup location, with its verdict. With `going`, only what `backup.prune` deletes."""
 
-    report: Report
+    report: Listings
     going: bool = False
 
     def text(self, paint: Paint, width: int | None = None) -> str:
@@ -46,7 +46,7 @@ class BackupsView:
         return Table(HEADINGS, rows, (Cell(place.url, "bold"),), after)
 
 
-def _facts(verdict: Verdict, now: datetime) -> tuple[Cell | str, ...]:
+def _facts(verdict: Decision, now: datetime) -> tuple[Cell | str, ...]:
     found = verdict.manifest
     return (
         found.name,
@@ -58,7 +58,7 @@ def _facts(verdict: Verdict, now: datetime) -> tuple[Cell | str, ...]:
     )
 
 
-def _kept(verdict: Verdict) -> Cell:
+def _kept(verdict: Decision) -> Cell:
     """Name the rules that keep a backup. The `ALWAYS` rules are named only if no other applies."""
     policy = [rule for rule in verdict.why if rule not in ALWAYS]
     if not verdict.why:
@@ -74,7 +74,7 @@ def _drilled(found: Manifest) -> Cell:
     return Cell("no", "yellow")
 
 
-def _said(report: Report, place: StoreListing) -> Iterator[Cell]:
+def _said(report: Listings, place: StoreListing) -> Iterator[Cell]:
     """List what does not count as a backup, then the location's verdict."""
     if place.problem:
         yield Cell(place.problem.message, "red")
@@ -109,15 +109,15 @@ def _doubted(place: StoreListing) -> str:
     """Name the newest backups of unverified origin."""
     names = sorted(place.listing.doubts, reverse=True)
     more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
-    told = f"cannot verify the origin of {', '.join(names[:SHOWN])}{more}"
+    text = f"cannot verify the origin of {', '.join(names[:SHOWN])}{more}"
     if not place.strange:
-        return told
+        return text
     newer = place.drilled and max(place.strange) > place.drilled.name
     refused = "; `latest` is refused while such a backup is the newest"
-    return f"does not count: {told}{refused * bool(newer)}"
+    return f"does not count: {text}{refused * bool(newer)}"
 
 
-def verdict(report: Report, place: StoreListing) -> str:
+def verdict(report: Listings, place: StoreListing) -> str:
     """Compare a location's newest drilled backup with `backup.max_age`, in one sentence."""
     if place.problem:
         return "cannot be read"
@@ -128,7 +128,7 @@ def verdict(report: Report, place: StoreListing) -> str:
     return f"newest drilled backup is {old} old (maximum age: {age(report.max_age)})"
 
 
-def document(report: Report) -> dict[str, object]:
+def document(report: Listings) -> dict[str, object]:
     """Return the JSON shape of `backup.list`."""
     return {
         "cluster": report.cluster,
@@ -152,7 +152,7 @@ def document(report: Report) -> dict[str, object]:
     }
 
 
-def _document(verdict: Verdict, place: StoreListing) -> dict[str, object]:
+def _document(verdict: Decision, place: StoreListing) -> dict[str, object]:
     found = verdict.manifest
     return {
         "name": found.name,
@@ -168,19 +168,19 @@ def _document(verdict: Verdict, place: StoreListing) -> dict[str, object]:
     }
 
 
-def question(report: Report) -> str:
+def question(report: Listings) -> str:
     """Ask before anything is deleted."""
     return f"Delete {_many(_going(report))}?"
 
 
-def pruned(report: Report, done: Pruned, *, dry_run: bool) -> tuple[str, dict[str, object]]:
+def pruned(report: Listings, done: Pruned, *, dry_run: bool) -> tuple[str, dict[str, object]]:
     """Return what `backup.prune` says in the end, as text and as a document."""
     gone = _going(report) if dry_run else list(done.deleted)
     versioned = {place.url for place in report.places if place.versioned}
     freed, hidden = ([each for each in gone if (each[0] in versioned) == stays] for stays in (False, True))
     ends = ((freed, "deleted"), (hidden, "hidden by delete markers, which frees no space"))
-    told = "; ".join(f"{_many(some)} {'would be ' * dry_run}{end}" for some, end in ends if some)
-    return f"prune backups of {report.cluster}: {told or 'nothing to delete'}", {
+    text = "; ".join(f"{_many(some)} {'would be ' * dry_run}{end}" for some, end in ends if some)
+    return f"prune backups of {report.cluster}: {text or 'nothing to delete'}", {
         "dry_run": dry_run,
         "deleted": [
             {"store": url, "name": each.name, "size": each.stored_size, "still_stored": url in versioned}
@@ -190,7 +190,7 @@ def pruned(report: Report, done: Pruned, *, dry_run: bool) -> tuple[str, dict[st
     }
 
 
-def _going(report: Report) -> list[tuple[str, Manifest]]:
+def _going(report: Listings) -> list[tuple[str, Manifest]]:
     return [(place.url, each) for place in report.places for each in place.going]
 
 

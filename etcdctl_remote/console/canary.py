@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import asdict
 
-from ..plan.canary import Report
+from ..plan.canary import CanaryReport
 
 CRASHED = 5.0
 """Seconds without a response after which a member is reported even if no step stopped it. systemd restarts a
 crashed member after five seconds; a shorter gap may just be a busy computer."""
 
 
-def summary(report: Report, stopped: Collection[str]) -> str:
+def summary(report: CanaryReport, stopped: Collection[str]) -> str:
     """Say what applications saw, as one line; `stopped` are the nodes whose etcd a step stopped."""
     if not report.acknowledged:
         return f"canary: no measurement: {report.why}"
@@ -38,18 +38,18 @@ def summary(report: Report, stopped: Collection[str]) -> str:
     return f"canary: {'; '.join(parts)}"
 
 
-def document(report: Report) -> dict[str, object]:
+def document(report: CanaryReport) -> dict[str, object]:
     """Return the canary's JSON. `election_timeouts` is the longest gap, counted in election timeouts."""
     more = {"election_timeouts": report.timeouts} if report.acknowledged else {}
     return {"canary": {**asdict(report), **more}}
 
 
-def _lost(report: Report) -> str:
+def _lost(report: CanaryReport) -> str:
     if report.lost is None:
         return f"not read back ({report.why})"
     return f"{report.lost} LOST" if report.lost else "none lost"
 
 
-def _within(report: Report) -> str:
+def _within(report: CanaryReport) -> str:
     count, timeout = report.timeouts, report.election_timeout
     return f"within {count} election timeout{'' if count == 1 else 's'} of {timeout:g} s"

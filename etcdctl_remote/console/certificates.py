@@ -15,11 +15,11 @@ from ..observed.certificates.verdicts import (
     MILD,
     PEER_CA,
     PEER_INTERMEDIATE,
-    Fault,
-    Report,
+    CertReport,
+    Flaw,
     Row,
-    Verdict,
-    gravest_first,
+    Validity,
+    worst_first,
 )
 from .style import Paint
 from .tables import Cell, Table
@@ -33,7 +33,7 @@ _CA_ROLES = {
     PEER_INTERMEDIATE: "peer intermediate",
 }
 """The roles as the table of CAs shows them."""
-_SHOWN = {Verdict.OPEN_KEY: "exposed key"}
+_SHOWN = {Validity.OPEN_KEY: "exposed key"}
 """Verdicts that the table words differently. JSON has the verdict itself."""
 _HEAD = ("NODE", "ROLE", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
 _AUTHORITIES = ("CA", "FOR", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
@@ -43,7 +43,7 @@ _AUTHORITIES = ("CA", "FOR", "WHERE", "EXPIRES", ">DAYS", "SHA256", "VERDICT")
 class CertificatesView:
     """CAs, then the nodes' certificates, what to do, and what expires first."""
 
-    report: Report
+    report: CertReport
     limit: timedelta | None = None
     """What `--fail-within` asked for."""
 
@@ -58,7 +58,7 @@ class CertificatesView:
         leaves = tuple(row for row in report.rows if not row.authority)
         everywhere = frozenset(row.node for row in leaves if row.role != APPLICATION)
         above = Table(_AUTHORITIES, _authority_rows(authorities, everywhere), before=notes)
-        below = Table(_HEAD, _leaf_rows(leaves), after=(*_cures(report.rows), *self._closing()))
+        below = Table(_HEAD, _leaf_rows(leaves), after=(*_fixes(report.rows), *self._closing()))
         return f"{above.text(paint, width)}\n\n{below.text(paint, width)}"
 
     def _closing(self) -> Iterable[Cell]:
@@ -122,8 +122,8 @@ def _facts(row: Row, fine: str) -> tuple[Cell | str, ...]:
     )
 
 
-def _style(verdict: Verdict) -> str:
-    return "green" if verdict is Verdict.OK else "yellow" if verdict in MILD else "red"
+def _style(verdict: Validity) -> str:
+    return "green" if verdict is Validity.OK else "yellow" if verdict in MILD else "red"
 
 
 def _digest(row: Row) -> str:
@@ -138,10 +138,10 @@ def _seen(row: Row) -> str:
     return "; ".join([f"{first}: {row.faults[0].seen}", *others])
 
 
-def _cures(rows: Iterable[Row]) -> Iterable[Cell]:
+def _fixes(rows: Iterable[Row]) -> Iterable[Cell]:
     """List each fix once, with the certificates it concerns; the most serious first."""
-    found: list[tuple[Fault, Row]] = [(fault, row) for row in rows for fault in row.faults if fault.do]
-    order = {fault: number for number, fault in enumerate(gravest_first(fault for fault, _ in found))}
+    found: list[tuple[Flaw, Row]] = [(fault, row) for row in rows for fault in row.faults if fault.do]
+    order = {fault: number for number, fault in enumerate(worst_first(fault for fault, _ in found))}
     concerned: dict[str, list[Row]] = {}
     for fault, row in sorted(found, key=lambda pair: order[pair[0]]):
         concerned.setdefault(fault.do, []).append(row)
@@ -157,7 +157,7 @@ def _names(rows: Iterable[Row]) -> str:
     return ", ".join(f"{node} ({', '.join(some)})" for node, some in roles.items())
 
 
-def _failing(report: Report, limit: timedelta) -> Iterable[Cell]:
+def _failing(report: CertReport, limit: timedelta) -> Iterable[Cell]:
     """List the certificates that fail with a fault, then those that only expire too soon, with the fix."""
     bad: list[Row] = []
     ending: dict[str, list[Row]] = {}
@@ -169,10 +169,10 @@ def _failing(report: Report, limit: timedelta) -> Iterable[Cell]:
         yield Cell(f"fails: {_names(some)}: expires within {duration(limit)}: {renew}", "red")
 
 
-def _renewal(report: Report, row: Row, limit: timedelta) -> str:
+def _renewal(report: CertReport, row: Row, limit: timedelta) -> str:
     """Name the command that issues a certificate valid beyond the limit, or say that none can."""
-    if row.anew:
-        return f"`{row.anew}`"
+    if row.renew_by:
+        return f"`{row.renew_by}`"
     key, days = ("ca_days", report.ca_days) if row.authority else ("leaf_days", report.leaf_days)
     if days and limit >= timedelta(days=days):
         return (
@@ -192,7 +192,7 @@ def _first(row: Row) -> str:
     return f"first to expire: {what}, on {row.leaf.not_after:%Y-%m-%d}, in {row.days} days"
 
 
-def document(report: Report, limit: timedelta | None = None) -> dict[str, object]:
+def document(report: CertReport, limit: timedelta | None = None) -> dict[str, object]:
     """Return the JSON shape of `certs`: every certificate at every place; null means not seen."""
     first = report.first
     return {

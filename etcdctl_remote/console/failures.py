@@ -12,7 +12,7 @@ from .style import Paint, plain
 
 
 @dataclass(frozen=True)
-class Failure:
+class ProblemView:
     """A problem to be shown."""
 
     problem: Problem
@@ -29,7 +29,7 @@ class Failure:
 
 def show(output: Output, problem: Problem) -> None:
     """Write the failure for the person and, with JSON, as the run's document."""
-    output.inform(Failure(problem))
+    output.inform(ProblemView(problem))
     if output.format == "json" and not output.documented:
         with suppress(Failed, SystemExit):  # if this write fails, the error was already shown above
             output.result("", document(problem))

@@ -38,7 +38,7 @@ _MARKS = {"idle": ("·", "dim"), "done": ("✓", "green"), "failed": ("✗", "re
 
 
 @dataclass
-class Node:
+class NodeProgress:
     """What one node is doing."""
 
     name: str
@@ -76,7 +76,7 @@ class Live:
         self._lock = threading.Lock()
         self._stage: StageStarted | None = None
         self._began = 0.0
-        self._nodes: dict[str, Node] = {}
+        self._nodes: dict[str, NodeProgress] = {}
         self._reason = ""
         self._spinner = Spinner("dots", style="cyan")
         self._console = Console(
@@ -149,15 +149,15 @@ class Live:
         match event:
             case StageStarted():
                 self._stage, self._began, self._reason = event, now, ""
-                self._nodes = {host: Node(host) for host in event.hosts}
+                self._nodes = {host: NodeProgress(host) for host in event.hosts}
             case StepStarted(host, step):
-                self._nodes[host] = Node(host, "running", one_line(step), began=now)
+                self._nodes[host] = NodeProgress(host, "running", one_line(step), began=now)
             case StepDone(host, step, took):
-                self._nodes[host] = Node(host, "done", one_line(step), took=took)
+                self._nodes[host] = NodeProgress(host, "done", one_line(step), took=took)
             case StepFailed(host, step, error):
-                self._nodes[host] = Node(host, "failed", one_line(f"{step}: {error}"))
+                self._nodes[host] = NodeProgress(host, "failed", one_line(f"{step}: {error}"))
             case Transferred(host, done, total, things):
-                node = self._nodes.setdefault(host, Node(host, "running", began=now))
+                node = self._nodes.setdefault(host, NodeProgress(host, "running", began=now))
                 node.full = node.full or now if 0 < total <= done else 0.0
                 node.done, node.total, node.things = done, total, things
             case Waiting(reason):
@@ -205,12 +205,12 @@ class Live:
         return table
 
 
-def _lasts(node: Node, now: float) -> bool:
+def _lasts(node: NodeProgress, now: float) -> bool:
     """Whether a step has a bar: it transfers something, or takes its time."""
     return node.state == "running" and (node.total > 0 or now - node.began >= LONG)
 
 
-def _bar(node: Node, now: float) -> RenderableType:
+def _bar(node: NodeProgress, now: float) -> RenderableType:
     """Draw a transfer's progress, or a pulsing bar if the progress is unknown."""
     if not _lasts(node, now):
         return ""
@@ -219,7 +219,7 @@ def _bar(node: Node, now: float) -> RenderableType:
     return ProgressBar(total=node.total, completed=node.done, width=BAR)
 
 
-def _figures(node: Node, now: float) -> Text:
+def _figures(node: NodeProgress, now: float) -> Text:
     """Show a transfer's progress and speed, a running step's time so far, or a finished step's duration."""
     if node.state == "done":
         return Text(seconds(node.took), "dim")

@@ -19,7 +19,7 @@ WINDOW = 0.3
 
 
 @dataclass(frozen=True)
-class Entry:
+class LogLine:
     """One line of a node's journal. `at` is microseconds since 1970."""
 
     at: int
@@ -34,20 +34,20 @@ class Entry:
         return head + f"\n{below}".join(clean(self.message).splitlines())
 
 
-_Item = Entry | str
+_Item = LogLine | str
 """A journal entry, or the end of a journal: the error that ended it, or "" if there was none."""
 
 
-def merge(streams: Iterable[Iterable[Entry]]) -> Iterator[Entry]:
+def merge(streams: Iterable[Iterable[LogLine]]) -> Iterator[LogLine]:
     """Merge journals that end, each in time order already, holding one entry of each."""
     return heapq.merge(*streams, key=lambda entry: entry.at)
 
 
 def follow(
-    streams: Mapping[str, Iterable[Entry]],
+    streams: Mapping[str, Iterable[LogLine]],
     warn: Callable[[str], None],
     sleep: Callable[[float], None] = time.sleep,
-) -> Iterator[Entry]:
+) -> Iterator[LogLine]:
     """Merge followed journals until all have ended. `warn` is called for each one that fails.
 
     What arrives within one `WINDOW` comes out in time order. The readers are daemon threads: they end with
@@ -60,14 +60,14 @@ def follow(
     while running:
         sleep(WINDOW)
         batch = [arrived.get() for _ in range(arrived.qsize())]
-        yield from sorted((item for item in batch if isinstance(item, Entry)), key=lambda entry: entry.at)
+        yield from sorted((item for item in batch if isinstance(item, LogLine)), key=lambda entry: entry.at)
         ends = [item for item in batch if isinstance(item, str)]
         running -= len(ends)
         for why in filter(None, ends):
             warn(why)
 
 
-def _read(node: str, stream: Iterable[Entry], arrived: queue.Queue[_Item]) -> None:
+def _read(node: str, stream: Iterable[LogLine], arrived: queue.Queue[_Item]) -> None:
     try:
         for entry in stream:
             arrived.put(entry)
@@ -77,7 +77,7 @@ def _read(node: str, stream: Iterable[Entry], arrived: queue.Queue[_Item]) -> No
         arrived.put("")
 
 
-def show(output: Output, entries: Iterable[Entry], nodes: tuple[str, ...]) -> None:
+def show(output: Output, entries: Iterable[LogLine], nodes: tuple[str, ...]) -> None:
     """Write entries as they come, each node in its colour."""
     colours = node_colours(nodes)
     wide = max((len(node) for node in nodes), default=0)
@@ -86,6 +86,6 @@ def show(output: Output, entries: Iterable[Entry], nodes: tuple[str, ...]) -> No
         output.emit(entry.text(paint, colours.get(entry.node, ""), wide))
 
 
-def document(entries: Iterable[Entry]) -> dict[str, object]:
+def document(entries: Iterable[LogLine]) -> dict[str, object]:
     """Return the JSON shape of `logs`; `at` is microseconds since 1970."""
     return {"entries": [{"at": e.at, "node": e.node, "message": clean(e.message)} for e in entries]}

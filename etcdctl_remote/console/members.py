@@ -20,7 +20,7 @@ _SHOWN = {"ghost": "not in inventory"}
 def members_table(found: Members) -> Table:
     """Show one row for each member, and for each node that is not a member."""
     after = [Cell(f"{name} is unreachable", "yellow") for name in found.unreachable]
-    if not found.told:
+    if not found.known:
         what = "this list may be out of date" if found.rows else "the member list is unknown"
         after.append(Cell(f"{what}: no member responds to a linearizable read; see `status`", "red"))
     return Table(HEADINGS, tuple(_row(row) for row in found.rows), after=tuple(after))
@@ -43,7 +43,7 @@ def members_document(found: Members) -> dict[str, object]:
     """Return the JSON shape of `members`; ids are hex strings."""
     return {
         "cluster": found.cluster,
-        "told": found.told,
+        "told": found.known,
         "unreachable": list(found.unreachable),
         "members": [
             {

@@ -13,7 +13,7 @@ from ..quantities import seconds
 from .clean import one_line
 from .output import Output
 
-CALM = 1.0
+MIN_GAP = 1.0
 """Minimum seconds between two "waiting" lines. It grows to a tenth of the wait so far."""
 
 
@@ -55,14 +55,14 @@ class Lines:
             case StepFailed(host, step, error):
                 self._line(f"{host} | {step} … failed: {error}")
             case Waiting(reason):
-                if self._news(reason):
+                if self._is_due(reason):
                     self._line(f"waiting: {reason}")
 
-    def _news(self, reason: str) -> bool:
+    def _is_due(self, reason: str) -> bool:
         """Whether the reason has changed, and the last "waiting" line is old enough."""
         with self._lock:
             now = self._monotonic()
-            if reason == self._reason or now - self._waited < max(CALM, (self._waited - self._began) / 10):
+            if reason == self._reason or now - self._waited < max(MIN_GAP, (self._waited - self._began) / 10):
                 return False
             self._reason, self._waited = reason, now
             return True

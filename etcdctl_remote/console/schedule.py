@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from ..backups.on_nodes import OnNode
-from ..operations.backups.schedule import LATE, ScheduleReport, told
+from ..operations.backups.schedule import LATE, ScheduleReport, describe
 from ..quantities import age, size
 from .tables import Cell, Table
 
@@ -18,7 +18,7 @@ def schedule_table(found: ScheduleReport) -> Table:
     """Show one row for each node, and whether the newest backup is recent enough."""
     rows = tuple(_row(node) for node in found.kept.values())
     before = (
-        Cell(f"scheduled backups of {found.cluster}: {told(found.schedule)}", "bold")
+        Cell(f"scheduled backups of {found.cluster}: {describe(found.schedule)}", "bold")
         if found.schedule
         else None
     )

@@ -45,7 +45,7 @@ def etcdctl(cluster: ClusterSpec, handed: Issuance) -> str:
     words = (
         *_without(sorted(name for name in os.environ if name.startswith(OURS))),
         "etcdctl",
-        f"--endpoints={','.join(_dialled(cluster, cluster.ports.client))}",
+        f"--endpoints={','.join(_client_urls(cluster, cluster.ports.client))}",
         f"--cacert={ca}",
         f"--cert={certificate}",
         f"--key={key}",
@@ -59,7 +59,7 @@ def _without(variables: list[str]) -> list[str]:
     return ["env", *(word for name in variables for word in ("-u", name))] if variables else []
 
 
-def _dialled(cluster: ClusterSpec, port: int) -> list[str]:
+def _client_urls(cluster: ClusterSpec, port: int) -> list[str]:
     """Return the URL that clients use for each node."""
     return [url(_address(node), port) for node in cluster.nodes]
 
@@ -70,13 +70,13 @@ def _address(node: NodeSpec) -> str:
 
 
 def _authorities(cluster: ClusterSpec, port: int) -> list[str]:
-    return [each.removeprefix("https://") for each in _dialled(cluster, port)]
+    return [each.removeprefix("https://") for each in _client_urls(cluster, port)]
 
 
 def kubeadm(cluster: ClusterSpec, one: Issued) -> str:
     """Return kubeadm's section for an external etcd, with the paths where kubeadm expects the files."""
     external = {
-        "endpoints": _dialled(cluster, cluster.ports.client),
+        "endpoints": _client_urls(cluster, cluster.ports.client),
         "caFile": f"{KUBERNETES}/etcd/ca.crt",
         "certFile": f"{KUBERNETES}/apiserver-etcd-client.crt",
         "keyFile": f"{KUBERNETES}/apiserver-etcd-client.key",

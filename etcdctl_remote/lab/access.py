@@ -11,7 +11,7 @@ from pathlib import Path
 from ..errors import Refused
 from . import releases
 from .hosts import execute, write
-from .model import Lab, Node, each
+from .model import Lab, LabNode, each
 
 GIVEN = "/root/.password"
 """The file from which a node reads a password. On a command line, other users of this computer could see it."""
@@ -41,7 +41,7 @@ def give_password(lab: Lab) -> str:
     """Give `admin` on all nodes a fresh password, and keep it beside the key; until then the account has none."""
     password = secrets.token_urlsafe(18)
 
-    def tell(node: Node) -> None:
+    def tell(node: LabNode) -> None:
         write(node, GIVEN, f"admin:{password}\n".encode(), 0o600)
         execute(node, 'chpasswd <"$1"; failed=$?; rm -f "$1"; exit $failed', GIVEN)
 
@@ -56,7 +56,7 @@ def _keep(path: Path, secret: bytes) -> None:
         file.write(secret)
 
 
-def write_known_hosts(lab: Lab, keys: Mapping[Node, str]) -> None:
+def write_known_hosts(lab: Lab, keys: Mapping[LabNode, str]) -> None:
     """Write the keys that the nodes themselves showed, so that strict checking just works."""
     lines = []
     for node, text in keys.items():

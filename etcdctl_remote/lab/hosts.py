@@ -20,7 +20,7 @@ from ..errors import Failed, TimedOut
 from . import image
 from .engine import connect
 from .machine import open_files
-from .model import Node, Shape, each
+from .model import LabNode, Shape, each
 from .scripts import script
 
 if TYPE_CHECKING:
@@ -165,7 +165,7 @@ def _authorized(public: str) -> bytes:
     return packed.getvalue()
 
 
-def await_boot(node: Node) -> str:
+def await_boot(node: LabNode) -> str:
     """Wait until systemd has come up and sshd listens; gives the public host keys."""
     deadline = time.monotonic() + BOOT_SECONDS
     seen = ""
@@ -180,7 +180,7 @@ def await_boot(node: Node) -> str:
     raise TimedOut(waited, f"see `docker logs {node.container}`")
 
 
-def _still_on(node: Node) -> None:
+def _still_on(node: LabNode) -> None:
     """Fail at once if the node's systemd has ended."""
     handle = node.handle()
     if handle.status == "exited":
@@ -189,7 +189,7 @@ def _still_on(node: Node) -> None:
         raise Failed(f"{node.name} stopped while booting: {last or 'no message'}", hint)
 
 
-def execute(node: Node, script: str, *args: str) -> str:
+def execute(node: LabNode, script: str, *args: str) -> str:
     """Run a shell script as root on a node, without SSH: for set-up only. Raise Failed if it fails."""
     words = ("sh", "-c", script, "sh", *args)
     out, err, status = _entered(node, words) or _asked(node, words)
@@ -199,7 +199,7 @@ def execute(node: Node, script: str, *args: str) -> str:
     return out
 
 
-def _entered(node: Node, words: Sequence[str]) -> tuple[str, str, int] | None:
+def _entered(node: LabNode, words: Sequence[str]) -> tuple[str, str, int] | None:
     """Run a command in the node's namespaces, ten times faster than through the engine; None if not possible.
 
     This works as root on the engine's own machine, where the node's process has the container's id in its cgroup.
@@ -223,7 +223,7 @@ def _entered(node: Node, words: Sequence[str]) -> tuple[str, str, int] | None:
     return done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace"), done.returncode
 
 
-def _asked(node: Node, words: Sequence[str]) -> tuple[str, str, int]:
+def _asked(node: LabNode, words: Sequence[str]) -> tuple[str, str, int]:
     """Have the engine run it."""
     from docker.errors import APIError
 
@@ -271,7 +271,7 @@ def _streams(packed: bytes) -> tuple[str, str]:
     return found[1].decode(errors="replace"), found[2].decode(errors="replace")
 
 
-def write(node: Node, path: str, content: bytes, mode: int = 0o644) -> None:
+def write(node: LabNode, path: str, content: bytes, mode: int = 0o644) -> None:
     """Put a file on a node, owned by root, without SSH."""
     place = PurePosixPath(path)
     packed = io.BytesIO()

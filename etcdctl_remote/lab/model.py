@@ -32,7 +32,7 @@ class Shape:
 
 
 @dataclass(frozen=True)
-class Node:
+class LabNode:
     """One container that is a whole host."""
 
     name: str
@@ -53,8 +53,8 @@ class Lab:
     name: str
     state: Path
     os: str
-    nodes: tuple[Node, ...]
-    jump: Node | None = None
+    nodes: tuple[LabNode, ...]
+    jump: LabNode | None = None
     disks: tuple[str, ...] = ()
 
     @property
@@ -78,11 +78,11 @@ class Lab:
         return self.state / "inventory.yaml"
 
     @property
-    def hosts(self) -> tuple[Node, ...]:
+    def hosts(self) -> tuple[LabNode, ...]:
         """All containers, the jump host last."""
         return (*self.nodes, self.jump) if self.jump else self.nodes
 
-    def node(self, name: str) -> Node:
+    def node(self, name: str) -> LabNode:
         """Find a host by its name; KeyError if there is none."""
         return {node.name: node for node in self.hosts}[name]
 

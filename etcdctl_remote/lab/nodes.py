@@ -17,13 +17,13 @@ from . import access, image
 from .engine import answering
 from .hosts import LABEL, STATE, await_boot, execute, remove_network, start_all
 from .machine import Say, make_room, quiet
-from .model import Lab, Node, Shape, each
+from .model import Lab, LabNode, Shape, each
 from .scripts import script
 
 if TYPE_CHECKING:
     from docker.models.containers import Container
 
-__all__ = ["Lab", "Node", "Shape", "down", "find", "list_labs", "up"]
+__all__ = ["Lab", "LabNode", "Shape", "down", "find", "list_labs", "up"]
 
 DEFAULT_STATE = Path(".lab")
 
@@ -57,7 +57,7 @@ def up(
         with contextlib.suppress(Exception):
             down(name, state=state)
         raise
-    say(f"lab {name} is up: {_told(lab)}")
+    say(f"lab {name} is up: {_summary(lab)}")
     return lab
 
 
@@ -144,7 +144,7 @@ def _again(lab: Lab, shape: Shape, version: str, say: Say) -> Lab:
     each(lab.hosts, await_boot)
     if not lab.inventory.is_file():
         access.write_inventory(lab, version)
-    say(f"lab {lab.name} already exists: {_told(lab)}")
+    say(f"lab {lab.name} already exists: {_summary(lab)}")
     if not lab.password.is_file():
         say(
             f"lab {lab.name} is from an older etcdctl-remote: its admin password is public, and other machines may "
@@ -153,7 +153,7 @@ def _again(lab: Lab, shape: Shape, version: str, say: Say) -> Lab:
     return lab
 
 
-def _told(lab: Lab) -> str:
+def _summary(lab: Lab) -> str:
     nodes = ", ".join(f"{node.name} {node.address}" for node in lab.hosts)
     return f"{nodes}; the sudo password of admin is in {lab.password}" if lab.password.is_file() else nodes
 
@@ -192,10 +192,10 @@ def _read(name: str, containers: Sequence[Container]) -> Lab:
     )
 
 
-def _node(container: Container) -> Node:
+def _node(container: Container) -> LabNode:
     labels = container.labels
     name = labels[f"{LABEL}.node"]
-    return Node(
+    return LabNode(
         name=name,
         container=container.name or "",
         address=labels[f"{LABEL}.address"],

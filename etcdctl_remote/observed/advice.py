@@ -183,13 +183,13 @@ def _room(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
         if host and host.endpoint and limit and host.endpoint.db_size >= NEARLY * limit:
             share = 100 * host.endpoint.db_size // limit
             inside = 100 * host.endpoint.db_in_use // limit
-            cure = (
+            fix = (
                 "run `defrag`"
                 if host.endpoint.db_in_use < NEARLY * limit
                 else "delete keys, or raise the quota. If old history fills it, discard that with "
                 f"`compact --revision {host.endpoint.revision}`, then run `defrag`"
             )
-            yield f"the database of {node.name} fills {share} % of its quota ({inside} % in use): {cure}"
+            yield f"the database of {node.name} fills {share} % of its quota ({inside} % in use): {fix}"
 
 
 def _lag(rows: Sequence[StatusRow]) -> Iterator[str]:

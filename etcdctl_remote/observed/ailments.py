@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from ..desired.inventory.model import ClusterSpec
 from . import data_loss
-from .causes import Kind
+from .causes import Topic
 from .disk import full
 from .obstacles import Obstacle, hindrance, lacking, obstacles
 from .ports import rebinding
@@ -66,7 +66,7 @@ def silence(cluster: ClusterSpec, now: ClusterState, name: str) -> str:
     spare = now.has_quorum and (now.tolerates or 0) >= 0
     way = "the others keep the quorum" if spare else "one node at a time, as the quorum may depend on it"
     by_hand = f"If it stays unhealthy, run `sudo systemctl restart --no-block etcd` on {name} ({way})"
-    if (logged := host.failure) and logged.fix and logged.kind is not Kind.PEERS:
+    if (logged := host.failure) and logged.fix and logged.kind is not Topic.PEERS:
         return f"is running but unhealthy: {why}. Its log shows that {logged.means}; {logged.fix}. {by_hand}"
     if unit.active == "activating":
         return (

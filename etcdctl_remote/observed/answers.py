@@ -38,7 +38,7 @@ _NUMBERS = _IDS | {
     "dbSizeInUse",
 }
 """The gateway sends 64-bit numbers as strings."""
-TROUBLE = (*gateway.TROUBLE, RecursionError)
+ERRORS = (*gateway.ERRORS, RecursionError)
 """Everything a request can raise. A member can send JSON that is nested too deeply."""
 
 
@@ -82,9 +82,9 @@ class MemberConnections:
         """Ask the member now, from any thread. None: use `etcdctl` on the host instead."""
         place = (host.name, address, port)
         if kept := self._kept.pop(place, None):
-            with suppress(*TROUBLE):  # its etcd may have restarted since
+            with suppress(*ERRORS):  # its etcd may have restarted since
                 return self._asked(place, kept)
-        with suppress(*TROUBLE):
+        with suppress(*ERRORS):
             context = partial(self._context, host.name)
             return self._asked(place, Gateway.to(host, address, port, context, SECONDS))
         return None
@@ -101,7 +101,7 @@ class MemberConnections:
 
 
 def asked(gateway: Gateway) -> Answers:
-    """Ask for the status and the member list; raises `TROUBLE`.
+    """Ask for the status and the member list; raises `ERRORS`.
 
     The list proves a quorum. etcd 3.4 returns it from memory, so there we also make a linearizable read.
     """

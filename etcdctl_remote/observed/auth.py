@@ -19,9 +19,9 @@ def user(node: str) -> str:
 def denial(node: str, host: HostState) -> str:
     """Describe what etcd denied to which certificate, and why a read failed, if one did."""
     what, words = "` and `".join(host.denied), next(iter(host.denied.values()))
-    told = f"etcd's auth is enabled and denies `{what}` to the certificate {user(node)} ({words})"
+    text = f"etcd's auth is enabled and denies `{what}` to the certificate {user(node)} ({words})"
     failed = host.members_error if "member list" not in host.denied else ""
-    return f"{told}; a read through this member also failed: {failed}" if failed else told
+    return f"{text}; a read through this member also failed: {failed}" if failed else text
 
 
 def advise_users(nodes: Iterable[str], etcdctl: str) -> str:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 
-class Kind(Enum):
+class Topic(Enum):
     """What a cause is about, where that decides more than its words."""
 
     OWN = auto()
@@ -32,10 +32,10 @@ class Cause:
     """Looked for in "msg: error" of etcd's JSON, or in the plain text of other lines."""
     means: str
     fix: str
-    kind: Kind
+    kind: Topic
 
 
-def _cause(pattern: str, means: str, fix: str, kind: Kind = Kind.OWN) -> Cause:
+def _cause(pattern: str, means: str, fix: str, kind: Topic = Topic.OWN) -> Cause:
     return Cause(re.compile(pattern), means, fix, kind)
 
 
@@ -108,13 +108,13 @@ KNOWN: tuple[Cause, ...] = (
         "the kernel killed etcd: the host is out of memory, or the unit has reached its own MemoryMax",
         "if `MemoryMax` is set, raise it under `service` in the inventory (check with `systemctl show -p MemoryMax etcd` on "
         "{node}); otherwise give {node} more memory, or stop the process that uses it up (`dmesg | grep -i oom`)",
-        Kind.MEMORY,
+        Topic.MEMORY,
     ),
     _cause(
         r"code=killed, status=9/KILL",
         "etcd was killed (SIGKILL), either by the kernel for lack of memory or by hand",
         "check `dmesg | grep -i oom` on {node}; if memory ran out, add more or stop the process that uses it up",
-        Kind.MEMORY,
+        Topic.MEMORY,
     ),
     _cause(
         r"status=31/SYS",
@@ -126,37 +126,37 @@ KNOWN: tuple[Cause, ...] = (
         r"flag provided but not defined: -(?P<flag>\S+)",
         "this etcd version does not support the flag --{flag}",
         "remove `{flag}` from `settings`, or deploy a version that supports it",
-        Kind.SETTINGS,
+        Topic.SETTINGS,
     ),
     _cause(
         r"unexpected TLS cipher suite (?P<value>\S+)",
         "this etcd version does not support the cipher suite {value}",
         "fix `settings.cipher-suites` in the inventory",
-        Kind.SETTINGS,
+        Topic.SETTINGS,
     ),
     _cause(
         r'invalid (?:boolean )?value "(?P<value>[^"]*)" for (?:flag )?-?(?P<flag>[\w-]+): (?P<why>.+)',
         "--{flag} cannot be {value}: {why}",
         "fix `settings.{flag}` in the inventory",
-        Kind.SETTINGS,
+        Topic.SETTINGS,
     ),
     _cause(
         r"error parsing CompactionRetention: (?P<why>.+)",
         "--auto-compaction-retention is invalid: {why}",
         "fix `settings.auto-compaction-retention` in the inventory (use `1h`, or a number)",
-        Kind.SETTINGS,
+        Topic.SETTINGS,
     ),
     _cause(
         r"panic: unrecognized level: \"(?P<value>[^\"]*)\"",
         "--log-level cannot be {value}",
         "fix `settings.log-level` in the inventory",
-        Kind.SETTINGS,
+        Topic.SETTINGS,
     ),
     _cause(
         r"failed to verify flags: (?P<why>.+)|(?:error verifying flags|unexpected error setting up etcd), (?P<why2>.+)",
         "etcd rejects its settings: {why}",
         "fix `settings` in the inventory",
-        Kind.SETTINGS,
+        Topic.SETTINGS,
     ),
     # -- identity and data ------------------------------------------------------------------------
     _cause(
@@ -169,7 +169,7 @@ KNOWN: tuple[Cause, ...] = (
         "its data directory lacks entries that this member acknowledged (it has {last} of {index}): it was wiped, or "
         "restored from an old copy",
         "run `replace-node --name {node}`; never start this member again with its present data",
-        Kind.DATA,
+        Topic.DATA,
     ),
     _cause(
         r"(?:the member has been permanently removed from the cluster|data-dir used by this member must be removed)",
@@ -197,7 +197,7 @@ KNOWN: tuple[Cause, ...] = (
         r"cannot fetch cluster info from peer urls",
         "no other member responds to it",
         "check the other members with `health` and `logs`: {node} can start only if one of them responds on its peer port",
-        Kind.PEERS,
+        Topic.PEERS,
     ),
     _cause(
         r"(?:no space left on device|disk quota exceeded)",
@@ -214,7 +214,7 @@ KNOWN: tuple[Cause, ...] = (
         rf"^(?!.*(?:permission denied|already locked|too many open files|cannot allocate memory)).*{DAMAGED}",
         "its data directory is damaged",
         "do not repair or delete it by hand; if the other members are healthy, run `replace-node --name {node}`",
-        Kind.DATA,
+        Topic.DATA,
     ),
     _cause(
         r"mvcc: database space exceeded|alarm:NOSPACE",
@@ -292,7 +292,7 @@ KNOWN: tuple[Cause, ...] = (
         r"remote error: tls: bad certificate",
         "the other side does not accept this node's certificate",
         "run `logs`: the other node's journal has the reason",
-        Kind.PEERS,
+        Topic.PEERS,
     ),
     _cause(
         r"start operation timed out|Failed with result 'timeout'",
@@ -304,13 +304,13 @@ KNOWN: tuple[Cause, ...] = (
         r"dial tcp (?P<peers>\S+): (?:i/o timeout|connect: no route to host|connect: connection timed out)",
         "packets to {peers} are lost or rejected: a firewall blocks them, or the address is wrong",
         "open the peer port between all nodes; `check` tests every pair",
-        Kind.PEERS,
+        Topic.PEERS,
     ),
     _cause(
         r"dial tcp (?P<peers>\S+): connect: connection refused",
         "nothing listens on {peers} (those members are not running), or a firewall rejects the connection",
         "find out why they are not running with `logs` and `health`; `check` tests the network",
-        Kind.PEERS,
+        Topic.PEERS,
     ),
     _cause(
         r"too many open files|file descriptor limit of etcd process is too low",
@@ -322,6 +322,6 @@ KNOWN: tuple[Cause, ...] = (
         r"|context deadline exceeded",
         "etcd is running, but there is no leader: too few members have joined",
         "check the other nodes with `health` and `logs`",
-        Kind.PEERS,
+        Topic.PEERS,
     ),
 )

@@ -68,10 +68,10 @@ def copied(now: ClusterState, name: str) -> str:
         return ""
     if host.unit.pid == original.unit.pid:  # two nodes lead to one machine
         return ""
-    told = host.installed
-    places = {told.data: "member"} | ({told.wal: "wal"} if told.wal else {})
+    config = host.installed
+    places = {config.data: "member"} | ({config.wal: "wal"} if config.wal else {})
     aside = [f"mv -T {path}/{what} {path}/moved-aside.copy" for path, what in places.items()]
-    marks = f"{Layout.UNIT} {told.paths.pki} {told.paths.identity} {told.paths.marker}"
+    marks = f"{Layout.UNIT} {config.paths.pki} {config.paths.identity} {config.paths.marker}"
     blank = " && ".join(("systemctl disable --now etcd", *aside, f"rm -r {marks}", "systemctl daemon-reload"))
     task = "replace-node" if any(member.name == name for member in now.members) else "add-node"
     return (

@@ -7,7 +7,7 @@ from urllib.parse import urlsplit
 from ..desired.inventory.model import ClusterSpec
 from ..desired.layout import Layout
 from ..installed import page
-from .causes import Kind
+from .causes import Topic
 from .disk import unmounted
 from .obstacles import damaged_database, hindrance, just_failed, obstacles
 from .rows import StatusRow
@@ -143,7 +143,7 @@ def damaged(host: HostState) -> str:
         return found.seen
     if obstacles(host):  # on a full disk, etcd reports sound data as damaged
         return ""
-    return host.failure.seen if host.failure and just_failed(host) and host.failure.kind is Kind.DATA else ""
+    return host.failure.seen if host.failure and just_failed(host) and host.failure.kind is Topic.DATA else ""
 
 
 def with_data(now: ClusterState) -> tuple[str, ...]:
@@ -209,13 +209,13 @@ def advise_start(cluster: ClusterSpec, now: ClusterState) -> str:
     if now.has_quorum:
         return "run `start`" if now.unreachable or now.denied else "run `deploy` or `start`"
     if majority_readdressed(cluster, now):
-        anew = f"`readdress --confirm {cluster.name}`"
+        again = f"`readdress --confirm {cluster.name}`"
         if all(now.hosts[name].unit.active == "inactive" for name in moved(cluster, now)):
             return (
                 "run `start`, then `readdress` to move the stopped members one by one. If their old addresses no "
-                f"longer exist, run {anew} instead"
+                f"longer exist, run {again} instead"
             )
-        return f"run {anew} to move the members to their addresses in the inventory"
+        return f"run {again} to move the members to their addresses in the inventory"
     able, size = _alive(cluster, now), now.size(len(cluster.nodes))
     alive, kept = len(able), {host.node: why for host in able if (why := hindrance(host))}
     if alive - len(kept) < quorum(size) <= alive:

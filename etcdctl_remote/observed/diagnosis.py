@@ -164,7 +164,7 @@ def _down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) ->
     replaced = {place.lost for place in vacancies(cluster, now, seen)}
     for row in seen:
         if row.role == "unreachable":
-            way = now.ways_out.get(row.node or "")
+            way = now.hints.get(row.node or "")
             if not way and now.has_quorum and row.node not in replaced and listed(now, row):
                 way = (
                     "if it never comes back, put a new host at its address, then run "

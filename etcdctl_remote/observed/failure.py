@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from .. import untrusted
-from .causes import KNOWN, Cause, Kind
+from .causes import KNOWN, Cause, Topic
 
 SHOWN = 2
 """Decisive lines shown for each node."""
@@ -34,7 +34,7 @@ class Failure:
     means: str = ""
     """Empty if the cause is not known."""
     fix: str = ""
-    kind: Kind | None = None
+    kind: Topic | None = None
     ended: bool = False
     """Whether the process has exited. What a running one logs may be an effect, not the cause."""
     at: float = 0.0
@@ -79,10 +79,10 @@ def failure(node: str, journal: Iterable[str], running_at: float = 0.0) -> Failu
         since = (running_at or max((line.at for line in lines), default=0)) - RECENT
         decisive = _decisive([line for line in lines if line.at >= since])
         if known := _recognise(decisive):
-            cause, told = known
-            values = _values(cause, told, node)
+            cause, hits = known
+            values = _values(cause, hits, node)
             means, fix = cause.means.format_map(values).rstrip(": "), cause.fix.format_map(values)
-            return Failure(tuple(map(_short, told[-SHOWN:])), means, fix, cause.kind, ended, told[-1].at)
+            return Failure(tuple(map(_short, hits[-SHOWN:])), means, fix, cause.kind, ended, hits[-1].at)
         grave = [
             line for line in decisive if line.level in (*FATAL, "error") and not ENDING.search(line.tells)
         ]
@@ -141,9 +141,9 @@ def parse(entry: str) -> Line | None:
 def _recognise(lines: Sequence[Line]) -> tuple[Cause, list[Line]] | None:
     """Find the most specific known cause and the distinct lines that show it."""
     for cause in KNOWN:
-        told = _distinct(line for line in lines if cause.pattern.search(line.tells))
-        if told:
-            return cause, told
+        hits = _distinct(line for line in lines if cause.pattern.search(line.tells))
+        if hits:
+            return cause, hits
     return None
 
 
@@ -159,9 +159,9 @@ class _Blank(dict[str, str]):
         return ""
 
 
-def _values(cause: Cause, told: Sequence[Line], node: str) -> _Blank:
+def _values(cause: Cause, hits: Sequence[Line], node: str) -> _Blank:
     """Collect the pattern's groups: `peers` from all lines, the others from the last line that has them."""
-    found = [match for line in told if (match := cause.pattern.search(line.tells))]
+    found = [match for line in hits if (match := cause.pattern.search(line.tells))]
     values = _Blank(node=node)
     for match in found:
         for name, value in match.groupdict().items():

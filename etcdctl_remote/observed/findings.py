@@ -29,7 +29,7 @@ class Finding:
     """Whether a TLS handshake failed: other certificates may help."""
 
 
-_GRAVITY = {Result.PASS: 0, Result.WARN: 1, Result.FAIL: 2}
+_SEVERITY = {Result.PASS: 0, Result.WARN: 1, Result.FAIL: 2}
 
 
 def ordered(findings: Iterable[Finding]) -> tuple[Finding, ...]:
@@ -37,12 +37,12 @@ def ordered(findings: Iterable[Finding]) -> tuple[Finding, ...]:
 
     Findings of the same severity keep their order.
     """
-    return tuple(sorted(findings, key=lambda finding: _GRAVITY[finding.result]))
+    return tuple(sorted(findings, key=lambda finding: _SEVERITY[finding.result]))
 
 
 def worst(findings: Iterable[Finding]) -> Result:
     """Return the worst result; PASS if nothing was checked."""
-    return max((finding.result for finding in findings), key=_GRAVITY.__getitem__, default=Result.PASS)
+    return max((finding.result for finding in findings), key=_SEVERITY.__getitem__, default=Result.PASS)
 
 
 def document(findings: Iterable[Finding]) -> dict[str, object]:

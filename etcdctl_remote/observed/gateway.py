@@ -17,7 +17,7 @@ from .certificates.tls import Stream
 from .certificates.wire import CLOSED, DIAL_SECONDS, LIMIT, Incoming, begun
 from .state import DENIAL
 
-TROUBLE = (OSError, EOFError, http.client.HTTPException, ValueError, Problem)
+ERRORS = (OSError, EOFError, http.client.HTTPException, ValueError, Problem)
 """Everything a request can raise. After a PermissionError, retrying does not help."""
 WAIT = 0.25
 """Seconds a member has to answer."""
@@ -28,7 +28,7 @@ OFF = "the member's JSON gateway is disabled (`enable-grpc-gateway`)"
 
 STATUS = "/v3/maintenance/status"
 """What a member answers by itself, without a quorum."""
-NAMELESS = "CommonName of client"
+NO_USER = "CommonName of client"
 """What the gateway answers when auth is enabled, because it does not take the user from a certificate."""
 
 
@@ -68,7 +68,7 @@ class Gateway:
             raise
 
     def ask(self, path: str, body: Mapping[str, object]) -> dict[str, Any]:
-        """Send a request and return its answer; raises `TROUBLE`."""
+        """Send a request and return its answer; raises `ERRORS`."""
         self._stream.begin()
         began = time.monotonic()
         data = json.dumps(body).encode()
@@ -98,7 +98,7 @@ def _refusal(status: int, text: str) -> OSError:
     """Distinguish a permanent denial from a temporary failure."""
     if status == http.HTTPStatus.NOT_FOUND and not text.startswith("{"):
         return PermissionError(OFF)
-    if NAMELESS in text:
+    if NO_USER in text:
         return PermissionError(
             "etcd's auth is enabled, and the JSON gateway does not support login by certificate"
         )

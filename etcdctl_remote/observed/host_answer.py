@@ -66,7 +66,7 @@ def parse(node: str, output: str) -> HostState:
         data=data,
         wal=wal,
         foreign=foreign(said.get("foreign", [])),
-        taken_in=max(map(_size, said.get("takes", [])), default=0),
+        received=max(map(_size, said.get("takes", [])), default=0),
         marker=marker,
         written_by=written_by,
         booted=near.booted,

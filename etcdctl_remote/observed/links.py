@@ -38,7 +38,7 @@ ATTEMPTS = 2
 
 
 @dataclass(frozen=True)
-class Link:
+class PeerLink:
     """The connection from one member to another."""
 
     node: str
@@ -51,14 +51,14 @@ class Link:
 
 
 @dataclass(frozen=True)
-class Trial:
+class LinkTrial:
     """Whether a link was found up, and when, by `clock`."""
 
     at: float
     up: bool
 
 
-def questionable(now: ClusterState) -> Iterator[Link]:
+def questionable(now: ClusterState) -> Iterator[PeerLink]:
     """List the links between healthy members to try. A missing link is tried once both ends had time to connect."""
     urls = {member.id: member.peer_urls for member in now.members}
     serving = [host for host in now.hosts.values() if host.serving and host.member_id in urls]
@@ -68,7 +68,7 @@ def questionable(now: ClusterState) -> Iterator[Link]:
         reported = other.member_id in host.wire.links
         had_time = all((each.unit.age or 0) > CONNECTED for each in (host, other))
         if len(serving) <= MOST if reported else had_time:
-            yield Link(host.node, other.member_id, urls[other.member_id], reported)
+            yield PeerLink(host.node, other.member_id, urls[other.member_id], reported)
 
 
 @dataclass(frozen=True)
@@ -76,7 +76,7 @@ class LinkProbe:
     """Tries links, and keeps each result for `AGAIN` seconds."""
 
     fleet: Fleet
-    trials: dict[Link, Trial] = field(default_factory=dict)
+    trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
 
     def corrected(self, held: Generation, now: ClusterState) -> ClusterState:
         """Return the observation with its links as new connections find them."""
@@ -86,22 +86,22 @@ class LinkProbe:
         for name, answer in answers.items():
             if isinstance(answer, Exception):
                 raise answer
-            self.trials[due[name]] = Trial(clock(), answer)
+            self.trials[due[name]] = LinkTrial(clock(), answer)
         hosts = dict(now.hosts)
         for link in links:
             hosts[link.node] = _with_link(hosts[link.node], link.id, up=self.trials[link].up)
         return replace(now, hosts=hosts)
 
-    def _can_try(self, link: Link, held: Generation) -> bool:
+    def _can_try(self, link: PeerLink, held: Generation) -> bool:
         return link.node in self.fleet.hosts and (link.reported or bool(own(held, (link.node, Kind.PEER))))
 
-    def _due(self, link: Link) -> bool:
+    def _due(self, link: PeerLink) -> bool:
         """Whether to try it now. A link that is up although the metrics say down is tried every time."""
         last = self.trials.get(link)
         return last is None or clock() - last.at >= AGAIN or (last.up and not link.reported)
 
 
-def _up(host: Host, link: Link, held: Generation) -> bool:
+def _up(host: Host, link: PeerLink, held: Generation) -> bool:
     if link.reported:
         return not link.urls or not all(_closed(host, url) for url in link.urls)
     return any(_accepted(host, url, held) for url in link.urls)

@@ -20,7 +20,7 @@ def peer_url(cluster: ClusterSpec, node: NodeSpec) -> str:
     return cluster.peer_url(node) if node.address or node.advertise else ""
 
 
-def respelled(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
+def case_matched(cluster: ClusterSpec, now: ClusterState) -> ClusterState:
     """Write observed peer URLs in the inventory's case, so that they compare equal: DNS names have no case.
 
     The inventory cannot be lower-cased instead, because member ids and units derive from its spelling.
@@ -64,10 +64,10 @@ def member_of(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member
         return listed[marker.member_id]
     if found := at(now.members, peer_url(cluster, node)):
         return found
-    return None if marker else _namesake(cluster, now, node)
+    return None if marker else _by_name(cluster, now, node)
 
 
-def _namesake(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member | None:
+def _by_name(cluster: ClusterSpec, now: ClusterState, node: NodeSpec) -> Member | None:
     """Find the only member that has the node's name and is not at another node's address."""
     others = {peer_url(cluster, other) for other in cluster.nodes if other.name != node.name}
     same = [m for m in now.members if m.name == node.name and not others & set(m.peer_urls)]

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from ..desired.etcd import settings
 from ..desired.layout import Layout
 from ..quantities import size
-from .causes import Kind
+from .causes import Topic
 from .disk import FEWEST_INODES, SEGMENT, full
 from .failure import RECENT
 from .next_start import Limit
@@ -59,9 +59,9 @@ def hindrance(host: HostState) -> Obstacle | None:
     if host.missing:
         return lacking(host)
     failure, limit = host.failure, host.next_start.limits.get("MemoryMax")
-    if not (failure and failure.ended and failure.fix) or failure.kind is Kind.PEERS:
+    if not (failure and failure.ended and failure.fix) or failure.kind is Topic.PEERS:
         return None
-    if failure.kind is Kind.DATA and not just_failed(host):
+    if failure.kind is Topic.DATA and not just_failed(host):
         return Obstacle(
             f"at an earlier start, {failure.seen}", "run `start`, which shows whether that still holds"
         )
@@ -69,9 +69,9 @@ def hindrance(host: HostState) -> Obstacle | None:
         return Obstacle(
             failure.seen, "its unit or a drop-in has changed since: run `deploy` to load it", by_deploy=True
         )
-    if failure.kind is Kind.MEMORY and limit:
+    if failure.kind is Topic.MEMORY and limit:
         return Obstacle(f"{limit.file} sets {limit.setting}, and {failure.seen}", _raise_limit(host, limit))
-    if failure.kind is Kind.SETTINGS:
+    if failure.kind is Topic.SETTINGS:
         return Obstacle(
             failure.seen, f"{failure.fix}, if it is wrong there. Then run `deploy`, which rewrites the unit"
         )
@@ -161,20 +161,20 @@ def missing_account(host: HostState) -> Iterator[Obstacle]:
 
 
 def _permissions(host: HostState) -> Iterator[Obstacle]:
-    path, told, user = host.next_start.denied, host.installed, host.next_start.user.name
-    if not (path and told) or host.next_start.read_only:
+    path, config, user = host.next_start.denied, host.installed, host.next_start.user.name
+    if not (path and config) or host.next_start.read_only:
         return
     seen = f"the user {user} has no access to {path}"
-    if _below(path, told.config) or path == Layout.RELEASES:
+    if _below(path, config.config) or path == Layout.RELEASES:
         yield Obstacle(seen, "run `deploy` to correct its owner and mode", by_deploy=True)
     elif _below(path, Layout.RELEASES):
         yield Obstacle(seen, f"run `sudo chmod -R a+rX {Layout.RELEASES}` on {host.node}")
     elif host.next_start.in_data:
-        places = " ".join(f"{place}/" for place in (told.data, told.wal) if place)
+        places = " ".join(f"{place}/" for place in (config.data, config.wal) if place)
         fix = (
             f"run `sudo chown -Rh {user}: {places} && sudo -u {user} chmod -R u+rwX {places}` on {host.node}"
         )
-        yield Obstacle(seen, fix, by_deploy=path in (told.data, told.wal))
+        yield Obstacle(seen, fix, by_deploy=path in (config.data, config.wal))
     else:
         yield Obstacle(seen, f"run `sudo chmod a+x {shlex.quote(path)}` on {host.node}")
 
@@ -215,9 +215,9 @@ def _files(host: HostState) -> Iterator[Obstacle]:
 
 def lacking(host: HostState) -> Obstacle:
     """Describe the missing binaries and certificates of an installed etcd, or its wrong data directory."""
-    wrong_dir, told = host.wrong_dir, host.installed
-    if wrong_dir and told:
-        place = " and ".join(filter(None, (told.data, told.wal)))
+    wrong_dir, config = host.wrong_dir, host.installed
+    if wrong_dir and config:
+        place = " and ".join(filter(None, (config.data, config.wal)))
         seen = f"{wrong_dir.by or 'etcd.service'} points etcd to {wrong_dir.sent}, but its data is in {place}"
         if wrong_dir.by:
             return Obstacle(seen, f"correct the directories in that file, or {_disable(host, wrong_dir.by)}")

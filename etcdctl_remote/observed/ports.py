@@ -12,7 +12,7 @@ from .state import ClusterState, Data, HostState
 
 _PORT = re.compile(r":([0-9]{1,5})$")
 _PEERS = "--listen-peer-urls="
-_DIALLED = "--initial-advertise-peer-urls="
+_ADVERTISED = "--initial-advertise-peer-urls="
 
 
 def listening(host: HostState) -> dict[str, int]:
@@ -31,7 +31,7 @@ def ports_of(host: HostState, wanted: PortsSpec) -> PortsSpec:
 
 def as_running(cluster: ClusterSpec, host: HostState) -> ClusterSpec:
     """Return the cluster with the current address and ports of this host's member, as far as they are known."""
-    bound, dialled = (_address(host, flag) for flag in (_PEERS, _DIALLED))
+    bound, dialled = (_address(host, flag) for flag in (_PEERS, _ADVERTISED))
     found = replace(cluster, ports=ports_of(host, cluster.ports))
     if not bound:
         return found

@@ -85,7 +85,7 @@ def status(
         cluster_id=now.own or next(iter(now.cluster_ids), None),
         version=_lowest(now),
         leader=_leader(now),
-        tolerates=None if _out_of_sight(cluster, now) else now.tolerates,
+        tolerates=None if _unseen_quorum(cluster, now) else now.tolerates,
         members=members,
         advice=advise(cluster, now, members, served, pending),
         ailing=_ailing(cluster, now, members),
@@ -104,7 +104,7 @@ def _ailing(cluster: ClusterSpec, now: ClusterState, members: Collection[StatusR
     )
 
 
-def _out_of_sight(cluster: ClusterSpec, now: ClusterState) -> bool:
+def _unseen_quorum(cluster: ClusterSpec, now: ClusterState) -> bool:
     """Whether the members that we cannot ask could have a quorum on their own."""
     unasked = [
         name for name in now.uncertain if not now.hosts[name].unit.frozen and not now.hosts[name].endpoint

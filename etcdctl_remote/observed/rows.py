@@ -55,7 +55,7 @@ def rows(
         shown |= {
             member.id for node in cluster.nodes if (member := at(now.last_members, peer_url(cluster, node)))
         }
-    return (*found, *(_stranger(member, alarms) for member in now.last_members if member.id not in shown))
+    return (*found, *(_nodeless_row(member, alarms) for member in now.last_members if member.id not in shown))
 
 
 def raised(now: ClusterState) -> dict[int, tuple[str, ...]]:
@@ -158,7 +158,7 @@ def _complaint(host: HostState | None) -> str:
     return "; ".join(said)
 
 
-def _stranger(member: Member, alarms: Mapping[int, tuple[str, ...]]) -> StatusRow:
+def _nodeless_row(member: Member, alarms: Mapping[int, tuple[str, ...]]) -> StatusRow:
     role: Role = "learner" if member.learner else "voter"
     error = (
         f"{member.name or 'a member without a name'} at {' '.join(member.peer_urls)} is not in the inventory"

@@ -359,7 +359,7 @@ class HostState:
     """The member list as this member has it, which may be out of date. `examine` asks for it if there is no quorum."""
     unmounted: tuple[Mount, ...] = ()
     """Unmounted file systems that should hold the member's data. Only looked for if the data is missing."""
-    taken_in: int = 0
+    received: int = 0
     """Bytes of its largest snapshot or database during startup. A joining member receives it all before it responds."""
     marker: Marker | None = None
     written_by: tuple[int, int] | None = None
@@ -446,7 +446,7 @@ class ClusterState:
     """Why a host gave no observation, by node."""
     taken_at: float = 0.0
     """Monotonic seconds at the *start* of the observation."""
-    ways_out: Mapping[str, str] = field(default_factory=dict)
+    hints: Mapping[str, str] = field(default_factory=dict)
     """Advice for unreachable hosts, where there is any."""
     theirs: frozenset[str] = frozenset()
     """The unreachable hosts that belong to another cluster or installation. No task observes them."""
@@ -471,7 +471,7 @@ class ClusterState:
 
         The inventory's count, `nodes`, is the last resort: a node is in the inventory before it joins.
         """
-        told = [
+        sizes = [
             len(host.installed.listed)
             for host in self.hosts.values()
             if host.installed and host.data is Data.MEMBER
@@ -481,7 +481,7 @@ class ClusterState:
             h.data is Data.MEMBER and h.unit.active in IDLE for h in self.hosts.values()
         )
         voters = sum(not member.learner for member in (self.members if unasked else self.last_members))
-        return voters or min(filter(None, told), default=nodes)
+        return voters or min(filter(None, sizes), default=nodes)
 
     @property
     def has_quorum(self) -> bool:
@@ -548,12 +548,12 @@ class ClusterState:
         """
         voters = {member.id for member in self.voters}
         ends = (host.endpoint for host in self.hosts.values())
-        told = sorted(
+        indexes = sorted(
             max(end.raft_index, end.raft_applied)
             for end in ends
             if end and (end.member_id in voters or not voters)
         )
-        return told[-2] if voters and len(told) > quorum(len(voters)) else max(told, default=0)
+        return indexes[-2] if voters and len(indexes) > quorum(len(voters)) else max(indexes, default=0)
 
     def apart(self, node: str) -> int:
         """How many entries a node is from `furthest`. Claiming to be far ahead is as bad as being behind."""

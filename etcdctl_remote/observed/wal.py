@@ -27,7 +27,7 @@ NAMED = re.compile(r"[0-9a-f-]{1,40}\.wal")
 
 
 @dataclass(frozen=True)
-class State:
+class HardState:
     """The state that raft stores next to the entries."""
 
     term: int = 0
@@ -42,7 +42,7 @@ class Tail:
     term: int
     """The term of the last entry, or of a snapshot received in its place; 0 if the file has neither."""
     index: int
-    state: State
+    state: HardState
     end: int
     """Bytes of the file up to the end of the last whole record."""
     crc: int
@@ -100,7 +100,7 @@ class Reading:
             if length and at + whole > len(self._held):
                 break
             record = bytes(self._held[at + _FRAME : at + _FRAME + size])
-            if not length or (_holed(record, self._ends + _FRAME) and not _follows(record, self._last)):
+            if not length or (_zeroed(record, self._ends + _FRAME) and not _follows(record, self._last)):
                 self.ended = True
                 break
             if self._last:
@@ -122,7 +122,7 @@ class Reading:
             dict(_fields(_data(of.get(type_, b"")))) for type_ in (ENTRY, STATE, SNAPSHOT, METADATA)
         )
         index, term = max((_int(entry, 3), _int(entry, 2)), (_int(snapshot, 1), _int(snapshot, 2)))
-        known = State(*(_int(state, name) for name in (1, 2, 3)))
+        known = HardState(*(_int(state, name) for name in (1, 2, 3)))
         return Tail(term, index, known, end, _sum(last), _int(metadata, 1), ENTRY in of, _int(metadata, 2))
 
 
@@ -140,7 +140,7 @@ def read_ids(head: bytes) -> tuple[int, int] | None:
     return None
 
 
-def _holed(record: bytes, at: int) -> bool:
+def _zeroed(record: bytes, at: int) -> bool:
     """Whether a sector of a record is all zeros, as after a power failure during the write."""
     return any(
         not any(record[begin : begin + _SECTOR]) for begin in range(-at % _SECTOR, len(record), _SECTOR)

@@ -19,7 +19,7 @@ from ..desired.inventory.model import ClusterSpec, url
 from ..desired.layout import Layout
 from ..errors import Failed, HostKeyRefused, LoginFailed, NotOurs, Problem, UsageError, answered, bare
 from ..observed.clusters import inventory_cluster_id
-from ..observed.matching import respelled
+from ..observed.matching import case_matched
 from ..observed.observe import Question, observe
 from ..observed.ports import as_running
 from ..observed.state import ClusterState, HostState, clock
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
     from ..observed.answers import MemberConnections
     from ..observed.certificates.on_node import NodeCertificates
-    from ..observed.links import Link, Trial
+    from ..observed.links import LinkTrial, PeerLink
     from ..pki.generation import Due, Generation
     from ..pki.keyring import Keyring
     from ..pki.store import Store
@@ -78,7 +78,7 @@ class Session:
     """Each host as last seen. Its member may listen on another address than the inventory asks for."""
     connections: MemberConnections | None = None
     """Direct connections to the members. Without them, `etcdctl` is run on every host."""
-    link_trials: dict[Link, Trial] = field(default_factory=dict)
+    link_trials: dict[PeerLink, LinkTrial] = field(default_factory=dict)
     """The last result of testing each link between members with a new connection."""
 
     def past(self) -> Iterator[Entry]:
@@ -207,7 +207,7 @@ class Session:
         theirs = frozenset(name for name, problem in self.unreachable.items() if isinstance(problem, NotOurs))
         known = (NotOurs, LoginFailed, HostKeyRefused)
         ways = {name: problem.hint for name, problem in silent.items() if isinstance(problem, known)}
-        now = self._recognised(respelled(self.cluster, ClusterState(hosts, lost, began, ways, theirs)))
+        now = self._recognised(case_matched(self.cluster, ClusterState(hosts, lost, began, ways, theirs)))
         return now if held is None else self._links_tried(held, now)
 
     def _recognised(self, now: ClusterState) -> ClusterState:
@@ -275,7 +275,7 @@ class Session:
             {name: host for name, host in self.fleet.hosts.items() if name in names},
         )
         found = self.fleet.spread(hosts, lambda host: examine(self.running(host.name), held, now, host))
-        return respelled(self.cluster, replace(now, hosts={**now.hosts, **answered(found, "examine")[0]}))
+        return case_matched(self.cluster, replace(now, hosts={**now.hosts, **answered(found, "examine")[0]}))
 
     def certificates(self) -> dict[str, NodeCertificates]:
         """Read the certificates on every host that answers."""

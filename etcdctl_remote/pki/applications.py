@@ -23,7 +23,7 @@ LONGEST = 100_000
 
 
 @dataclass(frozen=True)
-class Kind:
+class AppKind:
     """A known kind of application: its common name and the names of its files."""
 
     common_name: str = ""
@@ -38,15 +38,15 @@ class Kind:
     """The Unix user that the application usually runs as; empty if unknown."""
 
 
-KINDS: dict[str, Kind] = {
-    "": Kind(),
-    "apiserver": Kind("kube-apiserver-etcd-client", "apiserver-etcd-client", user="root"),
+KINDS: dict[str, AppKind] = {
+    "": AppKind(),
+    "apiserver": AppKind("kube-apiserver-etcd-client", "apiserver-etcd-client", user="root"),
     # On an https metrics port etcd checks the client's address against the addresses in its certificate
     # (`checkCertSAN` in client/pkg/transport), so a scraper's certificate has none.
-    "prometheus": Kind(named=False, user="prometheus"),
-    "patroni": Kind(nameless=True, user="postgres"),
+    "prometheus": AppKind(named=False, user="prometheus"),
+    "patroni": AppKind(nameless=True, user="postgres"),
     # For other clients of the JSON gateway, and for etcd's `grpc-proxy`, which refuses a common name too.
-    "gateway": Kind(nameless=True),
+    "gateway": AppKind(nameless=True),
 }
 
 

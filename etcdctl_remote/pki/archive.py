@@ -31,7 +31,7 @@ Tree = Mapping[str, bytes | str]
 
 
 @dataclass(frozen=True)
-class Archive:
+class StoreArchive:
     """The name of a cluster, and all that its store holds."""
 
     cluster: str
@@ -61,7 +61,7 @@ def _walk(root: Path, folder: Path) -> Iterator[tuple[str, bytes | str]]:
             yield name, path.read_bytes()
 
 
-def pack(archive: Archive) -> Secret:
+def pack(archive: StoreArchive) -> Secret:
     """Write a tar whose modes and owner are right wherever it is unpacked."""
     stream = io.BytesIO()
     with tarfile.open(fileobj=stream, mode="w", format=tarfile.PAX_FORMAT) as tar:
@@ -77,7 +77,7 @@ def pack(archive: Archive) -> Secret:
     return Secret(stream.getvalue())
 
 
-def unpack(content: Secret, place: str) -> Archive:
+def unpack(content: Secret, place: str) -> StoreArchive:
     """Read a tar; UsageError if it is not one, or contains something that a store cannot."""
     found: dict[str, bytes | str] = {}
     clusters: set[str] = set()
@@ -97,7 +97,7 @@ def unpack(content: Secret, place: str) -> Archive:
         raise UsageError(
             f"{place} does not contain the certificates of exactly one cluster; nothing was changed"
         )
-    return Archive(clusters.pop(), found)
+    return StoreArchive(clusters.pop(), found)
 
 
 def _split(text: str) -> tuple[str, str]:
@@ -123,7 +123,7 @@ def _content(tar: tarfile.TarFile, entry: tarfile.TarInfo, name: str) -> bytes |
     return stream.read()
 
 
-def write(archive: Archive, root: Path) -> None:
+def write(archive: StoreArchive, root: Path) -> None:
     """Write a store to `root`, durably. `root` must not be in use: anything there is removed."""
     shutil.rmtree(root, ignore_errors=True)
     disk.directory(root)

@@ -46,7 +46,7 @@ class Revoked:
 
 
 @dataclass(frozen=True)
-class Target:
+class ToRevoke:
     """A certificate to revoke."""
 
     revoked: Revoked

@@ -25,7 +25,7 @@ PENDING = "pending"
 """Where in the store the private keys of requests wait."""
 TIMEOUT = 60.0
 """Seconds for one run of a command."""
-_MEND = "fix the disk problem, then run the task again; nothing else was changed"
+_DISK_HINT = "fix the disk problem, then run the task again; nothing else was changed"
 
 
 def by_command(
@@ -61,7 +61,7 @@ def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> b
     ValueError if it fails, TimeoutExpired if it does not finish.
     """
     argv = spec.peer_command if request.kind == "peer" and spec.peer_command else spec.command
-    told = {
+    added = {
         "NODE": request.owner,
         "KIND": request.kind,
         "NAMES": ",".join(sorted(request.profile.names)),
@@ -69,14 +69,14 @@ def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> b
         "DAYS": str(request.profile.days),
     }
     # Two prefixes: etcdctl warns about variables that start with its own, and existing commands read the older one.
-    told = {
+    added = {
         f"{begin}_{name}": value
         for begin in ("ETCDCTLREMOTE", "ETCDCTL_REMOTE")
-        for name, value in told.items()
+        for name, value in added.items()
     }
     try:
         done = subprocess.run(  # noqa: S603 (the operator's own command; a list, never a shell)
-            argv, input=asked.csr, capture_output=True, cwd=home, env={**os.environ, **told}, timeout=TIMEOUT
+            argv, input=asked.csr, capture_output=True, cwd=home, env={**os.environ, **added}, timeout=TIMEOUT
         )
     except OSError as error:
         raise ValueError(f"{argv[0]} cannot be run: {error.strerror}") from error
@@ -87,7 +87,7 @@ def _run(spec: ExternalSpec, request: Request, asked: KeyedCsr, home: Path) -> b
 
 
 @dataclass(frozen=True)
-class Folder:
+class RequestFolder:
     """The folder that holds the requests, and the store that holds their keys."""
 
     path: Path
@@ -145,7 +145,7 @@ class Folder:
 
     def _write(self, unanswered: Mapping[str, KeyedCsr]) -> None:
         """Save each key before its request: a request is useless without its key."""
-        with writing("the requests", self.path, _MEND):
+        with writing("the requests", self.path, _DISK_HINT):
             for folder in (self.store / PENDING, self.path):
                 disk.directory(folder)
             with exclusive(self.store / ".lock"):
@@ -157,7 +157,7 @@ class Folder:
     def tidy(self, saved: Collection[Credential]) -> None:
         """Remove answered requests and their pending keys, which are now stored with the certificates."""
         keys, folder = {each.key_pem for each in saved}, self.store / PENDING
-        with writing("the requests", folder, _MEND):
+        with writing("the requests", folder, _DISK_HINT):
             for path in sorted(folder.glob("*.key")):
                 if Secret(path.read_bytes()) in keys:
                     for name in (self.path / f"{path.stem}.csr", path.with_suffix(".csr"), path):

@@ -20,12 +20,12 @@ from .crl import Port, Revocations
 from .inspect import Leaf, read_leaf, why_renew
 from .outgoing_csr import Request
 from .profiles import Kind, Profile, node_profiles, split_names
-from .reasons import Cause, Change, Reason, Renewal
+from .reasons import Change, Reason, Renewal, Trigger
 
 Slot = tuple[str, Kind]
 """A node's name and the kind of leaf."""
 
-_NEW, _ASKED = Reason(Cause.NEW, "new"), Reason(Cause.ASKED, "requested")
+_NEW, _ASKED = Reason(Trigger.NEW, "new"), Reason(Trigger.ASKED, "requested")
 
 
 @dataclass(frozen=True)
@@ -191,7 +191,7 @@ def begin(cluster: ClusterSpec, now: datetime) -> Generation:
     """Start from nothing: the CAs and a token, and no leaf yet."""
     made = new_authorities(cluster, now)
     return replace(
-        adopt(made),
+        from_cas(made),
         issued=tuple(_new_ca(ca) for ca in (made.client, made.own_peer) if ca),
         new_authorities=True,
     )
@@ -208,7 +208,7 @@ def new_authorities(cluster: ClusterSpec, now: datetime) -> Authorities:
     return Authorities(client, Authority.create(f"{cluster.name} etcd peer CA", pki.key, pki.ca_days, now))
 
 
-def adopt(authorities: Authorities) -> Generation:
+def from_cas(authorities: Authorities) -> Generation:
     """Start from CAs that exist, with a token and no leaf yet."""
     return Generation(_token(), authorities, authorities.client.trust, authorities.peer.trust, {}, {})
 
@@ -314,10 +314,10 @@ def refuse_other_signer(held: Generation, cluster: ClusterSpec) -> None:
         )
 
 
-ANEW = "if you are moving the same cluster to new, empty hosts, run `restore --from latest`"
+IF_MOVING = "if you are moving the same cluster to new, empty hosts, run `restore --from latest`"
 
 
-def refuse_other_nodes(held: Generation, cluster: ClusterSpec, same: str = ANEW) -> None:
+def refuse_other_nodes(held: Generation, cluster: ClusterSpec, same: str = IF_MOVING) -> None:
     """Refuse the certificates of a cluster on other nodes: its token and CAs do not belong to this one.
 
     Nodes are added, removed and readdressed, so one peer address in common is enough. The store's addresses

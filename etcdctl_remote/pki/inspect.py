@@ -15,7 +15,7 @@ from ..secret import Secret
 from . import chain
 from .authority import USAGES, Authority, load_key, plain_name
 from .profiles import Profile, Usage
-from .reasons import Cause, Reason
+from .reasons import Reason, Trigger
 
 _ECDSA: Mapping[str, str] = {"secp256r1": "ecdsa-p256", "secp384r1": "ecdsa-p384"}
 
@@ -93,15 +93,15 @@ def why_renew(
     common name or lifetime is no reason, or a change of our defaults would renew every user's certificates.
     """
     texts = {
-        Cause.EXPIRED: (expired := _expired(leaf, now)),
-        Cause.EXPIRING: "" if expired else _expiring(leaf, ca, now, within),
-        Cause.NAMES: _changed("names", _compared(leaf.names, profile.names, ca), profile.names),
-        Cause.USAGES: _changed("usages", frozenset(leaf.usages), frozenset(profile.usages)),
-        Cause.ISSUER: "" if _whole(leaf, ca) else f"issuer changed: {leaf.issuer} → {ca.common_name}",
-        Cause.KEY_TYPE: ""
+        Trigger.EXPIRED: (expired := _expired(leaf, now)),
+        Trigger.EXPIRING: "" if expired else _expiring(leaf, ca, now, within),
+        Trigger.NAMES: _changed("names", _compared(leaf.names, profile.names, ca), profile.names),
+        Trigger.USAGES: _changed("usages", frozenset(leaf.usages), frozenset(profile.usages)),
+        Trigger.ISSUER: "" if _whole(leaf, ca) else f"issuer changed: {leaf.issuer} → {ca.common_name}",
+        Trigger.KEY_TYPE: ""
         if leaf.key_type == profile.key
         else f"key type changed: {leaf.key_type} → {profile.key}",
-        Cause.KEY_MISMATCH: "its key belongs to another certificate" if leaf.key_matches is False else "",
+        Trigger.KEY_MISMATCH: "its key belongs to another certificate" if leaf.key_matches is False else "",
     }
     return [Reason(cause, text) for cause, text in texts.items() if text]
 

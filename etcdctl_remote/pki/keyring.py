@@ -103,14 +103,14 @@ class Passphrase:
             return self._from_descriptor(int(place), what)
         if self.ask is None:
             raise UsageError(
-                f"the passphrase {what} is required, but there is no terminal to ask for it", self._ways()
+                f"the passphrase {what} is required, but there is no terminal to ask for it", self._hint()
             )
         typed = self.ask(f"{'New passphrase' if new else 'Passphrase'} {what}")
         if new and self.ask(f"Repeat the new passphrase {what}") != typed:
             raise UsageError("the two passphrases differ; nothing was changed", "run the task again")
         return typed
 
-    def _ways(self) -> str:
+    def _hint(self) -> str:
         return f"run the task from a terminal, or choose another source with {self.by}: env:NAME or fd:NUMBER"
 
     def _from_descriptor(self, number: int, what: str) -> Secret:

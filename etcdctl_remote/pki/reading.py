@@ -19,7 +19,7 @@ from ..errors import UsageError
 from ..secret import Secret
 from . import chain, crl
 from .authority import RESTORE, Authority, Credential, plain_name
-from .generation import Authorities, Formed, Generation, Rotation, Slot, State, adopt
+from .generation import Authorities, Formed, Generation, Rotation, Slot, State, from_cas
 from .inspect import Leaf, is_ca, key_matches, read_leaf
 from .keyring import Opener, Sealed
 from .profiles import Kind
@@ -55,7 +55,7 @@ def _load(root: Path, opener: Opener) -> Generation | None:
     if directory is None and not sets:
         return None
     held = (
-        adopt(authorities(root / "ca" / _only(sets, root / "ca"), opener))
+        from_cas(authorities(root / "ca" / _only(sets, root / "ca"), opener))
         if directory is None
         else _generation(root, directory, opener)
     )

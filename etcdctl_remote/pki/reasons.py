@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from .profiles import Kind
 
 
-class Cause(enum.Enum):
+class Trigger(enum.Enum):
     """Why a leaf is issued."""
 
     NEW = enum.auto()
@@ -27,7 +27,7 @@ class Cause(enum.Enum):
 class Reason:
     """A cause, and its text with dates and names."""
 
-    cause: Cause
+    cause: Trigger
     text: str
 
     def __str__(self) -> str:
@@ -47,7 +47,7 @@ class Renewal:
     @property
     def expired(self) -> bool:
         """Whether the leaf that it replaces is no longer valid."""
-        return any(reason.cause is Cause.EXPIRED for reason in self.reasons)
+        return any(reason.cause is Trigger.EXPIRED for reason in self.reasons)
 
     @property
     def why(self) -> str:

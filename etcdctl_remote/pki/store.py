@@ -149,12 +149,12 @@ class Store:
         # A killed run may have saved an answer but left its request, which would be mistaken for a renewal.
         if held := self.load():
             self.tidy(cluster, tuple(held.credentials.values()))
-        return external.Folder(spec.folder, self.root).sign(requests, now)
+        return external.RequestFolder(spec.folder, self.root).sign(requests, now)
 
     def tidy(self, cluster: ClusterSpec, saved: Collection[Credential]) -> None:
         """Remove the requests that these certificates answer."""
         if (spec := cluster.pki.external) and spec.folder:
-            external.Folder(spec.folder, self.root).tidy(saved)
+            external.RequestFolder(spec.folder, self.root).tidy(saved)
 
     def save(self, generation: Generation) -> None:
         """Make this state the current one, durably; nothing to do if it holds nothing new.

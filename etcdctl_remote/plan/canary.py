@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 
 
 @dataclass(frozen=True)
-class Report:
+class CanaryReport:
     """What one run's canary saw. Times in seconds."""
 
     acknowledged: int = 0
@@ -42,7 +42,7 @@ class Report:
 
 
 @dataclass
-class _Beat:
+class _Streak:
     """Answers in a row, and the longest time without one."""
 
     last: float | None = None
@@ -65,7 +65,7 @@ class Tally:
 
     def __init__(self, nodes: Collection[str], clock: Callable[[], float]) -> None:
         self._clock, self._lock = clock, threading.Lock()
-        self._writes, self._nodes = _Beat(), {name: _Beat() for name in nodes}
+        self._writes, self._nodes = _Streak(), {name: _Streak() for name in nodes}
         self._leaders: dict[int, int] = {}
         self.acknowledged = self.stale = 0
 
@@ -111,9 +111,9 @@ class Tally:
     def unseen(self, node: str) -> None:
         """Record that the connection to a node is lost, so it is unknown whether the node responds."""
         with self._lock:
-            self._nodes[node] = _Beat()
+            self._nodes[node] = _Streak()
 
-    def report(self, lost: int | None, election_timeout: float, why: str) -> Report:
+    def report(self, lost: int | None, election_timeout: float, why: str) -> CanaryReport:
         """Say what was seen so far."""
         with self._lock:
             now = self._clock()
@@ -121,7 +121,7 @@ class Tally:
                 node: None if beat.last is None else round(beat.until(now), 3)
                 for node, beat in self._nodes.items()
             }
-            return Report(
+            return CanaryReport(
                 acknowledged=self.acknowledged,
                 lost=lost,
                 stale=self.stale,

@@ -61,7 +61,7 @@ def no_quorum(now: ClusterState) -> str | None:
     return None
 
 
-def nobody_runs(nodes: Collection[str]) -> Gate:
+def none_runs(nodes: Collection[str]) -> Gate:
     """No etcd process is left on any of `nodes`."""
 
     def gate(now: ClusterState) -> str | None:
@@ -122,7 +122,7 @@ def _unlinked(now: ClusterState, node: str) -> str:
     return f"it has no link to {', '.join(cut)} (etcd_network_active_peers)" if cut else ""
 
 
-SEASONED = 7.0
+MIN_UPTIME = 7.0
 """Seconds for which a member must be up before its links count for a removal. etcd requires five
 (`HealthInterval` in server/etcdserver/server.go), counted from when a link is established."""
 
@@ -130,12 +130,12 @@ SEASONED = 7.0
 def up_long_enough(now: ClusterState) -> str | None:
     """No member started so recently that etcd would refuse a removal ("unhealthy cluster")."""
     ages = {name: host.unit.age for name, host in now.hosts.items() if host.serving}
-    young = {name: age for name, age in ages.items() if age is not None and age < SEASONED}
+    young = {name: age for name, age in ages.items() if age is not None and age < MIN_UPTIME}
     if not young:
         return None
     since = ", ".join(f"{name} started {age:.0f} s ago" for name, age in sorted(young.items()))
     return Transient(
-        f"{since}: etcd refuses to remove a member so soon after a start", SEASONED - min(young.values())
+        f"{since}: etcd refuses to remove a member so soon after a start", MIN_UPTIME - min(young.values())
     )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from .canary import Report
+from .canary import CanaryReport
 from .step import StageKind
 
 
@@ -78,7 +78,7 @@ class Waiting:
 class Watched:
     """The canary has ended."""
 
-    report: Report
+    report: CanaryReport
 
 
 @dataclass(frozen=True)

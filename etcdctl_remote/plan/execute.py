@@ -14,7 +14,7 @@ from functools import partial
 
 from ..errors import Overdue, Problem, Refused, TimedOut, Unreachable, in_full
 from ..observed.state import ClusterState, UnitState, clock
-from ..remote.fence import Due, Fenced
+from ..remote.fence import Fenced, StartBy
 from ..remote.fleet import Fleet
 from ..remote.host import Host
 from .events import Listener, Said, StageStarted, StepDone, StepFailed, StepStarted, Transferred, Waiting
@@ -32,7 +32,7 @@ JUST_NOW = FRESH / 2
 SETTLE = 15.0
 """Seconds for which a closed gate is asked again: an election takes one or two, a full disk queue ten."""
 
-PASSING = 60.0
+TRANSIENT = 60.0
 """The same limit for a reason that goes away by itself: a host that has just booted, or is busy."""
 
 BEGUN = 5.0
@@ -114,7 +114,7 @@ class Executor:
         if last and isinstance(stage.gate, Permit) and self._just_seen(last) and stage.gate(last) is None:
             return last
         began = self.clock()
-        end, latest = began + SETTLE, began + PASSING
+        end, latest = began + SETTLE, began + TRANSIENT
         asked = itertools.count(1)
         while True:
             now, reason = self._asked(stage.gate)
@@ -149,7 +149,7 @@ class Executor:
         reason = gate(now)
         if reason is None and self.clock() - now.taken_at > FRESH:
             said = f"the hosts took more than {FRESH:g} s to respond, which is too slow for a reliable safety check"
-            reason = Transient(said, PASSING)
+            reason = Transient(said, TRANSIENT)
         return now, reason
 
     def _run(self, stage: Stage, opened: ClusterState | None) -> None:
@@ -219,7 +219,7 @@ class Executor:
                 return now
             asked = {*stage.hosts, *stage.dials}
             lost = {node: why for node, why in now.unreachable.items() if node in asked}
-            down = {node for node in stage.hosts if (host := now.hosts.get(node)) and _fallen(host.unit)}
+            down = {node for node in stage.hosts if (host := now.hosts.get(node)) and _is_down(host.unit)}
             gone = {node: gone.get(node, now.taken_at) for node in (*down, *lost)}
             crashed = any(now.taken_at - since > PATIENCE for since in gone.values())
             if crashed and lost:
@@ -240,7 +240,7 @@ class Executor:
             self._pause(reason, began, now)
 
 
-def _fallen(unit: UnitState) -> bool:
+def _is_down(unit: UnitState) -> bool:
     """Whether etcd is not running, and is not about to start by itself."""
     return not (unit.running or unit.preparing)
 
@@ -248,4 +248,4 @@ def _fallen(unit: UnitState) -> bool:
 def due(host: Host, seen: ClusterState | None) -> Host:
     """Return the host with a deadline: its first write must start soon after the host was `seen`."""
     state = seen.hosts.get(host.name) if seen else None
-    return host if state is None or state.up is None else Fenced(host.name, host, Due(state.up + BEGUN))
+    return host if state is None or state.up is None else Fenced(host.name, host, StartBy(state.up + BEGUN))

@@ -8,7 +8,7 @@ from ..observed.ailments import cause
 from ..observed.state import ClusterState
 from .conditions import silence
 
-MEND = "fix the error in etcd's log (`logs` shows all of it; settings are in the inventory), then run the task again"
+FIX = "fix the error in etcd's log (`logs` shows all of it; settings are in the inventory), then run the task again"
 
 
 def explain(cluster: ClusterSpec, now: ClusterState, reason: str) -> Problem:
@@ -24,5 +24,5 @@ def explain(cluster: ClusterSpec, now: ClusterState, reason: str) -> Problem:
             hosts[name] = host.failure.seen if host.failure else silence(now, name) or "it is healthy"
             effects += [host.failure.fix] if host.failure and host.failure.fix else []
     failed = any(host.unit.active == "failed" for host in now.hosts.values())
-    hint = "; ".join(dict.fromkeys(fixes or effects)) or MEND
+    hint = "; ".join(dict.fromkeys(fixes or effects)) or FIX
     return (Failed if failed else TimedOut)(reason, hint, dict(sorted(hosts.items())))

@@ -30,9 +30,9 @@ class Act(StrEnum):
     MOVE_LEADER = "move-leader"
 
 
-PASSING = frozenset({Act.RESTART, Act.DEFRAGMENT})
+TEMPORARY = frozenset({Act.RESTART, Act.DEFRAGMENT})
 """After these acts the member comes back by itself."""
-ABSENT = PASSING | {Act.STOP}
+ABSENT = TEMPORARY | {Act.STOP}
 """During these acts the member is unavailable, but remains a voter."""
 
 
@@ -103,19 +103,19 @@ def judge(act: Act, targets: Collection[str], on: QuorumView) -> Verdict:
         return Verdict()
     if said := [line for target in targets for line in _unfit(act, target, on)]:
         return Verdict(tuple(said))
-    return _weighed(act, taken, on)
+    return _against_quorum(act, taken, on)
 
 
 def _whole(act: Act, targets: Collection[str], on: QuorumView) -> bool:
     """Whether the act stops the whole cluster, or restarts all of it at once."""
-    everybody = bool(on.nodes) and set(targets).issuperset(on.nodes)
+    everyone = bool(on.nodes) and set(targets).issuperset(on.nodes)
     if act is Act.RESTART:
         elsewhere = (voter for voter in on.voters if voter.name not in targets)
-        return everybody and all(voter.known and not voter.live for voter in elsewhere)
-    return everybody and act is Act.STOP
+        return everyone and all(voter.known and not voter.live for voter in elsewhere)
+    return everyone and act is Act.STOP
 
 
-def _weighed(act: Act, taken: tuple[MemberView, ...], on: QuorumView) -> Verdict:
+def _against_quorum(act: Act, taken: tuple[MemberView, ...], on: QuorumView) -> Verdict:
     """Compare the remaining voters with the quorum. Only steady voters that reach each other count."""
     others = tuple(voter for voter in on.voters if voter not in taken)
     left, voters = _afterwards(act, taken, others, on)
@@ -123,9 +123,9 @@ def _weighed(act: Act, taken: tuple[MemberView, ...], on: QuorumView) -> Verdict
     if count > need or (count == need and not _costs(act, taken)):
         return Verdict()
     if count == need:
-        well = act in PASSING and all(voter.steady for voter in others)
+        well = act in TEMPORARY and all(voter.steady for voter in others)
         return Verdict(risks=(Risk.SPARE if well else Risk.THIN,))
-    if act in PASSING and len(on.voters) <= 2 and all(voter.steady for voter in others):
+    if act in TEMPORARY and len(on.voters) <= 2 and all(voter.steady for voter in others):
         return Verdict(risks=(Risk.OUTAGE,))
     said = f"only {count} of {voters} voters would be available, but a quorum needs {need}"
     return Verdict((_short(taken, others, said),))
@@ -177,14 +177,14 @@ def _unfit(act: Act, name: str, on: QuorumView) -> Iterator[str]:
     if act is not Act.REMOVE and target.leaving:
         yield f"{target.leaving}: wait until that has finished"
     if act in ABSENT:
-        yield from _ghosts(others)
+        yield from _absent_voters(others)
     if act is Act.PROMOTE:
         yield from _unpromotable(target)
     if act is Act.MOVE_LEADER and not any(other.voter and other.steady for other in others):
         yield "no other voter is healthy enough to become the leader"
 
 
-def _ghosts(others: Collection[MemberView]) -> Iterator[str]:
+def _absent_voters(others: Collection[MemberView]) -> Iterator[str]:
     """Refuse because of voters that count for the quorum but cannot respond: a rollout would lose the quorum."""
     for member in others:
         if member.voter and not member.started:

@@ -82,7 +82,7 @@ class QuorumView:
 def quorum_view(now: ClusterState) -> QuorumView:
     """Reduce an observation to what the gate needs."""
     nodes = owners(now)
-    members = tuple(_standing(member, nodes.get(member.id), now) for member in now.members)
+    members = tuple(_member_view(member, nodes.get(member.id), now) for member in now.members)
     return QuorumView(members, tuple(now.hosts), _untold(now), now.uncertain)
 
 
@@ -100,8 +100,8 @@ def owners(now: ClusterState) -> dict[int, str]:
             found.setdefault(host.marker.member_id, name)
     left = [member for member in now.members if member.id not in found]
     for member in left:
-        mute = member.name in now.unreachable or _blank(member, now)
-        if mute and sum(other.name == member.name for other in now.members) == 1:
+        silent = member.name in now.unreachable or _blank(member, now)
+        if silent and sum(other.name == member.name for other in now.members) == 1:
             found[member.id] = member.name
     return found
 
@@ -133,7 +133,7 @@ def _blank(member: Member, now: ClusterState) -> bool:
     return host is not None and host.member_id is None and host.marker is None
 
 
-def _standing(member: Member, node: str | None, now: ClusterState) -> MemberView:
+def _member_view(member: Member, node: str | None, now: ClusterState) -> MemberView:
     host = now.hosts.get(node) if node else None
     seen = MemberView(
         node or _called(member, now),

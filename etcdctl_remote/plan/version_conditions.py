@@ -14,22 +14,22 @@ def agreed_on(line: str, nodes: Collection[str]) -> Gate:
     The leader sets it to the lowest minor version of all members, every four seconds, while all are reachable.
     """
 
-    return _told(agreed, "the cluster version", line, nodes)
+    return _all_on(agreed, "the cluster version", line, nodes)
 
 
 def stored_as(line: str, nodes: Collection[str]) -> Gate:
     """Every one of `nodes` stores its data in the format of this minor version, so its binaries can read it."""
-    return _told(_storage, "the storage version", line, nodes)
+    return _all_on(_storage, "the storage version", line, nodes)
 
 
-def _told(ask: Callable[[ClusterState, str], str], what: str, line: str, nodes: Collection[str]) -> Gate:
+def _all_on(ask: Callable[[ClusterState, str], str], what: str, line: str, nodes: Collection[str]) -> Gate:
     """Every one of `nodes` reports a version that belongs to this minor version."""
 
     def gate(now: ClusterState) -> str | None:
-        told = {name: ask(now, name) for name in sorted(nodes)}
+        versions = {name: ask(now, name) for name in sorted(nodes)}
         waiting = [
             f"{name}: {what} is {version or 'unknown'}, expected {line}"
-            for name, version in told.items()
+            for name, version in versions.items()
             if line_of(version) != line
         ]
         return "; ".join(waiting) or None
@@ -39,8 +39,8 @@ def _told(ask: Callable[[ClusterState, str], str], what: str, line: str, nodes: 
 
 def no_downgrade(now: ClusterState) -> str | None:
     """No member reports a downgrade in progress."""
-    told = {name: host.endpoint.downgrade for name, host in now.hosts.items() if host.endpoint}
-    under = [f"{name}: a downgrade to {to} is in progress" for name, to in sorted(told.items()) if to]
+    versions = {name: host.endpoint.downgrade for name, host in now.hosts.items() if host.endpoint}
+    under = [f"{name}: a downgrade to {to} is in progress" for name, to in sorted(versions.items()) if to]
     return "; ".join(under) or None
 
 

@@ -11,7 +11,7 @@ from ..remote.fleet import HOSTS, Fleet
 from ..remote.host import Command, Host
 from .connections import DIAL_SECONDS, Connection, Trial
 
-LIFE = 30
+TTL = 30
 """Seconds after which the connections close, even if this run has died."""
 
 
@@ -39,7 +39,7 @@ def dial(
         own = by_source[host.name]
         args = [f"{number} {way.host} {way.port}" for number, way in enumerate(own)]
         limit = f"{DIAL_SECONDS + 1:.0f}"
-        words = (str(LIFE), limit, *args)
+        words = (str(TTL), limit, *args)
         held = host.hold(
             Command(
                 scripts.load("preflight/dial"),

@@ -30,7 +30,7 @@ class CheckedHost:
         return self.facts.marker == self.cluster.name or self.facts.token == self.generation.token
 
     @property
-    def lives(self) -> bool:
+    def has_member(self) -> bool:
         """Whether a member of this cluster has its data here. `start` would start it, so `deploy` must too."""
         return self.facts.ours or (self.deployed and self.facts.data == "member")
 

@@ -62,24 +62,24 @@ def run(
     A host that fails to answer is a finding.
     """
     with scope.part("inspect the hosts", len(fleet.hosts)) as sent:
-        told = _facts(cluster, fleet, sent)
-    found = [*told.failed, *judge(cluster, generation, told.facts)]
-    found += names(cluster, told.facts)
-    if read := {name: one for name, one in told.facts.items() if name in scope.units}:
+        hosts = _facts(cluster, fleet, sent)
+    found = [*hosts.failed, *judge(cluster, generation, hosts.facts)]
+    found += names(cluster, hosts.facts)
+    if read := {name: one for name, one in hosts.facts.items() if name in scope.units}:
         with scope.part("verify the systemd unit", len(read)) as sent:
             found += lint(cluster, generation, fleet, read, counted(sent))
-    if scope.network and told.facts and not _untrusted(cluster, generation, told.facts.values()):
-        facts = {name: replace(one, settled=scope.moving) for name, one in told.facts.items()}
+    if scope.network and hosts.facts and not _untrusted(cluster, generation, hosts.facts.values()):
+        facts = {name: replace(one, settled=scope.moving) for name, one in hosts.facts.items()}
         with scope.part("test the connections between the hosts", len(list(ways(cluster, facts)))) as sent:
             probed = probe(cluster, generation, fleet, facts, counted(sent))
-        facts = _ruled(fleet, facts, probed.trials)
+        facts = _with_rules(fleet, facts, probed.trials)
         found += [*reach(cluster, generation, facts, probed), *latency(cluster, probed.trips)]
     if scope.disk:
-        told_of = {name: host for name, host in fleet.hosts.items() if name in told.facts}
-        with scope.part("measure the disks", len(told_of)) as sent:
-            found += measure(cluster, replace(fleet, hosts=told_of), counted(sent))
+        answering = {name: host for name, host in fleet.hosts.items() if name in hosts.facts}
+        with scope.part("measure the disks", len(answering)) as sent:
+            found += measure(cluster, replace(fleet, hosts=answering), counted(sent))
     if scope.cache:
-        found += obtainable(cluster, told.facts.values(), scope.cache)
+        found += obtainable(cluster, hosts.facts.values(), scope.cache)
     order = {node.name: number for number, node in enumerate(cluster.nodes)}
     return tuple(sorted(found, key=lambda finding: order.get(finding.node, len(order))))
 
@@ -145,11 +145,11 @@ def cut_off(
     trials = probe(cluster, generation, fleet, facts).trials
     count = set(facts if peers is None else peers) | set(nodes)
     theirs = [trial for trial in trials if trial.way.kind == "peer" and _joins(trial.way, set(nodes), count)]
-    facts = _ruled(fleet, facts, theirs)
+    facts = _with_rules(fleet, facts, theirs)
     return (*blocked(cluster, facts, theirs), *(mistaken(theirs) if leaves else ()))
 
 
-def _ruled(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> dict[str, Facts]:
+def _with_rules(fleet: Fleet, facts: Mapping[str, Facts], trials: Iterable[Trial]) -> dict[str, Facts]:
     """Read the firewall rules at both ends of each blocked connection."""
     shut = [trial.way for trial in trials if trial.outcome in ("refused", "lost")]
     rules = firewall.look(fleet, [end for way in shut for end in (way.target, way.source)]) if shut else {}
@@ -163,7 +163,7 @@ def _joins(way: Connection, nodes: Set[str], others: Set[str]) -> bool:
 
 
 @dataclass(frozen=True)
-class _Told:
+class _Gathered:
     facts: dict[str, Facts]
     failed: tuple[Finding, ...]
 
@@ -179,7 +179,7 @@ def counted(sent: Sent) -> Callable[[], None]:
     return one
 
 
-def _facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent = lambda count: None) -> _Told:
+def _facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent = lambda count: None) -> _Gathered:
     """Collect every host's facts. A host that denies root or does not respond becomes a finding."""
 
     done = counted(sent)
@@ -195,7 +195,7 @@ def _facts(cluster: ClusterSpec, fleet: Fleet, sent: Sent = lambda count: None) 
     failed = tuple(
         _failure(name, answer) for name, answer in answers.items() if isinstance(answer, Exception)
     )
-    return _Told(facts, failed)
+    return _Gathered(facts, failed)
 
 
 def _failure(node: str, error: Exception) -> Finding:

@@ -175,7 +175,7 @@ class Facts:
     def _owner(self, found: Socket) -> Process:
         return self.owners.get(found.inode, Process(0, "an unknown process"))
 
-    def strangers(self, port: int) -> tuple[tuple[Socket, Process], ...]:
+    def other_listeners(self, port: int) -> tuple[tuple[Socket, Process], ...]:
         """Listening sockets of this port that are not our etcd's, with their owners.
 
         One that keeps crashing may have started, or exited, since its unit was read.

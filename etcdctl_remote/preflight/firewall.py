@@ -21,7 +21,7 @@ LOOK = Command(scripts.load("preflight/firewall"), about="read the firewall rule
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,63}")
 _TARGET = re.compile(r" -[jg] (\S+)")
-_PASSING = frozenset(("", "ACCEPT", "RETURN", "LOG", "NFLOG", "MARK", "CONNMARK"))
+_NON_FINAL = frozenset(("", "ACCEPT", "RETURN", "LOG", "NFLOG", "MARK", "CONNMARK"))
 """Targets that are not chains: a later rule may still drop the packet."""
 _SERVICES = frozenset(("ufw", "firewalld"))
 """Firewall services that keep their rules in their own chains."""
@@ -54,7 +54,7 @@ class Packet:
 
 
 @dataclass(frozen=True)
-class End:
+class HostRules:
     """One end of a connection: the host, its active firewall services, and its rules."""
 
     node: str
@@ -86,11 +86,11 @@ def read(lines: Iterable[str]) -> Rules:
     return Rules({name: tuple(found) for name, found in tables.items()}, tuple(chains))
 
 
-def opening(source: End, target: End, port: int) -> Iterator[tuple[str, str]]:
+def opening(source: HostRules, target: HostRules, port: int) -> Iterator[tuple[str, str]]:
     """Yield node and command for each chain that may keep `source` from that port of `target`."""
     first = Packet(source.address, target.address, port)
     back = Packet(target.address, source.address, port, answer=True)
-    passed: tuple[tuple[End, Side, Packet], ...] = (
+    passed: tuple[tuple[HostRules, Side, Packet], ...] = (
         (target, "INPUT", first),
         (source, "OUTPUT", first),
         (target, "OUTPUT", back),
@@ -107,7 +107,7 @@ def _words(packet: Packet) -> str:
     return f"-s {packet.source} -d {packet.target} -p tcp --{'s' if packet.answer else 'd'}port {packet.port}"
 
 
-def _inserted(end: End, side: Side, packet: Packet) -> Iterator[str]:
+def _inserted(end: HostRules, side: Side, packet: Packet) -> Iterator[str]:
     """Yield a command for every nftables chain, because a drop in any one of them is final."""
     family = "ip6" if ":" in packet.source else "ip"
     for kind, table, chain, hook in end.rules.chains:
@@ -118,7 +118,7 @@ def _inserted(end: End, side: Side, packet: Packet) -> Iterator[str]:
             )
 
 
-def closed(end: End, side: Side, packet: Packet) -> bool:
+def closed(end: HostRules, side: Side, packet: Packet) -> bool:
     """Whether a chain of iptables may drop a packet; the chains of ufw and firewalld are left to them.
 
     The conditions of a rule are not evaluated: one ACCEPT too many opens only what etcd needs anyway.
@@ -132,6 +132,6 @@ def closed(end: End, side: Side, packet: Packet) -> bool:
             return True
         if packet.answer and target == "ACCEPT" and "ESTABLISHED" in rule:
             return False
-        if target not in _PASSING and end.services & _SERVICES:
+        if target not in _NON_FINAL and end.services & _SERVICES:
             return False
     return any(rule.startswith(f":{side} DROP") for rule in rules)

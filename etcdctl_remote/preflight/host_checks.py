@@ -66,7 +66,7 @@ def login(host: CheckedHost) -> Iterator[Finding]:
 def recorded(host: CheckedHost) -> Iterator[Finding]:
     """Report what sudo would record in its log, where others may read it."""
     if kept := host.facts.recorded:
-        yield host.says(RECORDED, Result.FAIL if kept.given else Result.WARN, f"{kept} → {kept.way_out}")
+        yield host.says(RECORDED, Result.FAIL if kept.given else Result.WARN, f"{kept} → {kept.fix}")
 
 
 def certificates(host: CheckedHost) -> Iterator[Finding]:
@@ -176,7 +176,7 @@ def address(host: CheckedHost) -> Iterator[Finding]:
 def listeners(host: CheckedHost) -> Iterator[Finding]:
     facts, taken = host.facts, False
     for kind, port in ports(host.cluster).items():
-        for found, owner in facts.strangers(port):
+        for found, owner in facts.other_listeners(port):
             if host.deployed and owner.pid and owner.pid == facts.pid:
                 continue  # our unit's own process, whose digest a drop-in has erased
             taken = True
@@ -231,7 +231,7 @@ def packages(host: CheckedHost) -> Iterator[Finding]:
     """Warn of packages that would act on our etcd. If a package's own etcd is running, `service` reports it."""
     if not host.facts.pid or host.facts.ours or host.deployed:
         for package in host.facts.packages:
-            yield host.says("package", Result.WARN, f"{package} → {package.cure}")
+            yield host.says("package", Result.WARN, f"{package} → {package.fix}")
 
 
 def programs(host: CheckedHost) -> Iterator[Finding]:
@@ -258,7 +258,7 @@ def memory(host: CheckedHost) -> Iterator[Finding]:
         return
     seen = f"{size(total)}, {size(free)} available"
     quota = int(host.node.settings.get("quota-backend-bytes", "0") or 0)
-    if free < MEMORY_FAIL and not host.lives:
+    if free < MEMORY_FAIL and not host.has_member:
         yield host.says("memory", Result.FAIL, f"{seen}: etcd needs at least {size(MEMORY_FAIL)} to start")
     elif total < max(MEMORY_WARN, quota):
         text = (

@@ -36,10 +36,10 @@ def round_trips(lines: Iterable[str]) -> dict[Address, float]:
     found: dict[Address, float] = {}
     there: Address | None = None
     for line in lines:
-        told = _QUICKEST.search(line) or _AVERAGE.search(line)
+        rtt = _QUICKEST.search(line) or _AVERAGE.search(line)
         ends = [word.rpartition(":")[0].strip("[]") for word in line.split() if ":" in word]
-        if told and there:
-            found[there] = min(found.get(there, math.inf), float(told[1]))
+        if rtt and there:
+            found[there] = min(found.get(there, math.inf), float(rtt[1]))
         elif len(ends) > 1:
             there = as_address(ends[1])
     return found

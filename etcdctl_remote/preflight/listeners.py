@@ -17,7 +17,7 @@ from ..observed.certificates.tls import Contexts, answer
 from ..remote.host import Command, Held, Host, Listener, Tunnel
 from .facts import Facts
 
-LIFE = 30
+TTL = 30
 """Seconds after which the listeners exit by themselves, even if this run has died."""
 TLS_SECONDS = 3.0
 
@@ -53,7 +53,7 @@ def open_listeners(
     for kind, port in ports.items():
         if facts.serves(port, bind):
             listeners.open[kind] = "former" if facts.settled else "etcd"
-        elif facts.strangers(port):
+        elif facts.other_listeners(port):
             listeners.why[kind] = "the port is in use"
     wanted = {
         kind: port for kind, port in ports.items() if kind not in listeners.open and kind not in listeners.why
@@ -95,7 +95,7 @@ def _listen(
                 targets[kind] = f"127.0.0.1:{listener.port}"
                 _serve(listeners, listener, contexts, kind)
     at = f"[{bind}]" if ":" in bind else bind
-    args = (str(LIFE), *(f"{at}:{port} {targets[kind]}" for kind, port in wanted.items()))
+    args = (str(TTL), *(f"{at}:{port} {targets[kind]}" for kind, port in wanted.items()))
     if not wanted:
         return
     command = Command(scripts.load("preflight/listen"), args, about=f"listen on {at}", timeout=10)

@@ -28,8 +28,8 @@ def names(cluster: ClusterSpec, facts: Mapping[str, Facts]) -> Iterator[Finding]
         if not wanted:
             yield Finding(host, "names", Result.PASS, "not needed: all URLs use IP addresses")
         elif not odd:
-            told = "; ".join(f"{name} resolves to {_told(found)}" for name, found in taken.items())
-            yield Finding(host, "names", Result.PASS, told)
+            text = "; ".join(f"{name} resolves to {_listed(found)}" for name, found in taken.items())
+            yield Finding(host, "names", Result.PASS, text)
 
 
 def addresses(texts: Iterable[str]) -> Found:
@@ -50,7 +50,7 @@ def _loopback(seen: Facts, node: NodeSpec) -> Iterator[Finding]:
     found = addresses(seen.names.get(name, ()))
     if not found or found & addresses([node.bind]) or not all(address.is_loopback for address in found):
         return
-    where = f"{name} resolves to {_told(found)} on this host{_line(seen, name, found)}"
+    where = f"{name} resolves to {_listed(found)} on this host{_line(seen, name, found)}"
     fix = f"change the address to {node.bind}{_template(seen)}"
     if seen.node == node.name:
         harm = "where etcd does not listen, so `etcdctl endpoint health --cluster` fails here"
@@ -60,7 +60,7 @@ def _loopback(seen: Facts, node: NodeSpec) -> Iterator[Finding]:
         yield Finding(seen.node, "names", Result.FAIL, f"{where}, {harm}; {fix}")
 
 
-def _told(found: Found) -> str:
+def _listed(found: Found) -> str:
     return ", ".join(sorted(map(str, found)))
 
 

@@ -46,7 +46,7 @@ class Probe:
     """Why a node's port of this kind could not be tried."""
     resolved: Mapping[str, frozenset[Address]] = field(default_factory=dict)
     """By acceptor: what DNS names in peers' certificates resolve to there."""
-    untold: Mapping[str, str] = field(default_factory=dict)
+    unread: Mapping[str, str] = field(default_factory=dict)
     """By node: why its table of connections could not be read."""
     trips: Trips = field(default_factory=dict)
 
@@ -56,7 +56,7 @@ class Probe:
             trials=(*self.trials, *other.trials),
             sources={**self.sources, **other.sources},
             unprobed={**self.unprobed, **other.unprobed},
-            untold={**self.untold, **other.untold},
+            unread={**self.unread, **other.unread},
             trips={**self.trips, **other.trips},
         )
 
@@ -154,8 +154,8 @@ class _Network:
         found = source_addresses.tables(self.fleet, self.hosts, port) if opened else {}
         lines = {name: table for name, table in found.items() if not isinstance(table, Exception)}
         seen, trips = source_addresses.read(port, opened, lines, self.facts)
-        untold = {name: reason(error) for name, error in found.items() if isinstance(error, Exception)}
-        return Probe(sources=seen, untold=untold, trips=trips)
+        unread = {name: reason(error) for name, error in found.items() if isinstance(error, Exception)}
+        return Probe(sources=seen, unread=unread, trips=trips)
 
 
 def reason(error: Exception) -> str:

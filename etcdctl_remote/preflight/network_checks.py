@@ -10,7 +10,7 @@ from ..pki.generation import Generation
 from ..pki.profiles import Kind
 from .connections import Connection, Trial
 from .facts import Facts
-from .firewall import End, opening
+from .firewall import HostRules, opening
 from .network import Probe
 from .sockets import Source, admitted
 
@@ -84,11 +84,11 @@ def blocked(cluster: ClusterSpec, facts: Mapping[str, Facts], trials: Iterable[T
             f"port {port} of {target} ({ways[0].host}) cannot be reached from {who}: {seen.lower()}; a firewall "
             f"{what}. "
         )
-        for node, way_in in _ways_in(cluster, facts, ways, commands).items():
+        for node, way_in in _opening_hints(cluster, facts, ways, commands).items():
             yield Finding(node, CHECK, Result.FAIL, text + way_in)
 
 
-def _ways_in(
+def _opening_hints(
     cluster: ClusterSpec,
     facts: Mapping[str, Facts],
     ways: Sequence[Connection],
@@ -117,10 +117,10 @@ def _commands(
     return {node: list(commands) for node, commands in found.items()}
 
 
-def _end(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> End:
+def _end(cluster: ClusterSpec, facts: Mapping[str, Facts], name: str) -> HostRules:
     found = facts.get(name)
     address = cluster.node(name).bind
-    return End(name, address, found.firewalls, found.rules) if found else End(name, address)
+    return HostRules(name, address, found.firewalls, found.rules) if found else HostRules(name, address)
 
 
 def open_port(target: Facts | None, sources: Iterable[NodeSpec], port: int) -> str:
@@ -212,25 +212,25 @@ def _unprobed(cluster: ClusterSpec, facts: Mapping[str, Facts], probe: Probe) ->
     for (node, kind), why in probe.unprobed.items():
         text = f"port {ports[kind]} cannot be tested: {why}"
         yield Finding(node, CHECK, Result.WARN, text)
-    for node, why in probe.untold.items():
+    for node, why in probe.unread.items():
         text = f"the source addresses of connections from and to this host cannot be checked: {why}"
         yield Finding(node, CHECK, Result.WARN, text)
     for absent in cluster.nodes:
         if absent.name not in facts:
             text = "cannot be tested: the host could not be inspected"
             yield Finding(absent.name, CHECK, Result.WARN, text)
-    yield from _half(
+    yield from _warnings(
         probe,
         "waiting",
         "etcd has the port open but does not respond yet (it waits for a quorum, or it hangs)",
     )
-    yield from _half(probe, "tcp", "connected, but TLS cannot be tested: sshd forbids forwarding")
+    yield from _warnings(probe, "tcp", "connected, but TLS cannot be tested: sshd forbids forwarding")
     for trial in probe.trials:
         if trial.outcome == "unknown":
             yield Finding(trial.way.source, CHECK, Result.WARN, f"{trial.way} cannot be tested: {trial.seen}")
 
 
-def _half(probe: Probe, outcome: str, text: str) -> Iterator[Finding]:
+def _warnings(probe: Probe, outcome: str, text: str) -> Iterator[Finding]:
     """Give one warning for each source node, naming all its connections with this outcome."""
     ways: dict[str, list[Trial]] = {}
     for trial in probe.trials:

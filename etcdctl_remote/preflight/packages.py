@@ -45,7 +45,7 @@ class Package:
         return f"the package {self.name} treats this cluster's etcd as its own: {'; '.join(does)}"
 
     @property
-    def cure(self) -> str:
+    def fix(self) -> str:
         """Say how to remove the package without running its scripts."""
         if self.manager == "rpm":
             return f"`sudo rpm -e --noscripts {self.name}` removes the package without harming the cluster"
@@ -100,5 +100,5 @@ def with_package_warnings(
     for name, packages in said.items():
         for package in packages if isinstance(packages, tuple) else ():
             hosts.setdefault(package, []).append(name)
-    notes = (f"{', '.join(on)}: {package}. {package.cure}" for package, on in hosts.items())
+    notes = (f"{', '.join(on)}: {package}. {package.fix}" for package, on in hosts.items())
     return replace(todo, notes=(*todo.notes, *notes))

@@ -30,7 +30,7 @@ def data(host: CheckedHost) -> Iterator[Finding]:
     marked = facts.marker is not None
     found = (sent for sent in facts.sent if host.deployed and (sent.holds or facts.data == "member"))
     if away := next(found, None):
-        yield _sent_away(host, away)
+        yield _other_data_dir(host, away)
         return
     for path, holds in ((paths.data, facts.data), (paths.wal, facts.wal)):
         if path is None:
@@ -68,7 +68,7 @@ def data(host: CheckedHost) -> Iterator[Finding]:
             )
 
 
-def _sent_away(host: CheckedHost, away: DataDirOverride) -> Finding:
+def _other_data_dir(host: CheckedHost, away: DataDirOverride) -> Finding:
     """Report a data directory that differs from the inventory's. Checking only the inventory's would be misleading."""
     path, here = host.cluster.paths.data, host.facts.data == "member"
     text = f"{away.by} points etcd to {away.path}, but its data is in {path}"
@@ -143,7 +143,7 @@ def _room(host: CheckedHost, path: str, least: int, enough: int, purpose: str) -
     place = host.facts.places.get(path)
     if place is None:
         yield host.says("disk", Result.WARN, f"the free space at {path} cannot be determined")
-    elif place.free < least and path != Layout.RELEASES and host.lives:
+    elif place.free < least and path != Layout.RELEASES and host.has_member:
         # Only a warning: the member already has its log, and a deploy may free the space or start it, as `start` would.
         text = f"only {size(place.free)} free on {place.mount} for {path}: free up space {purpose}"
         yield host.says("disk", Result.WARN, text)
@@ -151,7 +151,7 @@ def _room(host: CheckedHost, path: str, least: int, enough: int, purpose: str) -
         text = f"only {size(place.free)} free on {place.mount} for {path}: {size(least)} are needed {purpose}"
         yield host.says("disk", Result.FAIL, text)
     elif place.inodes is not None and place.inodes < 100:
-        result = Result.WARN if path != Layout.RELEASES and host.lives else Result.FAIL
+        result = Result.WARN if path != Layout.RELEASES and host.has_member else Result.FAIL
         yield host.says("disk", result, f"only {place.inodes} inodes free on {place.mount} for {path}")
     elif place.free < enough:
         text = (

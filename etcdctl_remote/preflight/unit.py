@@ -66,9 +66,9 @@ def lint(
 
 def _passed(node: str, systemd: int | None, said: Collection[str]) -> Finding:
     """Report the lines that systemd ignores: a drop-in's, or ours that an old systemd does not know."""
-    told = [untrusted.line(line) for line in said if line.startswith("/")]
-    if told:
-        return Finding(node, "unit", Result.WARN, f"systemd ignores lines of a drop-in: {'; '.join(told)}")
+    ignored = [untrusted.line(line) for line in said if line.startswith("/")]
+    if ignored:
+        return Finding(node, "unit", Result.WARN, f"systemd ignores lines of a drop-in: {'; '.join(ignored)}")
     missing = dict.fromkeys(line.removeprefix(units.WITHOUT).partition("=")[0] for line in said if line)
     if missing:
         text = (
@@ -79,9 +79,9 @@ def _passed(node: str, systemd: int | None, said: Collection[str]) -> Finding:
 
 
 def _judged(node: str, problem: CommandFailed | TimedOut) -> Finding:
-    if isinstance(problem, CommandFailed) and problem.exit_status == units.MISFIT:
+    if isinstance(problem, CommandFailed) and problem.exit_status == units.BAD_UNIT:
         said = untrusted.line("; ".join(problem.stderr.strip().split("\n")))
-        return Finding(node, "unit", Result.FAIL, f"{said} → {units.MEND}")
+        return Finding(node, "unit", Result.FAIL, f"{said} → {units.FIX}")
     return Finding(node, "unit", Result.WARN, f"cannot be verified: {problem.message}")
 
 

@@ -15,15 +15,15 @@ import paramiko
 
 from ..errors import ConnectionLost, Failed, Unreachable
 from .sftp import Sftp
-from .ssh_config import Endpoint
-from .transport import Shared
+from .ssh_config import Server
+from .transport import SharedTransport
 from .wire import CountingSocket, Timeouts
 
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
 
 SESSION_WAIT = 30.0
 """Seconds to wait while a server is at its limit of open sessions (MaxSessions)."""
-UNTOLD = "Unable to open channel."
+NO_REASON = "Unable to open channel."
 """paramiko's message for a refused channel when another thread has taken the real reason: a transport keeps only one
 (`Transport.get_exception`). A retry gets its own reason."""
 UNREAD = 64 << 20
@@ -35,7 +35,7 @@ class Link:
     """One open SSH connection, watched."""
 
     host: str
-    server: Endpoint
+    server: Server
     patience: Timeouts
     transport: paramiko.Transport
     pulse: CountingSocket
@@ -53,7 +53,7 @@ class Link:
     @property
     def by_ssh(self) -> bool:
         """Whether the operator's own ssh has logged in. It forwards only some kinds of request."""
-        return isinstance(self.transport, Shared)
+        return isinstance(self.transport, SharedTransport)
 
     @property
     def ending(self) -> str:
@@ -127,7 +127,7 @@ class Link:
                         "check MaxSessions in its sshd_config",
                     ) from error
             except (OSError, EOFError, paramiko.SSHException) as error:
-                if str(error) != UNTOLD or not self.alive or time.monotonic() > end:
+                if str(error) != NO_REASON or not self.alive or time.monotonic() > end:
                     raise self.broken(str(error)) from error
             pause(0.05)
 
@@ -161,7 +161,7 @@ class Link:
             try:
                 return self._dial(address, port, timeout)
             except TimeoutError as error:
-                if UNTOLD not in str(error) or time.monotonic() > end:
+                if NO_REASON not in str(error) or time.monotonic() > end:
                     raise
             pause(0.05)
 

@@ -76,7 +76,7 @@ class ErrorTail:
 
 
 @dataclass
-class Output:
+class Captured:
     """A command's output so far."""
 
     stdout: bytearray = field(default_factory=bytearray)
@@ -91,7 +91,7 @@ class Endless(Exception):
     """The output is longer than any real answer."""
 
 
-def pump(channel: Channel, output: Output, until: Callable[[], bool], deadline: float) -> bool:
+def pump(channel: Channel, output: Captured, until: Callable[[], bool], deadline: float) -> bool:
     """Read both outputs until `until()` or the end of the channel; say whether it ended.
 
     Raises Late at the deadline (a `time.monotonic()` value), Endless once more than `LARGEST` of one is held.
@@ -135,7 +135,7 @@ def hang_up(channel: Closable) -> None:
     channel.close()
 
 
-def drain(channel: Channel, output: Output, most: float = math.inf) -> bool:
+def drain(channel: Channel, output: Captured, most: float = math.inf) -> bool:
     """Take what has arrived, about `most` bytes at a time; say whether there was anything."""
     before = len(output.stdout) + len(output.stderr)
     end = before + most

@@ -57,8 +57,8 @@ class Fence:
         """The same command under the lock; one that only reads, or is not root, stays as it is."""
         if not (command.writes and command.root):
             return command
-        told = _told(command.about, now) + (f", for {command.timeout:g} s at most" if ends else "")
-        own = (self.busy, self.lock, self.holder, told, "ends" * ends)
+        what = _described(command.about, now) + (f", for {command.timeout:g} s at most" if ends else "")
+        own = (self.busy, self.lock, self.holder, what, "ends" * ends)
         return _after(scripts.load("lock/under"), own, command)
 
 
@@ -74,12 +74,12 @@ class Beside:
         """The same command, run exclusively. One that ends by itself, only reads or is not root stays as it is."""
         if ends or not (command.writes and command.root):
             return command
-        own = (self.busy, self.lock, _told(f"{command.about} for {self.whose}", now))
+        own = (self.busy, self.lock, _described(f"{command.about} for {self.whose}", now))
         return _after(scripts.load("lock/beside"), own, command)
 
 
 @dataclass
-class Due:
+class StartBy:
     """The first writing command must start by a given uptime of its host, in seconds, or it does not run.
 
     A link may stall for seconds and then continue. By then, the observation that allowed the command may be out of date.
@@ -101,7 +101,7 @@ def _after(guard: scripts.Script, args: tuple[str, ...], command: Command) -> Co
     return replace(command, script=scripts.joined(guard, command.script), args=(*args, *command.args))
 
 
-def _told(about: str, now: datetime) -> str:
+def _described(about: str, now: datetime) -> str:
     return f"{' '.join(about.split())}, since {now.isoformat(timespec='seconds')}"
 
 

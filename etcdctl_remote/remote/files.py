@@ -26,7 +26,7 @@ UPLOAD_TIMEOUT = 3600.0
 """Seconds to upload a release archive over a slow link. A dead link is noticed long before."""
 
 
-PLAINLY = Command(scripts.load("files/write"))
+WRITE_ONLY = Command(scripts.load("files/write"))
 """Writes, and does nothing more."""
 
 
@@ -35,7 +35,7 @@ def write(
     files: Sequence[FileSpec] = (),
     dirs: Sequence[DirSpec] = (),
     links: Sequence[LinkSpec] = (),
-    by: Command = PLAINLY,
+    by: Command = WRITE_ONLY,
 ) -> None:
     """Make directories, write files, then switch links: each atomically, all in one round trip.
 
@@ -55,7 +55,7 @@ def written(
     dirs: Sequence[DirSpec],
     links: Sequence[LinkSpec],
     nonce: str,
-    by: Command = PLAINLY,
+    by: Command = WRITE_ONLY,
 ) -> tuple[Command, bytes]:
     """Build the command and its input; pure but for the nonce it is given."""
     placed = [file.path for file in files] + [link.path for link in links]

@@ -80,7 +80,7 @@ class Fleet:
         all hosts; without it there are no prompts. `patience` is for tests.
         """
         tell(f"connecting to {len(cluster.nodes)} host{'s' if len(cluster.nodes) > 1 else ''}")
-        way = _Way(cluster, read_only, password, patience, tell)
+        way = _Connector(cluster, read_only, password, patience, tell)
         fleet = cls({}, [way.close])
         try:
             found = fleet.spread({node.name: node for node in cluster.nodes}, way.connect, HOSTS)
@@ -214,7 +214,7 @@ def _attempt(do: Callable[[U], T], item: U) -> T | Exception:
         return Failed(f"stopped by {type(end).__name__}")
 
 
-class _Way:
+class _Connector:
     """What the connections of one fleet share: keys, passwords, jump hosts."""
 
     def __init__(
@@ -272,11 +272,11 @@ class _Way:
     def gateways(self) -> Gateways:
         """The jump hosts, made with the first connection."""
         from .jump_hosts import Gateways
-        from .login import Keyring, no_passphrase
+        from .login import SshKeys, no_passphrase
 
         with self._lock:
             if self._gateways is None:
-                keyring = Keyring(self.passphrase if self.ask else no_passphrase, self.tell)
+                keyring = SshKeys(self.passphrase if self.ask else no_passphrase, self.tell)
                 self._gateways = Gateways(keyring, self.patience or Timeouts(connect=self.timeout))
             return self._gateways
 

@@ -21,7 +21,7 @@ from pathlib import Path
 
 from .. import durable
 from ..errors import HostKeyRefused
-from .ssh_config import Endpoint, KnownKey
+from .ssh_config import KnownKey, Server
 
 _appending = threading.Lock()
 
@@ -109,18 +109,18 @@ def whole(kind: str, blob: bytes) -> bool:
     return len(fields) > 1 and fields[0] == kind.encode()
 
 
-def known_keys(server: Endpoint) -> list[KnownKey]:
+def known_keys(server: Server) -> list[KnownKey]:
     """Everything the files say about a server, in their order."""
     found = [key for file in server.known_hosts for key in read(file) if covers(key, server.key_name)]
     return found + [key for key in server.remembered or () if key.names == server.key_name]
 
 
-def known_kinds(server: Endpoint) -> tuple[str, ...]:
+def known_kinds(server: Server) -> tuple[str, ...]:
     """The kinds of key to ask the server for first: those we could verify."""
     return tuple(dict.fromkeys(key.kind for key in known_keys(server) if not key.revoked))
 
 
-def verify(server: Endpoint, offered: OfferedKey, host: str) -> None:
+def verify(server: Server, offered: OfferedKey, host: str) -> None:
     """Return if the key is known; add it if new ones are accepted; else HostKeyRefused.
 
     `host` is the node the operator knows, which differs from the server on a jump host.
@@ -149,7 +149,7 @@ def verify(server: Endpoint, offered: OfferedKey, host: str) -> None:
             server.remembered.append(seen)
 
 
-def refuse_revoked(known: Iterable[KnownKey], offered: OfferedKey, server: Endpoint, host: str) -> None:
+def refuse_revoked(known: Iterable[KnownKey], offered: OfferedKey, server: Server, host: str) -> None:
     """Refuse a key that a `@revoked` line names."""
     for key in known:
         if key.revoked and key.blob == offered.blob:
@@ -160,7 +160,7 @@ def refuse_revoked(known: Iterable[KnownKey], offered: OfferedKey, server: Endpo
             )
 
 
-def known_without_port(server: Endpoint, offered: OfferedKey) -> bool:
+def known_without_port(server: Server, offered: OfferedKey) -> bool:
     """OpenSSH takes a key filed under the plain name for any port, if it is the same."""
     if server.alias or server.port == 22:
         return False
@@ -170,7 +170,7 @@ def known_without_port(server: Endpoint, offered: OfferedKey) -> bool:
     return bool(same) and not any(key.revoked for key in same)
 
 
-def append(server: Endpoint, offered: OfferedKey, host: str) -> None:
+def append(server: Server, offered: OfferedKey, host: str) -> None:
     """Add one line to the first file, under a lock other processes honour too."""
     file = server.known_hosts[0]
     try:
@@ -193,7 +193,7 @@ def append(server: Endpoint, offered: OfferedKey, host: str) -> None:
                 durable.sync(stream.fileno())
 
 
-def line_for(file: Path, server: Endpoint, offered: OfferedKey) -> bytes:
+def line_for(file: Path, server: Server, offered: OfferedKey) -> bytes:
     """The line to add. It starts with a newline if the file does not end with one."""
     with file.open("rb") as stream:
         size = stream.seek(0, os.SEEK_END) if file.is_file() else 0
@@ -203,7 +203,7 @@ def line_for(file: Path, server: Endpoint, offered: OfferedKey) -> bytes:
     return gap + f"{server.key_name} {offered.kind} {key}\n".encode()
 
 
-def unknown(offered: OfferedKey, server: Endpoint, host: str) -> HostKeyRefused:
+def unknown(offered: OfferedKey, server: Server, host: str) -> HostKeyRefused:
     """Say what was offered, where we looked, and the ways to trust it."""
     files = ", ".join(str(file) for file in server.known_hosts)
     folder = server.known_hosts[0].parent
@@ -219,7 +219,7 @@ def unknown(offered: OfferedKey, server: Endpoint, host: str) -> HostKeyRefused:
     )
 
 
-def changed(known: list[KnownKey], offered: OfferedKey, server: Endpoint, host: str) -> HostKeyRefused:
+def changed(known: list[KnownKey], offered: OfferedKey, server: Server, host: str) -> HostKeyRefused:
     """Show both fingerprints, where the old key is stored, and what to do."""
     old = next((key for key in known if key.kind == offered.kind), known[0])
     return HostKeyRefused(

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 
 from ..errors import Problem
 from .connection import Link
-from .login import Keyring
+from .login import SshKeys
 from .opening import open_link
-from .ssh_config import Endpoint, Route
+from .ssh_config import Route, Server
 from .wire import Timeouts
 
 
@@ -17,13 +17,13 @@ from .wire import Timeouts
 class Gateways:
     """Jump hosts, each logged in to once for all the nodes behind it."""
 
-    keyring: Keyring
+    keyring: SshKeys
     patience: Timeouts
-    _links: dict[tuple[Endpoint, ...], Link | Problem] = field(default_factory=dict)
-    _locks: dict[tuple[Endpoint, ...], threading.Lock] = field(default_factory=dict)
+    _links: dict[tuple[Server, ...], Link | Problem] = field(default_factory=dict)
+    _locks: dict[tuple[Server, ...], threading.Lock] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
-    def reach(self, hops: tuple[Endpoint, ...], host: str) -> Link | None:
+    def reach(self, hops: tuple[Server, ...], host: str) -> Link | None:
         """The link to the last hop, opening what is not open yet; None without hops."""
         if not hops:
             return None
@@ -37,7 +37,7 @@ class Gateways:
             raise found
         return found
 
-    def _open(self, hops: tuple[Endpoint, ...], host: str) -> Link | Problem:
+    def _open(self, hops: tuple[Server, ...], host: str) -> Link | Problem:
         try:
             return open_link(
                 hops[-1],

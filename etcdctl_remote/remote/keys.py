@@ -11,7 +11,7 @@ from ..desired.inventory.encoding import whole
 MAGIC = b"openssh-key-v1\0"
 
 
-def there(path: Path) -> bool:
+def may_exist(path: Path) -> bool:
     """Whether the file may exist. Any other problem is reported when it is read."""
     try:
         return path.exists()

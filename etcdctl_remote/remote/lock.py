@@ -35,9 +35,9 @@ from .host import Command, Held, Host
 
 PATIENCE = 30.0
 """Seconds to wait for another run's command. An unpack takes a few; only a failing disk takes longer."""
-RETURN = 2.0
+RELEASE = 2.0
 """Seconds given to all hosts to free their locks at the end. A frozen host does not respond."""
-HASTE = 0.3
+QUICK_RELEASE = 0.3
 """The same after Ctrl-C: the connections are closed next, and that frees the locks too."""
 BEAT = 5.0
 """Seconds between two heartbeats to the processes that hold our locks."""
@@ -130,12 +130,12 @@ def _lock(fleet: Fleet, who: str, task: str, now: datetime | None, path: str) ->
     since = (now or datetime.now(UTC)).isoformat(timespec="seconds")
     holder = json.dumps({"who": who, "task": task, "since": since, "run": secrets.token_hex(8)})
     lock = Lock(Fence(path, _busy(path), holder))
-    patience, over = RETURN, threading.Event()
+    patience, over = RELEASE, threading.Event()
     threading.Thread(target=lock.beat, args=(over,), daemon=True, name="lock-beat").start()
     try:
         yield lock
     except KeyboardInterrupt:
-        patience = HASTE
+        patience = QUICK_RELEASE
         raise
     finally:
         over.set()
@@ -185,7 +185,7 @@ def _too_few(left_out: Mapping[str, Problem], nodes: int) -> Problem:
 
 def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
     """Take one host's lock, and wait for any command that an earlier run left running there."""
-    fence, end, told = lock.fence, time.monotonic() + PATIENCE, False
+    fence, end, announced = lock.fence, time.monotonic() + PATIENCE, False
     args = (fence.lock, fence.busy, fence.holder, f"{SILENCE:g}")
     command = Command(scripts.load("lock/hold"), args, about=f"take the lock {fence.lock}", timeout=20.0)
     while True:
@@ -204,6 +204,6 @@ def _take(lock: Lock, tell: Callable[[str], None], host: Host) -> None:
                 raise
             if time.monotonic() > end:
                 raise still_busy(host.name, error.stderr) from error
-            if not told:
+            if not announced:
                 tell(f"{host.name}: waiting for a command of another run: {listed(error.stderr)}")
-            told = True
+            announced = True

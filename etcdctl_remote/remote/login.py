@@ -31,8 +31,8 @@ from ..desired.inventory.encoding import whole
 from ..errors import LoginFailed, Problem
 from ..secret import Secret
 from .host_keys import OfferedKey
-from .keys import is_public, public_blob, there
-from .ssh_config import Endpoint
+from .keys import is_public, may_exist, public_blob
+from .ssh_config import Server
 
 
 def no_passphrase(path: Path) -> Secret:
@@ -44,7 +44,7 @@ def no_passphrase(path: Path) -> Secret:
 
 
 @dataclass
-class Keyring:
+class SshKeys:
     """Private keys, each read and unlocked once for all hosts."""
 
     passphrase: Callable[[Path], Secret] = no_passphrase
@@ -104,7 +104,7 @@ class Keyring:
 
     def candidates(
         self,
-        server: Endpoint,
+        server: Server,
         agent: tuple[paramiko.AgentKey, ...],
         refused: list[LoginFailed],
         *,
@@ -126,7 +126,7 @@ class Keyring:
                 waiting.append(path)
         if not server.identities_only:
             yield from held.values()
-        for key in self.files(filter(there, waiting), refused, ask=ask):
+        for key in self.files(filter(may_exist, waiting), refused, ask=ask):
             yield certified(key, server)
 
 
@@ -180,7 +180,7 @@ def read_pkcs8(path: Path, password: bytes | None) -> paramiko.PKey:
     kinds: dict[bytes, Any] = {b"ssh-rsa": paramiko.RSAKey, b"ssh-ed25519": paramiko.Ed25519Key}
     key: paramiko.PKey = kinds.get(name, paramiko.ECDSAKey)(file_obj=io.StringIO(text))
     certificate = path.with_name(f"{path.name}-cert.pub")
-    if there(certificate):
+    if may_exist(certificate):
         key.load_certificate(str(certificate))
     return key
 
@@ -194,7 +194,7 @@ def _public_half(path: Path) -> LoginFailed:
     )
 
 
-def certified(key: paramiko.PKey, server: Endpoint) -> paramiko.PKey:
+def certified(key: paramiko.PKey, server: Server) -> paramiko.PKey:
     """Attach the CertificateFile that belongs to the key, if there is one."""
     for path in server.certificates:
         with suppress(OSError, ValueError, UnsupportedAlgorithm, paramiko.SSHException):
@@ -222,12 +222,12 @@ class SocketAgent(paramiko.agent.AgentSSH):
 
 
 @dataclass(frozen=True)
-class Login:
+class KeyLogin:
     """Public key login with the fewest tries: a server hangs up after about six."""
 
-    server: Endpoint
+    server: Server
     host: str
-    keyring: Keyring
+    keyring: SshKeys
     ask: bool = False
     """Whether to ask for passphrases of keys that the inventory does not name."""
 
@@ -282,7 +282,7 @@ class Login:
         )
 
 
-def unlock(server: Endpoint, keyring: Keyring, host: str) -> None:
+def unlock(server: Server, keyring: SshKeys, host: str) -> None:
     """Unlock the key that the inventory names before connecting: sshd hangs up on slow typists."""
     path = server.required
     if path is None:

@@ -21,12 +21,12 @@ from fabric import Config, Connection
 from ..errors import HostKeyRefused, LoginFailed, Unreachable
 from .connection import Link, pause
 from .host_keys import OfferedKey, verify
-from .keys import public_blob, there, wants_touch
-from .login import Keyring, Login, has_passphrase, unlock
+from .keys import may_exist, public_blob, wants_touch
+from .login import KeyLogin, SshKeys, has_passphrase, unlock
 from .openssh import DROPPED, logged_in, shared
-from .ssh_config import Endpoint
-from .transport import NothingInCommon, Shared, transport
-from .wire import CountingSocket, Timeouts, Unanswered, dial, endless, mute, not_connected
+from .ssh_config import Server
+from .transport import NoCommonAlgorithm, SharedTransport, transport
+from .wire import CountingSocket, Timeouts, Unanswered, dial, endless, not_connected, stalled
 
 LONGEST_PAUSE = 1.0
 """Seconds between two tries to connect, at most, while sshd drops connections at random (MaxStartups)."""
@@ -41,7 +41,7 @@ PROXY_RUNS = 5
 class Policy(paramiko.MissingHostKeyPolicy):
     """Let `host_keys` decide about every key: paramiko is given no known keys of its own."""
 
-    def __init__(self, server: Endpoint, host: str) -> None:
+    def __init__(self, server: Server, host: str) -> None:
         self.server, self.host = server, host
 
     def missing_host_key(self, client: paramiko.SSHClient, hostname: str, key: paramiko.PKey) -> None:
@@ -49,44 +49,44 @@ class Policy(paramiko.MissingHostKeyPolicy):
 
 
 def open_link(
-    server: Endpoint,
+    server: Server,
     host: str,
-    keyring: Keyring,
+    keyring: SshKeys,
     patience: Timeouts,
     via: Link | None = None,
-    hops: Sequence[Endpoint] = (),
+    hops: Sequence[Server] = (),
 ) -> Link:
     """Connect and log in; Unreachable, HostKeyRefused or LoginFailed say what was seen.
 
     Any login that works with the operator's own ssh works here: ssh is tried if we are refused or lack a feature. Only
     after that do we ask for passphrases, except for the key that the inventory names. `via` is the link to the last hop.
     """
-    login = Login(server, host, keyring)
+    login = KeyLogin(server, host, keyring)
     try:
         unlock(server, keyring, host)
-        return _by_ourselves(login, patience, via)
+        return _by_paramiko(login, patience, via)
     except Unanswered:
         raise
-    except (Unreachable, NothingInCommon) as error:
-        if server.required and not there(server.required) and public_blob(server.required) is None:
+    except (Unreachable, NoCommonAlgorithm) as error:
+        if server.required and not may_exist(server.required) and public_blob(server.required) is None:
             raise  # the operator named this one
         known = shared(server, patience) if isinstance(error, LoginFailed) else None
-        greeted = isinstance(error, LoginFailed | HostKeyRefused | NothingInCommon)
+        greeted = isinstance(error, LoginFailed | HostKeyRefused | NoCommonAlgorithm)
         if known is None and any(map(wants_touch, server.identities)):
             keyring.tell(f"{host}: logging in with ssh; if your security key blinks, touch it")
         found = known or _by_ssh(server, hops, patience, SSH_RUNS if greeted else 1)
         if not isinstance(found, str):
             pulse = CountingSocket(found)
-            return _watched(Link(host, server, patience, Shared(pulse), pulse))
-        if isinstance(error, NothingInCommon):
+            return _watched(Link(host, server, patience, SharedTransport(pulse), pulse))
+        if isinstance(error, NoCommonAlgorithm):
             raise disagreed(error, found, server, host) from error
-        locked = any(there(path) and has_passphrase(path) for path in server.identities)
+        locked = any(may_exist(path) and has_passphrase(path) for path in server.identities)
         if not (isinstance(error, LoginFailed) and locked and keyring.asks) or server.required:
             raise
-    return _by_ourselves(replace(login, ask=True), patience, via)
+    return _by_paramiko(replace(login, ask=True), patience, via)
 
 
-def _by_ssh(server: Endpoint, hops: Sequence[Endpoint], patience: Timeouts, runs: int) -> socket.socket | str:
+def _by_ssh(server: Server, hops: Sequence[Server], patience: Timeouts, runs: int) -> socket.socket | str:
     """Have ssh log in. Retry if the connection was only dropped, at the host or at a jump host."""
     with _AT_A_TIME:
         found = logged_in(server, hops, patience)
@@ -96,7 +96,7 @@ def _by_ssh(server: Endpoint, hops: Sequence[Endpoint], patience: Timeouts, runs
     return _by_ssh(server, hops, patience, runs - 1)
 
 
-def _by_ourselves(login: Login, patience: Timeouts, via: Link | None) -> Link:
+def _by_paramiko(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
     """Connect with paramiko, and retry only the connect phase.
 
     sshd drops connections at random when many start at once, and that must not fail a deploy. Retries last as long as the
@@ -113,7 +113,7 @@ def _by_ourselves(login: Login, patience: Timeouts, via: Link | None) -> Link:
             raise Unreachable(
                 f"{host}: {server}: the login was interrupted: {error}", "run the task again"
             ) from error
-        except NothingInCommon:
+        except NoCommonAlgorithm:
             raise
         except paramiko.SSHException as error:
             seen = error
@@ -128,7 +128,7 @@ def _by_ourselves(login: Login, patience: Timeouts, via: Link | None) -> Link:
     raise not_connected(seen, server, host) from seen
 
 
-def _open(login: Login, patience: Timeouts, via: Link | None) -> Link:
+def _open(login: KeyLogin, patience: Timeouts, via: Link | None) -> Link:
     """One attempt."""
     server, host = login.server, login.host
     pulse = CountingSocket(
@@ -158,7 +158,7 @@ def _open(login: Login, patience: Timeouts, via: Link | None) -> Link:
         pulse.close()
         waited = time.monotonic() - began > 0.9 * patience.connect and not pulse.ended
         if waited and isinstance(error, (paramiko.SSHException, EOFError)):
-            raise mute(server, host, patience, greeted=pulse.seen > 0) from error
+            raise stalled(server, host, patience, greeted=pulse.seen > 0) from error
         raise
     return _watched(Link(host, server, patience, connection.transport, pulse, held=connection))
 
@@ -168,7 +168,7 @@ def _watched(link: Link) -> Link:
     return link
 
 
-def disagreed(error: NothingInCommon, said: str, server: Endpoint, host: str) -> Unreachable:
+def disagreed(error: NoCommonAlgorithm, said: str, server: Server, host: str) -> Unreachable:
     """Say what the server offers, why the fallback to ssh failed, and what to change."""
     if "Host key verification failed" in said:
         return HostKeyRefused(

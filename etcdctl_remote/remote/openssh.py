@@ -19,7 +19,7 @@ from functools import partial
 from pathlib import Path
 
 from .. import untrusted
-from .ssh_config import Endpoint, literal
+from .ssh_config import Server, literal
 from .wire import SocketWithCleanup, Timeouts
 
 QUIET = (
@@ -46,7 +46,7 @@ LONGEST = 120.0
 """Seconds for a login: a person may have to touch a token; a server hangs up after that time."""
 
 
-def logged_in(server: Endpoint, hops: Sequence[Endpoint], patience: Timeouts) -> socket.socket | str:
+def logged_in(server: Server, hops: Sequence[Server], patience: Timeouts) -> socket.socket | str:
     """Return a socket that speaks the connection protocol with a server, or what ssh said when it could not."""
     with (
         tempfile.TemporaryDirectory(prefix="etcdctl-remote-", dir=SHORT) as folder,
@@ -74,7 +74,7 @@ def logged_in(server: Endpoint, hops: Sequence[Endpoint], patience: Timeouts) ->
             return untrusted.line(telling[-1], 200) if telling else str(error)
 
 
-def shared(server: Endpoint, patience: Timeouts) -> socket.socket | None:
+def shared(server: Server, patience: Timeouts) -> socket.socket | None:
     """Return a connection that the operator opened by hand and shares (ControlMaster), perhaps after typing a code.
 
     A path that does not name the host is ignored: it could lead to any host.
@@ -89,7 +89,7 @@ def shared(server: Endpoint, patience: Timeouts) -> socket.socket | None:
         return None
 
 
-def through(hops: Sequence[Endpoint], folder: str) -> str:
+def through(hops: Sequence[Server], folder: str) -> str:
     """Return the ProxyCommand that goes through all hops, with the inventory's settings for each."""
     *before, last = hops
     way = ("-o", f"ProxyCommand={through(before, folder)}") if before else ()
@@ -97,7 +97,7 @@ def through(hops: Sequence[Endpoint], folder: str) -> str:
     return shlex.join(words).replace("%", "%%").replace("[HOST]:PORT", "[%h]:%p")
 
 
-def _sharing(path: Path, server: Endpoint, patience: Timeouts) -> tuple[str, ...]:
+def _sharing(path: Path, server: Server, patience: Timeouts) -> tuple[str, ...]:
     """Have ssh log in, share the connection, go to the background, and notice a peer that is silent."""
     ask = max(1, round(patience.ask_after))
     limit = {} if server.proxy_command else {"ConnectTimeout": max(1, round(patience.connect))}
@@ -118,7 +118,7 @@ def _sharing(path: Path, server: Endpoint, patience: Timeouts) -> tuple[str, ...
     )
 
 
-def trust(server: Endpoint, folder: str) -> tuple[str, ...]:
+def trust(server: Server, folder: str) -> tuple[str, ...]:
     """Make ssh trust host keys as we do. In a read-only run, ssh records new keys in a temporary file."""
     if not server.accept_new:
         return ("-o", "StrictHostKeyChecking=yes")

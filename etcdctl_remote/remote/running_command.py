@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from ..errors import Failed
-from .exchange import LARGEST, Channel, Endless, Output, pump
+from .exchange import LARGEST, Captured, Channel, Endless, pump
 from .host import Command
 from .privilege import mark, prompt
 
@@ -20,7 +20,7 @@ class RunningCommand:
     channel: Channel
     nonce: str
     deadline: float
-    output: Output = field(default_factory=Output)
+    output: Captured = field(default_factory=Captured)
     started: bool = False
 
     @property
@@ -77,7 +77,7 @@ class RunningCommand:
         for text in (*whole, *([rest] if ended and rest else [])):
             yield text.decode("utf-8", "replace")
 
-    def hand_on(self, out: Callable[[bytes], None], err: Callable[[bytes], None]) -> None:
+    def pass_output(self, out: Callable[[bytes], None], err: Callable[[bytes], None]) -> None:
         """Pass on what has arrived on both outputs so far."""
         said, complained = bytes(self.output.stdout), self.stderr
         self.output.stdout.clear()

@@ -14,7 +14,7 @@ from typing import Any
 
 WRITE, READ = 255 << 10, 64 << 10
 """Bytes that every OpenSSH accepts and returns in one request. A request costs us the same whatever its size."""
-ANYBODY = 32 << 10
+PORTABLE = 32 << 10
 """The same for any other server."""
 WINDOW = 16 << 20
 """Bytes that are requested before the first of them arrive."""
@@ -23,7 +23,7 @@ _EXTENDED = 200
 
 
 @dataclass(frozen=True)
-class Entry:
+class RemoteFile:
     """A regular file in a folder."""
 
     size: int
@@ -39,10 +39,10 @@ class Sftp:
     """A `paramiko.SFTPClient`."""
     openssh: bool
 
-    def files(self, folder: str) -> dict[str, Entry]:
+    def files(self, folder: str) -> dict[str, RemoteFile]:
         """List the regular files of a folder."""
         return {
-            found.filename: Entry(found.st_size or 0, found.st_mtime or 0)
+            found.filename: RemoteFile(found.st_size or 0, found.st_mtime or 0)
             for found in self.client.listdir_attr(folder)
             if S_ISREG(found.st_mode or 0)
         }
@@ -70,7 +70,7 @@ class Sftp:
     def write(self, path: str, start: int, piece: Callable[[int], bytes]) -> None:
         """Write pieces until one is empty. If `start` is 0, create a private file; otherwise write into the existing one."""
         with self.client.open(path, "r+b" if start else "wb") as file:
-            file.MAX_REQUEST_SIZE = WRITE if self.openssh else ANYBODY
+            file.MAX_REQUEST_SIZE = WRITE if self.openssh else PORTABLE
             self.client.chmod(path, 0o600)
             file.seek(start)
             file.set_pipelined(True)
@@ -89,7 +89,7 @@ class Sftp:
         """Pass on a file from `start` to its end."""
         with self.client.open(path, "rb") as file:
             size = file.stat().st_size or 0
-            file.MAX_REQUEST_SIZE = READ if self.openssh else ANYBODY
+            file.MAX_REQUEST_SIZE = READ if self.openssh else PORTABLE
             file.seek(start)
             for begin in range(start, size, WINDOW):
                 self._ask(file, begin, min(size, begin + WINDOW))

@@ -43,7 +43,7 @@ class KnownKey:
 
 
 @dataclass(frozen=True)
-class Endpoint:
+class Server:
     """One SSH server on the way to a host, and how we log in to it."""
 
     host: str
@@ -105,8 +105,8 @@ class Endpoint:
 class Route:
     """The route to a host: the hops in the order we connect to them, then the host."""
 
-    target: Endpoint
-    hops: tuple[Endpoint, ...] = ()
+    target: Server
+    hops: tuple[Server, ...] = ()
 
     def remembering(self, keys: list[KnownKey]) -> Route:
         """The same route, with new host keys recorded in memory only."""
@@ -129,13 +129,13 @@ def route(spec: SshSpec, host: str) -> Route:
     return Route(target, hops(spec, jump))
 
 
-def hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Endpoint, ...]:
+def hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Server, ...]:
     """Resolve jump hosts; the first may itself need a jump, as OpenSSH has it."""
     if not jump:
         return ()
     if depth >= DEPTH:
         raise UsageError(f"ProxyJump forms a loop at {jump[0]}", "fix ~/.ssh/config")
-    found: list[Endpoint] = []
+    found: list[Server] = []
     for number, text in enumerate(jump):
         user, host, port = parse_hop(text)
         asked = ask_openssh(host, user, port, *([] if number == 0 else ["-o", "ProxyJump=none"]))
@@ -146,7 +146,7 @@ def hops(spec: SshSpec, jump: Sequence[str], depth: int = 0) -> tuple[Endpoint, 
     return tuple(found)
 
 
-def endpoint(spec: SshSpec, name: str, asked: Mapping[str, Sequence[str]]) -> Endpoint:
+def endpoint(spec: SshSpec, name: str, asked: Mapping[str, Sequence[str]]) -> Server:
     """Merge the inventory's settings with OpenSSH's answer for one server."""
     host = first(asked, "hostname") or name
     port = spec.port or int(first(asked, "port") or 22)
@@ -157,7 +157,7 @@ def endpoint(spec: SshSpec, name: str, asked: Mapping[str, Sequence[str]]) -> En
     required = spec.key.expanduser() if spec.key else None
     own = literal(spec.known_hosts.expanduser()) if spec.known_hosts else None
     trusted = ("-o", f"UserKnownHostsFile={own}") if own else ()
-    return Endpoint(
+    return Server(
         host=host,
         port=port,
         user=user,

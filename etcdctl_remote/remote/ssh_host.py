@@ -105,7 +105,7 @@ class SshHost:
                     lambda: running.ready and bool(running.output.stdout or running.output.stderr)
                 )
                 if running.ready:
-                    running.hand_on(out, err)
+                    running.pass_output(out, err)
             return self._finish(running, False, 0.0).exit
         finally:
             hang_up(running.channel)
@@ -175,7 +175,7 @@ class SshHost:
             return
         kept = recording(self.run(LOOK).text.splitlines())
         if kept and kept.given:
-            raise Refused(f"{self.name}: {kept}", kept.way_out)
+            raise Refused(f"{self.name}: {kept}", kept.fix)
         self._unrecorded = True
 
     def _start(self, command: Command, text: bytes, mode: Mode, limit: float | None) -> RunningCommand:
@@ -321,8 +321,8 @@ class SshHeld:
         if self.channel.status_event.is_set():
             if self.channel.recv_stderr_ready():
                 self.said += self.channel.recv_stderr(500).decode("utf-8", "replace")
-            told = f": {self.said.strip()}" if self.said else ""
-            return f"the process that held it exited with {self.channel.recv_exit_status()}{told}"
+            detail = f": {self.said.strip()}" if self.said else ""
+            return f"the process that held it exited with {self.channel.recv_exit_status()}{detail}"
         return "its session was closed" if self.channel.closed else ""
 
     def beat(self) -> None:

@@ -43,7 +43,7 @@ class Recording:
         return "sudo records the output of commands on this host, so its log would contain the data of every backup"
 
     @property
-    def way_out(self) -> str:
+    def fix(self) -> str:
         rule = self.rule.replace('"', '\\"')
         return f"on the host, run `sudo sh -c 'echo \"{rule}\" >>{SUDOERS}'`"
 

@@ -12,8 +12,8 @@ from paramiko.kex_curve25519 import KexCurve25519
 from paramiko.packet import Packetizer
 
 from .host_keys import known_kinds
-from .ssh_config import Endpoint
-from .wire import Endless, Timeouts
+from .ssh_config import Server
+from .wire import EndlessGreeting, Timeouts
 
 CURVE = "curve25519-sha256"
 """RFC 8731's name for what paramiko knows only as `curve25519-sha256@libssh.org`. Hardened servers may offer no other."""
@@ -38,7 +38,7 @@ AGREED = {
 """The settings for which both sides need a common algorithm, by sshd's name for each."""
 
 
-class NothingInCommon(paramiko.SSHException):
+class NoCommonAlgorithm(paramiko.SSHException):
     """For one setting, the server offers no algorithm that we support."""
 
     def __init__(self, setting: str, theirs: Sequence[str], ours: Sequence[str]) -> None:
@@ -46,7 +46,7 @@ class NothingInCommon(paramiko.SSHException):
         self.setting, self.theirs, self.ours = setting, theirs, ours
 
 
-class Orderly(paramiko.Transport):
+class CloseSafeTransport(paramiko.Transport):
     """A transport that sends nothing more to a channel once it has closed it.
 
     paramiko builds its messages under a channel's lock, but sends them outside of it. So on a busy computer our EOF, for
@@ -63,7 +63,7 @@ class Orderly(paramiko.Transport):
         offer = self._really_parse_kex_init(paramiko.Message(m.asbytes()))  # type: ignore[attr-defined]
         for setting, (theirs, ours) in AGREED.items():
             if not set(offer[theirs]) & set(getattr(self, ours)):
-                raise NothingInCommon(setting, offer[theirs], getattr(self, ours))
+                raise NoCommonAlgorithm(setting, offer[theirs], getattr(self, ours))
         super()._parse_kex_init(m)  # type: ignore[misc]
 
     def _send_message(self, data: paramiko.Message) -> None:
@@ -78,7 +78,7 @@ class Orderly(paramiko.Transport):
         return any(each.remote_chanid == recipient and not each.closed for each in channels)
 
 
-class Bounded(Packetizer):
+class BoundedPacketizer(Packetizer):
     """Reads from a server, with limits on the size of a packet and of the greeting."""
 
     _greeting = 0
@@ -94,11 +94,11 @@ class Bounded(Packetizer):
         data: bytes = super()._read_timeout(timeout)  # type: ignore[misc]
         self._greeting += len(data)
         if self._greeting > GREETING:
-            raise Endless
+            raise EndlessGreeting
         return data
 
 
-class Plain(Bounded):
+class PlainPacketizer(BoundedPacketizer):
     """Packets as ssh's shared connection carries them: no cipher, no padding, no MAC."""
 
     def __init__(self, sock: Any) -> None:
@@ -120,11 +120,11 @@ class Plain(Bounded):
         return packet[1], message
 
 
-class Shared(Orderly):
+class SharedTransport(CloseSafeTransport):
     """A transport on a connection that another program has logged in. It only handles channels."""
 
     def __init__(self, sock: Any) -> None:
-        super().__init__(sock, packetizer_class=Plain)
+        super().__init__(sock, packetizer_class=PlainPacketizer)
         self.initial_kex_done = self.active = True
         self.clear_to_send.set()
         self.start()
@@ -160,9 +160,9 @@ class Shared(Orderly):
                 event.set()
 
 
-def transport(sock: Any, server: Endpoint, patience: Timeouts, options: dict[str, Any]) -> paramiko.Transport:
+def transport(sock: Any, server: Server, patience: Timeouts, options: dict[str, Any]) -> paramiko.Transport:
     """Prefer what is quick and safe, and the kind of host key we can verify."""
-    made = Orderly(sock, packetizer_class=Bounded, **options)
+    made = CloseSafeTransport(sock, packetizer_class=BoundedPacketizer, **options)
     made.handshake_timeout = patience.connect
     choice = made.get_security_options()
     choice.kex = ordered(choice.kex, KEX_FIRST)
@@ -178,7 +178,7 @@ def ordered(offered: Any, first: tuple[str, ...]) -> tuple[str, ...]:
     return tuple([name for name in first if name in strong] + [name for name in strong if name not in first])
 
 
-def host_key_types(server: Endpoint) -> tuple[str, ...]:
+def host_key_types(server: Server) -> tuple[str, ...]:
     """Signature algorithms for the kinds of key that known_hosts has for the server."""
     signed_by = {"ssh-rsa": ("rsa-sha2-512", "rsa-sha2-256")}
     return tuple(name for kind in known_kinds(server) for name in signed_by.get(kind, (kind,)))

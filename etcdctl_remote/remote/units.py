@@ -10,11 +10,11 @@ from .host import Command
 UNIT = "etcd.service"
 
 
-MISFIT = 78
+BAD_UNIT = 78
 """Exit code of the remote scripts for a unit that systemd complains about (EX_CONFIG)."""
 WITHOUT = "without "
 """The prefix with which `lint` prints a line that systemd ignores, and is allowed to ignore."""
-MEND = "fix it under `service` in the inventory (or in the drop-in file, if systemd names one)"
+FIX = "fix it under `service` in the inventory (or in the drop-in file, if systemd names one)"
 
 
 def start(unit: str = UNIT) -> Command:

@@ -12,7 +12,7 @@ from functools import partial
 from typing import Any
 
 from ..errors import Unreachable
-from .ssh_config import Endpoint
+from .ssh_config import Server
 
 
 @dataclass(frozen=True)
@@ -32,13 +32,13 @@ class Unanswered(Unreachable):
     """No SSH server responds there, so trying the operator's ssh would not help."""
 
 
-class Endless(Exception):
+class EndlessGreeting(Exception):
     """The server's first line never ends."""
 
 
 def endless(error: BaseException) -> bool:
     """Whether that is why a connection failed; paramiko wraps what is raised while it reads the greeting."""
-    return isinstance(error.__context__, Endless)
+    return isinstance(error.__context__, EndlessGreeting)
 
 
 class CountingSocket:
@@ -78,7 +78,7 @@ class SocketWithCleanup(socket.socket):
             ending()
 
 
-def dial(server: Endpoint, patience: Timeouts) -> socket.socket:
+def dial(server: Server, patience: Timeouts) -> socket.socket:
     """A connected byte stream to the server: direct, or by ProxyCommand."""
     if server.proxy_command:
         return proxied(server)
@@ -88,7 +88,7 @@ def dial(server: Endpoint, patience: Timeouts) -> socket.socket:
     return dialled
 
 
-def proxied(server: Endpoint) -> socket.socket:
+def proxied(server: Server) -> socket.socket:
     """Run ProxyCommand in the user's shell, with a socket for input and output, and hang up on it, as OpenSSH does."""
     words = [os.environ.get("SHELL") or "/bin/sh", "-c", f"exec {server.proxy_command}"]
     pair, theirs = socket.socketpair()
@@ -99,7 +99,7 @@ def proxied(server: Endpoint) -> socket.socket:
     return ours
 
 
-def mute(server: Endpoint, host: str, patience: Timeouts, *, greeted: bool) -> Unreachable:
+def stalled(server: Server, host: str, patience: Timeouts, *, greeted: bool) -> Unreachable:
     """Say that the connection was accepted and then stalled, and how far it got."""
     seen = (
         "sshd sent its banner, then did not respond"
@@ -114,7 +114,7 @@ def mute(server: Endpoint, host: str, patience: Timeouts, *, greeted: bool) -> U
     )
 
 
-def not_connected(error: Exception, server: Endpoint, host: str) -> Unreachable:
+def not_connected(error: Exception, server: Server, host: str) -> Unreachable:
     """Say what was tried and seen, and what usually helps."""
     hints = {
         ConnectionRefusedError: "nothing listens on that port: check that sshd is running, and check `ssh.port`",

@@ -158,7 +158,7 @@ def backup_prune(
     from datetime import UTC, datetime
 
     from ..backups.open import opened
-    from ..console.ask import Asker
+    from ..console.ask import TerminalAsker
     from ..console.backup_list import BackupsView, pruned, question
     from ..open_session import recorded
     from ..operations.backups.list import listed
@@ -174,7 +174,7 @@ def backup_prune(
         (out.show if dry_run else out.inform)(BackupsView(report, going=True))
         done = Pruned((), tuple(report.silent.values()))
         if not dry_run:
-            done = prune(report, stores, lambda: yes or Asker(out).confirm(question(report)), journal)
+            done = prune(report, stores, lambda: yes or TerminalAsker(out).confirm(question(report)), journal)
         journal.exit = 1 if done.problems else 0
     for problem in done.problems:
         out.warn(str(problem))

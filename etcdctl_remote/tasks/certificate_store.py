@@ -154,7 +154,7 @@ def certs_restore(
     out = screen(output)
     ui = user_interface(out)
     if from_hosts:
-        _regain(inventory, out, ui)
+        _restore_from_hosts(inventory, out, ui)
         return
     phrase = _passphrase(passphrase or "ask", ui.password)
     with offline(inventory_path(inventory), "certs.restore", {}, ui) as (cluster, keys):
@@ -169,7 +169,7 @@ def certs_restore(
     )
 
 
-def _regain(inventory: str, out: Output, ui: UserInterface) -> None:
+def _restore_from_hosts(inventory: str, out: Output, ui: UserInterface) -> None:
     from datetime import UTC, datetime
 
     from ..open_session import session

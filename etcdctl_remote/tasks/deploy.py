@@ -41,7 +41,7 @@ def init(
 
     Example: `etcdctl-remote init --cluster demo --node n1=10.0.0.11`
     """
-    from ..desired.inventory.init import Login, json_schema
+    from ..desired.inventory.init import SshFlags, json_schema
     from ..desired.inventory.reader import load
     from ..operations.deploy import init as operation
 
@@ -49,7 +49,7 @@ def init(
         screen("json").result("", json_schema())
         return
     path = operation.init(
-        inventory, cluster=cluster, nodes=node, version=version, login=Login(user, key, ssh)
+        inventory, cluster=cluster, nodes=node, version=version, login=SshFlags(user, key, ssh)
     )
     with naming(str(path)):  # no variable chooses the file to write
         out = screen(output)

@@ -28,7 +28,7 @@ from ..std_streams import ensure_streams
 from .inventory_choice import ENVIRONMENT, inventory_path
 from .printed_commands import commands, naming
 
-__all__ = ["ENVIRONMENT", "HELP", "SHORT", "Command", "command", "helps", "inventory_path"]
+__all__ = ["ENVIRONMENT", "HELP", "SHORT", "ShortFlagTask", "command", "helps", "inventory_path"]
 
 SHORT = {"inventory": "i", "output": "o", "yes": "y", "dry_run": "n", "command": "c", "follow": "f"}
 
@@ -45,7 +45,7 @@ HELP = {
 SPANS = ("within", "fail_within", "older_than")
 """Flags that take a duration. A value like `-5d` is reported as a negative duration, not as a flag."""
 
-ONE_BREATH = 0.5
+SAME_SIGNAL = 0.5
 """A second SIGTERM within this many seconds counts as the same signal."""
 
 
@@ -53,11 +53,11 @@ class NoNumber(str):
     """A value that should have been a whole number. It is refused later, once the output format is known."""
 
 
-class Whole(Argument):
+class IntArgument(Argument):
     """A flag that takes a whole number. Invoke's own would crash with a traceback on any other value."""
 
     @classmethod
-    def of(cls, given: Argument) -> Whole:
+    def of(cls, given: Argument) -> IntArgument:
         """Return a copy of the flag that checks its value."""
         return cls(names=given.names, kind=int, default=given.default, help=given.help)
 
@@ -67,7 +67,7 @@ class Whole(Argument):
         super().set_value(value if good else NoNumber(value), cast and good)
 
 
-class Command(Task):  # type: ignore[type-arg]
+class ShortFlagTask(Task):  # type: ignore[type-arg]
     """An Invoke task whose short flags come from `SHORT`, not from the order of its arguments."""
 
     def arg_opts(self, name: str, default: str, taken_names: set[str]) -> dict[str, Any]:
@@ -79,7 +79,7 @@ class Command(Task):  # type: ignore[type-arg]
 
     def get_arguments(self, ignore_unknown_help: bool | None = None) -> list[Argument]:
         found = super().get_arguments(ignore_unknown_help)
-        return [Whole.of(one) if one.kind is int else one for one in found]
+        return [IntArgument.of(one) if one.kind is int else one for one in found]
 
 
 @contextmanager
@@ -131,7 +131,7 @@ def terminable() -> Iterator[None]:
 
     def end(number: int, frame: FrameType | None) -> None:
         now = time.monotonic()
-        if first and now - first[0] < ONE_BREATH:
+        if first and now - first[0] < SAME_SIGNAL:
             return
         first.append(now)
         pressed = signal.getsignal(signal.SIGINT)
@@ -180,7 +180,7 @@ def helps(**texts: str) -> Callable[[Body], Body]:
     return attach
 
 
-def command(body: Body) -> Command:
+def command(body: Body) -> ShortFlagTask:
     """Make a function a task: its problems become messages and exit codes."""
 
     @functools.wraps(body)
@@ -201,4 +201,4 @@ def command(body: Body) -> Command:
                 arguments["dry_run"] = True
             body(context, **arguments)
 
-    return Command(run, auto_shortflags=False)
+    return ShortFlagTask(run, auto_shortflags=False)

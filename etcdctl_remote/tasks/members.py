@@ -31,7 +31,7 @@ def members(context: Context, inventory: str = "", output: str = "text") -> None
 
     found = look("members", operation, inventory, output)
     screen(output).result(members_table(found), members_document(found))
-    if not found.told:
+    if not found.known:
         raise Exit(code=1)
 
 

@@ -57,7 +57,7 @@ def upgrade(context: Context, asked: ChangeFlags, to: str = "", pause: bool = Fa
     """
     from ..desired.etcd.upgrade_path import asked_for
     from ..desired.inventory.reader import load
-    from ..operations.releases.upgrade import Request
+    from ..operations.releases.upgrade import UpgradeRequest
     from ..operations.releases.upgrade import upgrade as operation
 
     if not to:
@@ -67,7 +67,7 @@ def upgrade(context: Context, asked: ChangeFlags, to: str = "", pause: bool = Fa
         )
     target = asked_for(to)
     load(inventory_path(asked.inventory))
-    run = functools.partial(operation, request=Request(target, pause))
+    run = functools.partial(operation, request=UpgradeRequest(target, pause))
     change("upgrade", run, asked, "done", noted={"to": to, "pause": pause})
 
 
@@ -92,10 +92,10 @@ def downgrade(context: Context, asked: ChangeFlags, to: str = "") -> None:
 
     def run(opened: Session, consent: Consent) -> Plan:
         from ..operations.releases.downgrade import downgrade as operation
-        from ..operations.releases.upgrade import Request, upgrade
+        from ..operations.releases.upgrade import UpgradeRequest, upgrade
 
         if patch:
-            return upgrade(opened, consent, Request(target, older_patch=True))
+            return upgrade(opened, consent, UpgradeRequest(target, older_patch=True))
         return operation(opened, consent, target)
 
     change("downgrade", run, asked, "done", noted={"to": to})

@@ -14,7 +14,7 @@ from .running import ChangeFlags, change, changing
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from ..operations.certificates.replace_ca import Task
+    from ..operations.certificates.replace_ca import CaRequest
     from ..pki.generation import Due
 
 
@@ -70,7 +70,7 @@ def rotate_certs(
     pauses = {"--pause-before-leaves": pause_before_leaves, "--pause-before-drop": pause_before_drop}
     for_cas = {"--ca": replaces, **pauses}
     wrong = [*_apart(for_leaves, for_cas), *_wrong_values(only, within, ca_only)]
-    refuse_mistakes([*wrong, *_strange(asked.inventory, node, ca_only)])
+    refuse_mistakes([*wrong, *_unknown_values(asked.inventory, node, ca_only)])
     if replaces:
         task = _replacement(ca_only, leaves=pause_before_leaves, drop=pause_before_drop)
         run = functools.partial(replace_ca, task=task)
@@ -102,13 +102,13 @@ def _due(only: str, nodes: list[str], within: str | None, *, force: bool) -> Due
     )
 
 
-def _replacement(ca_only: str, *, leaves: bool, drop: bool) -> Task:
+def _replacement(ca_only: str, *, leaves: bool, drop: bool) -> CaRequest:
     """Return which CAs to replace, and where to pause."""
-    from ..operations.certificates.replace_ca import Pause, Task
+    from ..operations.certificates.replace_ca import CaRequest, Pause
     from ..pki.rotation import BOTH
 
     pause: Pause = "before-leaves" if leaves else "before-drop" if drop else ""
-    return Task(frozenset(which for which in BOTH if ca_only in ("", which)), pause)
+    return CaRequest(frozenset(which for which in BOTH if ca_only in ("", which)), pause)
 
 
 def _words(only: str) -> list[str]:
@@ -134,7 +134,7 @@ def _wrong_values(only: str, within: str | None, ca_only: str) -> list[UsageErro
     return wrong
 
 
-def _strange(inventory: str, nodes: list[str], ca_only: str) -> list[UsageError]:
+def _unknown_values(inventory: str, nodes: list[str], ca_only: str) -> list[UsageError]:
     """Check the flags against the inventory, before any host is contacted."""
     from ..desired.inventory.reader import load
     from ..operations.certificates.replace_ca import refuse_shared

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from invoke.context import Context
 
-from .flags import Command, command, inventory_path
+from .flags import ShortFlagTask, command, inventory_path
 from .printed_commands import commands
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from ..open_session import Mode
     from ..operations.consent import Consent
     from ..operations.session import Session, UserInterface
-    from ..plan.canary import Report
+    from ..plan.canary import CanaryReport
     from ..plan.events import Event, Listener
     from ..plan.journal import Journal
     from ..plan.step import Plan
@@ -56,7 +56,7 @@ FLAGS = {"inventory": "", "output": "text", "confirm": "", "yes": False, "dry_ru
 """The flags of every task that may disturb a member, with their defaults."""
 
 
-def changing(body: Callable[..., None]) -> Command:
+def changing(body: Callable[..., None]) -> ShortFlagTask:
     """Make a function a task with `FLAGS` added to its own flags. It receives them as `asked`."""
 
     @wraps(body)
@@ -71,7 +71,7 @@ def changing(body: Callable[..., None]) -> Command:
     return command(run)
 
 
-def changing_without_question(body: Callable[..., None]) -> Command:
+def changing_without_question(body: Callable[..., None]) -> ShortFlagTask:
     """Make a function a task that changes something without asking. It accepts --yes, which scripts pass."""
 
     @wraps(body)
@@ -153,7 +153,7 @@ def change(
 class CanaryListener:
     """Collects the canary's report, and the hosts on which an outage is expected."""
 
-    report: Report | None = None
+    report: CanaryReport | None = None
 
     def __init__(self) -> None:
         self.stopped: set[str] = set()
@@ -183,7 +183,7 @@ def canary_listener(out: Output) -> Iterator[CanaryListener]:
 
 
 def finish(
-    out: Output, todo: Plan, done: str, seen: Report | None = None, stopped: Collection[str] = ()
+    out: Output, todo: Plan, done: str, seen: CanaryReport | None = None, stopped: Collection[str] = ()
 ) -> None:
     """Show the result and the canary's report. Exit 1 if the plan was incomplete or the canary saw harm."""
     from invoke.exceptions import Exit
@@ -208,17 +208,17 @@ def finish(
 
 def user_interface(out: Output, listen: Listener | None = None) -> UserInterface:
     """Connect an operation to the screen. It can ask for a password only if there is a terminal."""
-    from ..console.ask import Asker
+    from ..console.ask import TerminalAsker
     from ..operations.session import UserInterface
 
-    asker = Asker(out)
+    asker = TerminalAsker(out)
     password = asker.password if asker.present else None
     return UserInterface(tell=out.note, password=password, listen=listen or (lambda event: None))
 
 
 def consent_on(out: Output, *, yes: bool, dry_run: bool, journal: Journal | None = None) -> Consent:
     """Show the plan and record it before asking, so that the journal also has declined plans."""
-    from ..console.ask import Asker
+    from ..console.ask import TerminalAsker
     from ..console.plans import PlanView
     from ..operations.consent import Consent
 
@@ -227,7 +227,7 @@ def consent_on(out: Output, *, yes: bool, dry_run: bool, journal: Journal | None
         if journal:
             journal.plan(todo)
 
-    return Consent(show, Asker(out), yes=yes, dry_run=dry_run)
+    return Consent(show, TerminalAsker(out), yes=yes, dry_run=dry_run)
 
 
 def show_plan(out: Output, todo: Plan) -> None:

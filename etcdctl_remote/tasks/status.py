@@ -144,7 +144,7 @@ def logs(
         from ..console import logs as view
 
         found = {
-            name: (view.Entry(*fields) for fields in entries)
+            name: (view.LogLine(*fields) for fields in entries)
             for name, entries in streams(opened, node=node, lines=lines, follow=follow).items()
         }
         lost = {} if node else opened.unreachable

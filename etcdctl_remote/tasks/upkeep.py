@@ -99,7 +99,7 @@ def alarms_list(context: Context, inventory: str = "", output: str = "text") -> 
 
     found = look("alarms", operation, inventory, output)
     screen(output).result(alarms_table(found), alarms_document(found))
-    if not found.told:
+    if not found.known:
         raise Exit(code=1)
 
 

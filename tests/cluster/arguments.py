@@ -20,7 +20,7 @@ from pathlib import Path
 from threading import Event, Thread
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Node
+from etcdctl_remote.lab.model import LabNode
 
 EXECUTED = 1309
 """The kind of message with a program's arguments; this and the next ones are from linux/audit.h."""
@@ -48,7 +48,7 @@ class Seen:
 
 
 @contextmanager
-def watched(node: Node) -> Iterator[Seen]:
+def watched(node: LabNode) -> Iterator[Seen]:
     """Collect the arguments of all processes, here and on a node, while something runs."""
     ended, obstacle = Event(), unheard(node)
     seen = Seen(by=f"looking at /proc, for {obstacle}" if obstacle else BY_AUDIT)
@@ -71,7 +71,7 @@ def watched(node: Node) -> Iterator[Seen]:
                 thread.join()
 
 
-def unheard(node: Node) -> str:
+def unheard(node: LabNode) -> str:
     """Say why the kernel's audit cannot tell of a node's processes; empty if it can."""
     if Path(_BOOT).read_text() != execute(node, f"cat {_BOOT}"):
         return "the node runs on another machine"
@@ -94,7 +94,7 @@ def _look_here(seen: Seen, ended: Event) -> None:
     seen.texts.extend(known)
 
 
-def _look_at(node: Node, seen: Seen, ended: Event) -> None:
+def _look_at(node: LabNode, seen: Seen, ended: Event) -> None:
     while not ended.is_set():
         seen.texts.append(execute(node, "cat /proc/[0-9]*/cmdline 2>/dev/null || :").encode())
 

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.unit.pki.openssl import openssl
 from tests.waiting import PATIENCE
 
@@ -81,13 +81,13 @@ def changed(before: dict[str, str], after: dict[str, str]) -> dict[str, set[str]
     return found
 
 
-def shown(node: Node, port: int) -> list[bytes]:
+def shown(node: LabNode, port: int) -> list[bytes]:
     """Return all certificates that a port shows, as the openssl program sees them."""
     dial = ["openssl", "s_client", "-showcerts", "-connect", f"{node.address}:{port}"]
     return _PEM.findall(subprocess.run(dial, input=b"", capture_output=True, check=False).stdout)
 
 
-def verify(node: Node, port: int, root: Path, folder: Path) -> None:
+def verify(node: LabNode, port: int, root: Path, folder: Path) -> None:
     """Have openssl verify what a port shows, down from a root that was never on a node's disk."""
     leaf, *rest = shown(node, port)
     (folder / "leaf.crt").write_bytes(leaf)
@@ -108,7 +108,7 @@ def etcdctl(programs: Path, lab: Lab, files: Path, name: str, *words: str) -> st
 
 
 @contextmanager
-def tunnel(lab: Lab, source: Node, target: Node, port: int) -> Iterator[int]:
+def tunnel(lab: Lab, source: LabNode, target: LabNode, port: int) -> Iterator[int]:
     """Dial a member from another node's address, by the ssh program; gives the port on this machine."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         here: int = free.getsockname()[1]
@@ -152,7 +152,7 @@ def asked(address: str, port: int, files: tuple[Path, Path], path: str = "/versi
         connection.close()
 
 
-def saved(lab: Lab, node: Node, folder: Path) -> tuple[Path, Path]:
+def saved(lab: Lab, node: LabNode, folder: Path) -> tuple[Path, Path]:
     """Copy a node's peer certificate and key from the store."""
     folder.mkdir()
     held = lab.state / "certs" / lab.name / "current" / node.name
@@ -162,7 +162,7 @@ def saved(lab: Lab, node: Node, folder: Path) -> tuple[Path, Path]:
     return files
 
 
-def from_node(lab: Lab, source: Node, member: Node, own: tuple[Path, Path]) -> int:
+def from_node(lab: Lab, source: LabNode, member: LabNode, own: tuple[Path, Path]) -> int:
     """Dial a member's peer port as a node would: the address it comes from has to fit the certificate."""
     with tunnel(lab, source, member, 2380) as port:
         return asked("127.0.0.1", port, own)[0]

@@ -23,7 +23,7 @@ from typing import Any, TypeVar
 from cryptography import x509
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.plan.journal import beside, read
 from etcdctl_remote.tasks import namespace
 from tests.waiting import PATIENCE
@@ -268,12 +268,12 @@ def name_only(lab: Lab, *names: str) -> None:
 # -- the cluster ---------------------------------------------------------------------------
 
 
-def put(node: Node, key: str, value: str) -> None:
+def put(node: LabNode, key: str, value: str) -> None:
     """Write a key by the node's own wrapper; Failed if it is not acknowledged."""
     assert execute(node, 'etcdctl.sh put "$1" "$2"', key, value).strip() == "OK"
 
 
-def get(node: Node, key: str) -> str:
+def get(node: LabNode, key: str) -> str:
     """Read a key by a linearizable read on this node; empty if it is not there."""
     return execute(node, 'etcdctl.sh get --print-value-only "$1"', key).strip()
 
@@ -326,7 +326,7 @@ def certificates(lab: Lab) -> dict[str, int]:
     return found
 
 
-def served(node: Node, port: int) -> x509.Certificate:
+def served(node: LabNode, port: int) -> x509.Certificate:
     """Return the certificate that a port of a node shows on the wire."""
     pem = ssl.get_server_certificate((node.address, port), timeout=10)
     return x509.load_pem_x509_certificate(pem.encode())
@@ -335,7 +335,7 @@ def served(node: Node, port: int) -> x509.Certificate:
 # -- file systems --------------------------------------------------------------------------
 
 
-def files(node: Node) -> dict[str, str]:
+def files(node: LabNode) -> dict[str, str]:
     """Take down every path below /etc, /usr/local, /opt and /var/lib/etcd*, as one line each."""
     found: dict[str, str] = {}
     for line in execute(node, _LISTING).splitlines():

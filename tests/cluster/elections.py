@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 
 JOURNAL = "journalctl --sync; journalctl -q -u etcd.service -o json --no-pager"
 LED = re.compile(r"\w+ became leader at term (\d+)")
@@ -43,7 +43,7 @@ def elections(lab: Lab, since: float) -> Elections:
     return Elections(terms, terms & handed, followers)
 
 
-def _lines(node: Node, since: float) -> Iterator[str]:
+def _lines(node: LabNode, since: float) -> Iterator[str]:
     """Yield what etcd logged since then, without systemd's own lines."""
     for line in execute(node, JOURNAL).splitlines():
         entry = json.loads(line)

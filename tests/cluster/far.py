@@ -13,13 +13,13 @@ from pathlib import Path
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.machine import need, sh
-from etcdctl_remote.lab.model import Node
+from etcdctl_remote.lab.model import LabNode
 
 INTERFACES = Path("/sys/class/net")
 
 
 @contextmanager
-def far(node: Node, milliseconds: float) -> Iterator[None]:
+def far(node: LabNode, milliseconds: float) -> Iterator[None]:
     """Have a round trip to a node take that long, from wherever."""
     switch, wire = need("vde_switch", "vde-switch"), need("wirefilter", "vde-wirefilter")
     link = _outer_end(node)
@@ -64,7 +64,7 @@ def _running(words: list[str], folder: Path) -> Iterator[None]:
         program.wait(5)
 
 
-def _outer_end(node: Node) -> str:
+def _outer_end(node: LabNode) -> str:
     """Name this machine's end of a node's link."""
     number = execute(node, "cat /sys/class/net/eth0/iflink").strip()
     return next(one.name for one in INTERFACES.iterdir() if (one / "ifindex").read_text().strip() == number)

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 
 from . import drive
 
@@ -25,7 +25,7 @@ EACH = 100
 """Operations in one transaction: etcd takes 128."""
 
 
-def trusted(node: Node, folder: Path) -> ssl.SSLContext:
+def trusted(node: LabNode, folder: Path) -> ssl.SSLContext:
     """Take the certificates with which a node's own etcdctl asks."""
     for name in ("ca.crt", "etcdctl.crt", "etcdctl.key"):
         (folder / name).write_text(execute(node, 'cat "$1"', f"{drive.PKI}/{name}"), "utf-8")
@@ -37,7 +37,7 @@ def trusted(node: Node, folder: Path) -> ssl.SSLContext:
 class Asking:
     """A connection to a member's JSON gateway."""
 
-    def __init__(self, node: Node, context: ssl.SSLContext, timeout: float = 60) -> None:
+    def __init__(self, node: LabNode, context: ssl.SSLContext, timeout: float = 60) -> None:
         self._connection = http.client.HTTPSConnection(node.address, 2379, context=context, timeout=timeout)
 
     def __call__(self, path: str, body: object) -> Any:
@@ -94,7 +94,7 @@ def silences(lab: Lab, context: ssl.SSLContext) -> Iterator[dict[str, float]]:
     """Ask each member for a key of its own copy, again and again; say for how long each answered nobody at most."""
     longest, over = {node.name: 0.0 for node in lab.nodes}, threading.Event()
 
-    def look(node: Node) -> None:
+    def look(node: LabNode) -> None:
         ask = Asking(node, context)
         while not over.is_set():
             began = time.monotonic()

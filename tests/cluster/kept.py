@@ -11,7 +11,7 @@ import time
 from contextlib import suppress
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.conftest import NEWEST
 from tests.lab import faults
 from tests.waiting import PATIENCE
@@ -66,7 +66,7 @@ def _give(lab: Lab) -> None:
     each(lab.nodes, lambda node: execute(node, "systemctl start etcd && journalctl --sync"))
 
 
-def _await_peer_port(node: Node) -> None:
+def _await_peer_port(node: LabNode) -> None:
     """Wait until a member speaks to peers: it does so before there is a quorum."""
     deadline = time.monotonic() + PATIENCE
     while time.monotonic() < deadline:

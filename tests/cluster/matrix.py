@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.plan.journal import beside, read
 from tests.lab import faults
 
@@ -46,7 +46,7 @@ SERVES = """n=0; until etcdctl.sh --command-timeout=2s put probe 1 >/dev/null 2>
 do n=$((n+1)); [ $n -lt 30 ] || exit 1; sleep 0.2; done"""
 
 
-def spare(lab: Lab, node: Node) -> None:
+def spare(lab: Lab, node: LabNode) -> None:
     """Leave a node as it is."""
 
 
@@ -55,9 +55,9 @@ class Fault:
     """What happens to a node."""
 
     name: str
-    strike: Callable[[Lab, Node], None] = spare
-    heal: Callable[[Lab, Node], None] = spare
-    ready: Callable[[Lab, Node], None] = spare
+    strike: Callable[[Lab, LabNode], None] = spare
+    heal: Callable[[Lab, LabNode], None] = spare
+    ready: Callable[[Lab, LabNode], None] = spare
     """What it needs on every node, before anybody writes."""
     early: bool = False
     """Whether it strikes before the task begins."""
@@ -108,66 +108,66 @@ do n=$((n+1)); [ $n -lt 130 ] || exit 1; sleep 1; done"""
 retransmission, two minutes later at most: a member may have its leader back, and not yet the third one."""
 
 
-def _cut_ssh(lab: Lab, node: Node) -> None:
+def _cut_ssh(lab: Lab, node: LabNode) -> None:
     """Every connection ends, not what runs there; new ones are welcome."""
     execute(node, "pkill -KILL '^sshd'; systemctl reset-failed ssh; systemctl restart ssh")
 
 
-def _pull(lab: Lab, node: Node) -> None:
+def _pull(lab: Lab, node: LabNode) -> None:
     """Nothing comes through to sshd any more, and nobody is told."""
     faults.close(node, 22)
 
 
-def _down(lab: Lab, node: Node) -> None:
+def _down(lab: Lab, node: LabNode) -> None:
     faults.power_off(node)
 
 
-def _up(lab: Lab, node: Node) -> None:
+def _up(lab: Lab, node: LabNode) -> None:
     faults.power_on(node)
 
 
-def _reboot(lab: Lab, node: Node) -> None:
+def _reboot(lab: Lab, node: LabNode) -> None:
     faults.reboot(node)
 
 
-def _part(lab: Lab, node: Node) -> None:
+def _part(lab: Lab, node: LabNode) -> None:
     faults.close(node, 2380)
 
 
-def _part_briefly(lab: Lab, node: Node) -> None:
+def _part_briefly(lab: Lab, node: LabNode) -> None:
     faults.close(node, 2380)
     time.sleep(BRIEF)
     faults.rejoin(lab)
 
 
-def _rejoin(lab: Lab, node: Node) -> None:
+def _rejoin(lab: Lab, node: LabNode) -> None:
     faults.rejoin(lab)
 
 
-def _rejoin_peers(lab: Lab, node: Node) -> None:
+def _rejoin_peers(lab: Lab, node: LabNode) -> None:
     faults.rejoin(lab)
     each(lab.nodes, lambda node: execute(node, FLOWING))
 
 
-def _small(lab: Lab, node: Node) -> None:
+def _small(lab: Lab, node: LabNode) -> None:
     """Give each node's data a small disk, one member at a time."""
     for other in lab.nodes:
         execute(other, SMALL)
         execute(other, ANSWERS)
 
 
-def _fill(lab: Lab, node: Node) -> None:
+def _fill(lab: Lab, node: LabNode) -> None:
     faults.fill(node, "/var/lib/etcd")
 
 
-def _free(lab: Lab, node: Node) -> None:
+def _free(lab: Lab, node: LabNode) -> None:
     faults.free(node, "/var/lib/etcd")
     for other in (node, *(other for other in lab.nodes if other != node)):
         execute(other, BIG)
         execute(other, ANSWERS)
 
 
-def _freeze(lab: Lab, node: Node) -> None:
+def _freeze(lab: Lab, node: LabNode) -> None:
     with faults.frozen(node, "etcd.service"):
         time.sleep(2 * ELECTION)
 

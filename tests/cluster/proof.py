@@ -12,25 +12,25 @@ from typing import Any
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.lab.writer import Seen
 from tests.waiting import PATIENCE
 
 from . import clients
 
 
-def asked(node: Node, *words: str) -> Any:
+def asked(node: LabNode, *words: str) -> Any:
     """Ask a member on its own node, as JSON."""
     return json.loads(execute(node, 'etcdctl.sh -w json "$@"', *words).strip().splitlines()[-1])
 
 
-def listed(node: Node) -> dict[str, str]:
+def listed(node: LabNode) -> dict[str, str]:
     """Return the member list by name, with the peer URL of each; a learner's name ends in a star."""
     found = asked(node, "member", "list")["members"]
     return {m.get("name", f"{m['ID']:x}") + "*" * m.get("isLearner", False): m["peerURLs"][0] for m in found}
 
 
-def alike(nodes: Iterable[Node]) -> None:
+def alike(nodes: Iterable[LabNode]) -> None:
     """Assert that all members hold the same, at one revision, in one cluster, without an alarm."""
     members = list(nodes)
     revision = asked(members[0], "endpoint", "status")[0]["Status"]["header"]["revision"]
@@ -46,7 +46,7 @@ def alike(nodes: Iterable[Node]) -> None:
     assert not asked(members[0], "alarm", "list").get("alarms")
 
 
-def _hash(node: Node, revision: int) -> tuple[int, int] | None:
+def _hash(node: LabNode, revision: int) -> tuple[int, int] | None:
     """The hash of a member at a revision, and up to where it is compacted; None while it is not there yet."""
     try:
         told = asked(node, "endpoint", "hashkv", f"--rev={revision}")[0]["HashKV"]
@@ -55,7 +55,7 @@ def _hash(node: Node, revision: int) -> tuple[int, int] | None:
     return told["hash"], told.get("compact_revision", 0)
 
 
-def kept(node: Node, seen: Mapping[str, Seen]) -> int:
+def kept(node: LabNode, seen: Mapping[str, Seen]) -> int:
     """Assert that every write that was acknowledged is there; return how many those are."""
     total = 0
     for mode, client in seen.items():
@@ -111,7 +111,7 @@ def stops(lab: Lab, since: float) -> list[Stop]:
     return sorted(found, key=lambda stop: stop.began)
 
 
-def _stops(node: Node, since: float) -> list[Stop]:
+def _stops(node: LabNode, since: float) -> list[Stop]:
     told = execute(node, "journalctl --sync; journalctl -q -u etcd.service _PID=1 -o json --no-pager")
     entries = [json.loads(line) for line in told.splitlines()]
     found, gone = [], 0.0

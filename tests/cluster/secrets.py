@@ -22,7 +22,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 
 FOLDERS = ("/tmp", "/var/tmp", "/run", "/dev/shm", "/root", "/home", "/var/log")
 """Searched on a node beside etcd's own directory, files of up to 1 MiB: 15 ms for the last three."""
@@ -174,7 +174,7 @@ class Sight:
         return cls(listed, files, journal)
 
 
-def look(node: Node, then: str = "") -> Sight:
+def look(node: LabNode, then: str = "") -> Sight:
     """Look at a node, all at once."""
     return Sight.read(execute(node, LOOK + then, CONFIG, *FOLDERS))
 
@@ -286,7 +286,7 @@ def quieten(given: Sequence[Lab]) -> None:
         shutil.rmtree(scratch(lab.inventory), ignore_errors=True)
 
 
-def last_look(node: Node) -> Sight | None:
+def last_look(node: LabNode) -> Sight | None:
     """Look, and stop etcd; a node that a test has switched off is quiet, and not asked."""
     if node.handle().status != "running":
         return None

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 
 from . import drive
 
@@ -29,14 +29,14 @@ class Line:
     _free: float = 0.0
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
-    def serve(self, listener: socket.socket, node: Node) -> None:
+    def serve(self, listener: socket.socket, node: LabNode) -> None:
         """Carry each connection to the node's sshd, until the listener is shut down."""
         with suppress(OSError):
             while True:
                 near = listener.accept()[0]
                 _background(self._carry, near, node)
 
-    def _carry(self, near: socket.socket, node: Node) -> None:
+    def _carry(self, near: socket.socket, node: LabNode) -> None:
         with near, socket.create_connection((node.address, 22)) as far:
             for end in (near, far):
                 end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 
 MARK = "stocked"
 """The mark of such tests."""
@@ -24,7 +24,7 @@ rm "$2"; chmod -R u=rwX,go=rX "$new"; : >"$new/.complete\""""
 def stock(lab: Lab, version: str, archive: Path) -> None:
     """Put a release on each node; a second time that is a link for each file, kept past a reset."""
 
-    def bring(node: Node) -> None:
+    def bring(node: LabNode) -> None:
         if execute(node, TAKE, version).strip() == "missing":
             write(node, ARCHIVE, archive.read_bytes())
             execute(node, UNPACK, version, ARCHIVE)

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 
 # A key is written until it is acknowledged, then read back by a linearizable read through
 # another member until one answers. What was acknowledged goes to `acked` with its time.
@@ -43,7 +43,7 @@ class Traffic:
 
 
 @contextmanager
-def traffic(lab: Lab, node: Node) -> Iterator[Traffic]:
+def traffic(lab: Lab, node: LabNode) -> Iterator[Traffic]:
     """Write and read through all members while the block runs; then nothing may be missing."""
     endpoints = [f"https://{member.address}:2379" for member in lab.nodes]
     args = [",".join(endpoints), ",".join(reversed(endpoints))]
@@ -74,7 +74,7 @@ def _nothing_lost(lab: Lab, seen: Traffic) -> None:
     execute(lab.nodes[0], "etcdctl.sh del --prefix traffic/")
 
 
-def _until(node: Node, condition: str) -> None:
+def _until(node: LabNode, condition: str) -> None:
     """Wait up to 20 s for something in the client's folder."""
     execute(
         node,

@@ -215,11 +215,11 @@ def test_memory_is_bounded(server: int, bucket: Open, tmp_path: Path) -> None:
 def test_it_hears_an_interrupt(source: Path) -> None:
     """While a store says nothing at all, and the library would wait for an hour."""
     patient = "from datetime import timedelta\nfrom etcdctl_remote.backups import cloud\ncloud.WORD = timedelta(hours=1)\n"
-    with socket.create_server(("127.0.0.1", 0)) as mute:
-        url = f"s3://backups/x?endpoint=http://127.0.0.1:{mute.getsockname()[1]}"
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        url = f"s3://backups/x?endpoint=http://127.0.0.1:{silent.getsockname()[1]}"
         words = [sys.executable, "-c", patient + MEASURED, url, str(source)]
         process = subprocess.Popen(words, stderr=subprocess.PIPE, text=True)
-        mute.accept()
+        silent.accept()
         process.send_signal(signal.SIGINT)
         _, said = process.communicate(timeout=PATIENCE)
     assert said.strip().endswith("KeyboardInterrupt")

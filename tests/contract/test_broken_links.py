@@ -127,10 +127,10 @@ def test_nothing_listens(server: Sshd, connect: Connect) -> None:
 
 def test_server_that_says_nothing(server: Sshd, connect: Connect) -> None:
     """A port that accepts and stays silent ends within the connect timeout, and is told so."""
-    with socket.create_server(("127.0.0.1", 0)) as mute:
+    with socket.create_server(("127.0.0.1", 0)) as silent:
         began = time.monotonic()
         with pytest.raises(Unreachable, match="the port is open, but there was no response for 1 s"):
-            connect(server, port=mute.getsockname()[1], patience=Timeouts(connect=1.0))
+            connect(server, port=silent.getsockname()[1], patience=Timeouts(connect=1.0))
         assert time.monotonic() - began < PATIENCE
 
 

@@ -17,7 +17,7 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.operations.rollout import canary as operation
 from etcdctl_remote.operations.rollout.canary import PREFIX, Canary, with_canary
 from etcdctl_remote.operations.session import Session, UserInterface
-from etcdctl_remote.plan.canary import Report
+from etcdctl_remote.plan.canary import CanaryReport
 from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
@@ -53,7 +53,7 @@ def etcd(
         yield found
 
 
-def seen(heard: list[Event]) -> Report:
+def seen(heard: list[Event]) -> CanaryReport:
     """What was told at the end."""
     (event,) = heard
     assert isinstance(event, Watched)
@@ -66,7 +66,7 @@ def long_read_back(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(operation, "END", PATIENCE)
 
 
-def so_far(canary: Canary) -> Report:
+def so_far(canary: Canary) -> CanaryReport:
     """What it would report now."""
     return canary._tally.report(None, 1.0, "")
 

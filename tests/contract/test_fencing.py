@@ -22,7 +22,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, SshSpec, Version
 from etcdctl_remote.errors import Locked, Overdue
-from etcdctl_remote.remote.fence import Due, Fenced
+from etcdctl_remote.remote.fence import Fenced, StartBy
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command, Held, Host, Result
 from etcdctl_remote.remote.lock import hold
@@ -304,9 +304,9 @@ def test_what_a_link_held_up_for_too_long_does_nothing(
     with hold(fleet, "ann", "restart", path="@/run.lock") as lock:
         host = lock.fenced(fleet).hosts["n1"]
         with pytest.raises(Overdue, match="n1: restart etcd: not run: its safety check had expired"):
-            Fenced("n1", host, Due(up - 2)).run(make)
+            Fenced("n1", host, StartBy(up - 2)).run(make)
         assert not made.exists()
-        due = Due(up + 600)
+        due = StartBy(up + 600)
         Fenced("n1", host, due).run(make)
         made.unlink()
         due.by = up - 2

@@ -128,7 +128,7 @@ def test_ctrl_c_waits_for_no_frozen_host(
     server: Sshd, connect: Connect, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """At a question no connection is closed yet: the locks are given back within the same second."""
-    monkeypatch.setattr(locks, "RETURN", PATIENCE)
+    monkeypatch.setattr(locks, "RELEASE", PATIENCE)
     fleet = connect(server)
     holding = hold(fleet, "ann", "deploy", SINCE, each_own(server))
     holding.__enter__()
@@ -138,7 +138,7 @@ def test_ctrl_c_waits_for_no_frozen_host(
     began = time.monotonic()
     assert not holding.__exit__(KeyboardInterrupt, KeyboardInterrupt(), None)
     assert time.monotonic() - began < PATIENCE / 2
-    assert locks.HASTE < 0.9
+    assert locks.QUICK_RELEASE < 0.9
     fleet.close()
     for pid in frozen:
         os.kill(pid, signal.SIGCONT)

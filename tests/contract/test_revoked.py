@@ -19,7 +19,7 @@ from etcdctl_remote.desired.inventory.model import ClusterSpec, NodeSpec, Versio
 from etcdctl_remote.observed.certificates import acceptance
 from etcdctl_remote.observed.certificates.acceptance import Acceptance, probe
 from etcdctl_remote.operations.certificates.issue import issue
-from etcdctl_remote.operations.certificates.revocation_check import SPOKEN
+from etcdctl_remote.operations.certificates.revocation_check import PROTOCOLS
 from etcdctl_remote.pki import crl
 from etcdctl_remote.pki.applications import IssueOptions
 from etcdctl_remote.pki.authority import Credential
@@ -78,7 +78,7 @@ class Member:
     def shown(self, port: Port, own: Credential) -> list[Acceptance]:
         """Show a certificate to a port, in each protocol it speaks."""
         here: Any = Loopback()
-        return [probe(here, "127.0.0.1", self.ports[port], own, protocol) for protocol in SPOKEN[port]]
+        return [probe(here, "127.0.0.1", self.ports[port], own, protocol) for protocol in PROTOCOLS[port]]
 
     def accepts(self, port: Port, own: Credential) -> set[bool | None]:
         return {answer.accepted for answer in self.shown(port, own)}

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from etcdctl_remote.errors import TimedOut
 from etcdctl_remote.lab.hosts import await_boot, execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.lab.scripts import script
 
 BALLAST = "lab-ballast"
@@ -17,26 +17,26 @@ BALLAST = "lab-ballast"
 # -- the network ---------------------------------------------------------------------------
 
 
-def cut(one: Node, other: Node) -> None:
+def cut(one: LabNode, other: LabNode) -> None:
     """Drop all packets between two nodes, both ways, both families; SSH from outside stays."""
     execute(one, script("cut"), *_addresses(other))
     execute(other, script("cut"), *_addresses(one))
 
 
-def heal(one: Node, other: Node) -> None:
+def heal(one: LabNode, other: LabNode) -> None:
     """Undo `cut`."""
     execute(one, script("heal"), *_addresses(other))
     execute(other, script("heal"), *_addresses(one))
 
 
-def isolate(lab: Lab, node: Node) -> None:
+def isolate(lab: Lab, node: LabNode) -> None:
     """Cut a node off from all other nodes of the lab."""
     for other in lab.nodes:
         if other != node:
             cut(node, other)
 
 
-def close(node: Node, port: int) -> None:
+def close(node: LabNode, port: int) -> None:
     """Drop all packets from and to a port, the node's own and any other's; `rejoin` undoes it."""
     execute(node, script("close"), str(port))
 
@@ -47,7 +47,7 @@ def rejoin(lab: Lab) -> None:
 
 
 @contextlib.contextmanager
-def slowed(nodes: Sequence[Node], megabytes: float) -> Iterator[None]:
+def slowed(nodes: Sequence[LabNode], megabytes: float) -> Iterator[None]:
     """Let nodes send no more than so many megabytes a second."""
     limit = 'tc qdisc replace dev eth0 root tbf rate "$1"kbit burst 256kb latency 1s'
     each(list(nodes), lambda node: execute(node, limit, f"{megabytes * 8000:.0f}"))
@@ -57,37 +57,37 @@ def slowed(nodes: Sequence[Node], megabytes: float) -> Iterator[None]:
         each(list(nodes), lambda node: execute(node, "tc qdisc del dev eth0 root"))
 
 
-def _addresses(node: Node) -> list[str]:
+def _addresses(node: LabNode) -> list[str]:
     return [address for address in (node.address, node.address6) if address]
 
 
 # -- the machine ---------------------------------------------------------------------------
 
 
-def power_off(node: Node) -> None:
+def power_off(node: LabNode) -> None:
     """Pull the plug: every process gets SIGKILL, nothing is flushed by anyone."""
     node.handle().kill("SIGKILL")
     _until(node, lambda: node.handle().status == "exited", "did not die")
 
 
-def power_on(node: Node) -> None:
+def power_on(node: LabNode) -> None:
     """Start a node that is off, and wait until it is up."""
     node.handle().start()
     await_boot(node)
 
 
-def shut_down(node: Node) -> None:
+def shut_down(node: LabNode) -> None:
     """Shut down in order: systemd stops its units."""
     node.handle().stop(timeout=30)
 
 
-def reboot(node: Node) -> None:
+def reboot(node: LabNode) -> None:
     """Shut down in order and come up again, with the same address and disks."""
     node.handle().restart(timeout=30)
     await_boot(node)
 
 
-def _until(node: Node, done: Callable[[], bool], otherwise: str) -> None:
+def _until(node: LabNode, done: Callable[[], bool], otherwise: str) -> None:
     deadline = time.monotonic() + 15
     while not done():
         if time.monotonic() > deadline:
@@ -95,23 +95,23 @@ def _until(node: Node, done: Callable[[], bool], otherwise: str) -> None:
         time.sleep(0.1)
 
 
-def kill(node: Node, unit: str = "etcd.service") -> None:
+def kill(node: LabNode, unit: str = "etcd.service") -> None:
     """Send SIGKILL to the main process of a unit."""
     execute(node, 'systemctl kill --kill-who=main -s KILL "$1"', unit)
 
 
-def freeze(node: Node, unit: str = "ssh.service") -> None:
+def freeze(node: LabNode, unit: str = "ssh.service") -> None:
     """Stop every process of a unit (SIGSTOP): the kernel still answers, the program does not."""
     execute(node, 'systemctl kill -s STOP "$1"', unit)
 
 
-def thaw(node: Node, unit: str = "ssh.service") -> None:
+def thaw(node: LabNode, unit: str = "ssh.service") -> None:
     """Undo `freeze`."""
     execute(node, 'systemctl kill -s CONT "$1"', unit)
 
 
 @contextlib.contextmanager
-def frozen(node: Node, unit: str = "ssh.service") -> Iterator[None]:
+def frozen(node: LabNode, unit: str = "ssh.service") -> Iterator[None]:
     """Hold a unit frozen for a while."""
     freeze(node, unit)
     try:
@@ -123,7 +123,7 @@ def frozen(node: Node, unit: str = "ssh.service") -> Iterator[None]:
 # -- the disk ------------------------------------------------------------------------------
 
 
-def fill(node: Node, folder: str, leave_kb: int = 0) -> None:
+def fill(node: LabNode, folder: str, leave_kb: int = 0) -> None:
     """Fill the disk under a folder, all but `leave_kb`. Only where the lab has a small disk."""
     execute(
         node,
@@ -134,7 +134,7 @@ def fill(node: Node, folder: str, leave_kb: int = 0) -> None:
     )
 
 
-def free(node: Node, folder: str) -> None:
+def free(node: LabNode, folder: str) -> None:
     """Undo `fill`."""
     execute(node, 'rm -f "$1/$2"', folder, BALLAST)
 
@@ -142,7 +142,7 @@ def free(node: Node, folder: str) -> None:
 # -- afresh --------------------------------------------------------------------------------
 
 
-def reset(lab: Lab, nodes: Sequence[Node] | None = None) -> None:
+def reset(lab: Lab, nodes: Sequence[LabNode] | None = None) -> None:
     """Bring the nodes back to what they were when the lab came up, in the same containers.
 
     Kills etcd and all that came in over SSH, removes every file that was not there, restores
@@ -151,7 +151,7 @@ def reset(lab: Lab, nodes: Sequence[Node] | None = None) -> None:
     each(list(nodes or lab.hosts), lambda node: _reset(node, lab.disks))
 
 
-def _reset(node: Node, disks: Sequence[str]) -> None:
+def _reset(node: LabNode, disks: Sequence[str]) -> None:
     handle = node.handle()
     if handle.status == "paused":
         handle.unpause()

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Node
+from etcdctl_remote.lab.model import LabNode
 from tests.lab.scripts import script
 
 
-def login_shell(node: Node, shell: str, user: str = "ops") -> None:
+def login_shell(node: LabNode, shell: str, user: str = "ops") -> None:
     """Give a user another login shell: `/bin/dash`, `/bin/tcsh`."""
     execute(node, 'usermod -s "$1" "$2"', shell, user)
 
 
-def umask_077(node: Node) -> None:
+def umask_077(node: LabNode) -> None:
     """Make 077 the umask of every login, as hardened hosts have it."""
     execute(
         node,
@@ -20,19 +20,19 @@ def umask_077(node: Node) -> None:
     )
 
 
-def no_sftp(node: Node) -> None:
+def no_sftp(node: LabNode) -> None:
     """Take the sftp subsystem away."""
     execute(node, "sed -i '/^Subsystem/d' /etc/ssh/sshd_config && systemctl restart ssh")
 
 
-def foreign_locale(node: Node, name: str = "de_DE.UTF-8") -> None:
+def foreign_locale(node: LabNode, name: str = "de_DE.UTF-8") -> None:
     """Make another language the default of every login."""
     execute(
         node, 'printf "LANG=%s\\nLC_ALL=%s\\n" "$1" "$1" | tee /etc/default/locale >>/etc/environment', name
     )
 
 
-def proxies(node: Node) -> None:
+def proxies(node: LabNode) -> None:
     """Set proxy variables for every login, as firms' images do; nothing listens there."""
     execute(
         node,
@@ -40,7 +40,7 @@ def proxies(node: Node) -> None:
     )
 
 
-def architecture(node: Node, machine: str) -> None:
+def architecture(node: LabNode, machine: str) -> None:
     """Have a node say that it is of another architecture, `aarch64`: see `emulation.emulate`."""
     execute(
         node,

@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.acquire import Archive as Release
 from etcdctl_remote.observed.state import ClusterState, Data
-from etcdctl_remote.observed.wal import State, Tail
+from etcdctl_remote.observed.wal import HardState, Tail
 from etcdctl_remote.operations.members import readdress_rebuild, readdress_rolling
 from etcdctl_remote.operations.recovery import other_members, recover, resume
 from etcdctl_remote.operations.recovery.surviving_logs import RESTORED, Survivor
@@ -48,7 +48,7 @@ class AddressWorld(SnapshotWorld):
                 token, log = self.lying(name, host.installed.data)
                 term = self.terms.get(token, RESTORED) if token else 2
                 tail = Tail(
-                    term, 8 + len(log or ()), State(term, 0, 1), 100, 0, 7, cluster=hash(token) & 0xFFFF
+                    term, 8 + len(log or ()), HardState(term, 0, 1), 100, 0, 7, cluster=hash(token) & 0xFFFF
                 )
                 found[name] = Survivor(name, tail, "0.wal", datetime.now(UTC), 1000)
         return found

@@ -16,7 +16,7 @@ from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import CommandFailed, Problem, Unreachable
 from etcdctl_remote.observed.state import ClusterState, Served
-from etcdctl_remote.operations.certificates.replace_ca import Task, replace_ca
+from etcdctl_remote.operations.certificates.replace_ca import CaRequest, replace_ca
 from etcdctl_remote.operations.certificates.roll_back import roll_back
 from etcdctl_remote.operations.certificates.rotate import rotate
 from etcdctl_remote.operations.rollout import planner
@@ -137,7 +137,7 @@ class Deployment:
 
     def replace_ca(self, *, dry_run: bool = False, confirm: str = "", **task: Any) -> Plan:
         agreed = unattended_consent(self.shown, dry_run=dry_run, confirm=confirm)
-        return replace_ca(self.session(), agreed, Task(**task))
+        return replace_ca(self.session(), agreed, CaRequest(**task))
 
     def deploy(self) -> Plan:
         """What a deploy does once its preflight is content."""

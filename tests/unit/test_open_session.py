@@ -121,8 +121,8 @@ def test_a_partial_change_leaves_out_whom_it_cannot_lock(
     inventory: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It is named among the unreachable, no task asks it, and without `partial` it ends the task."""
-    sick = Lockable("n1", {"take the lock": LoginFailed("n1: sudo does not let ops")})
-    connected = fleet(sick, Lockable("n2"), Lockable("n3"))
+    unhealthy = Lockable("n1", {"take the lock": LoginFailed("n1: sudo does not let ops")})
+    connected = fleet(unhealthy, Lockable("n2"), Lockable("n3"))
     monkeypatch.setattr(Fleet, "connect", lambda *args, **options: (connected, {}))
     with pytest.raises(LoginFailed), session(inventory, "stop", "change"):
         pytest.fail("a stop needs every node")

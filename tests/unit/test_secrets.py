@@ -16,7 +16,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization as ser
 
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.lab.model import Node
+from etcdctl_remote.lab.model import LabNode
 from tests.cluster import arguments, secrets
 from tests.cluster.arguments import words
 
@@ -183,8 +183,8 @@ def test_a_broken_answer_fails_the_test_of_a_node_that_is_up(
 
     def last_look(*states: str) -> secrets.Sight | None:
         found = iter(states)
-        monkeypatch.setattr(Node, "handle", lambda _: SimpleNamespace(status=next(found)))
-        return secrets.last_look(Node("n1", "n1", "192.0.2.1", None))
+        monkeypatch.setattr(LabNode, "handle", lambda _: SimpleNamespace(status=next(found)))
+        return secrets.last_look(LabNode("n1", "n1", "192.0.2.1", None))
 
     monkeypatch.setattr(secrets, "execute", answer)
     assert last_look("exited") is None
@@ -279,11 +279,11 @@ class Audit:
 
 
 @pytest.fixture
-def here(monkeypatch: pytest.MonkeyPatch) -> Node:
+def here(monkeypatch: pytest.MonkeyPatch) -> LabNode:
     """A node on this machine."""
     monkeypatch.setattr(arguments, "execute", lambda *_: Path(arguments._BOOT).read_text())
     monkeypatch.setattr("platform.machine", lambda: "x86_64")
-    return Node("n1", "n1", "192.0.2.1", None)
+    return LabNode("n1", "n1", "192.0.2.1", None)
 
 
 def speaks(monkeypatch: pytest.MonkeyPatch, audit: Audit | OSError) -> None:
@@ -305,7 +305,7 @@ def speaks(monkeypatch: pytest.MonkeyPatch, audit: Audit | OSError) -> None:
     ],
 )
 def test_who_looks_at_proc_says_why(
-    monkeypatch: pytest.MonkeyPatch, here: Node, audit: Audit | OSError, why: str
+    monkeypatch: pytest.MonkeyPatch, here: LabNode, audit: Audit | OSError, why: str
 ) -> None:
     speaks(monkeypatch, audit)
     with arguments.watched(here) as seen:
@@ -315,7 +315,7 @@ def test_who_looks_at_proc_says_why(
     assert arguments.unheard(here) == "the node runs on another machine"
 
 
-def test_an_audit_that_nobody_uses_has_to_tell(monkeypatch: pytest.MonkeyPatch, here: Node) -> None:
+def test_an_audit_that_nobody_uses_has_to_tell(monkeypatch: pytest.MonkeyPatch, here: LabNode) -> None:
     """It answers, so it is used, and what fails then fails the test."""
     speaks(monkeypatch, Audit())
     assert arguments.unheard(here) == ""

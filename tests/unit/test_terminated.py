@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.tasks.flags import ONE_BREATH, terminable
+from etcdctl_remote.tasks.flags import SAME_SIGNAL, terminable
 from tests.unit.program import finish, start
 from tests.waiting import PATIENCE
 
@@ -84,7 +84,7 @@ def test_a_second_one_is_a_second_wish(monkeypatch: pytest.MonkeyPatch) -> None:
     before = signal.signal(signal.SIGINT, lambda *_: seen.append("pressed"))
     try:
         with terminable():
-            for at in (100.0, 100.0 + ONE_BREATH / 2, 100.0 + 2 * ONE_BREATH):
+            for at in (100.0, 100.0 + SAME_SIGNAL / 2, 100.0 + 2 * SAME_SIGNAL):
                 now[0] = at
                 signal.raise_signal(signal.SIGTERM)
         assert seen == ["pressed", "pressed"]

@@ -45,7 +45,7 @@ class Advisory:
         """Whether this release has the problem."""
         return any(Version.parse(low) <= version <= Version.parse(high) for low, high in self.ranges)
 
-    def way_out(self, version: Version) -> str:
+    def nearest_fix(self, version: Version) -> str:
         """Name the nearest release without the problem; empty if there is none."""
         later = [Version.parse(text) for text in self.fixed if Version.parse(text) > version]
         same = [found for found in later if found.line == version.line]
@@ -58,7 +58,7 @@ def _bug(name: str, what: str, ranges: str, fixed: str, source: str = "", *, avo
     )
 
 
-def _hole(name: str, what: str, ranges: str, fixed: str, source: str = "") -> Advisory:
+def _vuln(name: str, what: str, ranges: str, fixed: str, source: str = "") -> Advisory:
     said = source or "etcd's security advisory; etcd changelogs"
     return Advisory(name, what, _ranges(ranges), tuple(fixed.split()), said, security=True)
 
@@ -204,57 +204,57 @@ ADVISORIES: tuple[Advisory, ...] = (
         "3.5.37",
         "CHANGELOG-3.4 (June 2026)",
     ),
-    _hole(
+    _vuln(
         "CVE-2020-15106, -15112 to -15115, -15136",
         "vulnerabilities found in the 2020 security audit",
         "3.4.0-3.4.9",
         "3.4.10",
         "golang/vulndb #2283, #2484, #2489, #2528; kubernetes/kubernetes#94141",
     ),
-    _hole(
+    _vuln(
         "CVE-2021-28235",
         "a password appears in the debug log",
         "3.4.0-3.4.24 3.5.0-3.5.7",
         "3.4.25 3.5.8",
         "golang/vulndb #1771; changelogs of 3.4 and 3.5",
     ),
-    _hole(
+    _vuln(
         "CVE-2023-32082",
         "key names can be read through leases without permission",
         "3.4.0-3.4.25 3.5.0-3.5.8",
         "3.4.26 3.5.9",
     ),
-    _hole(
+    _vuln(
         "CVE-2026-33413, CVE-2026-33343",
         "authentication can be bypassed",
         "3.4.0-3.4.41 3.5.0-3.5.27 3.6.0-3.6.8",
         "3.4.42 3.5.28 3.6.9",
     ),
-    _hole(
+    _vuln(
         "CVE-2026-33186",
         "a vulnerability in grpc-go",
         "3.4.0-3.4.41 3.5.0-3.5.27 3.6.0-3.6.8",
         "3.4.42 3.5.28 3.6.9",
     ),
-    _hole(
+    _vuln(
         "CVE-2026-44283",
         "nested transactions can read previous values and leases without permission",
         "3.4.0-3.4.43 3.5.0-3.5.29 3.6.0-3.6.10",
         "3.4.44 3.5.30 3.6.11",
     ),
-    _hole(
+    _vuln(
         "GHSA-xg4h-6gfc-h4m8",
         "a watch on all keys from a given key onward can see more than its role allows",
         f"3.4.0-{NEVER} 3.5.0-3.5.32 3.6.0-3.6.13 3.7.0",
         "3.5.33 3.6.14 3.7.1",
     ),
-    _hole(
+    _vuln(
         "CVE-2026-73500 (GHSA-6vch-q96h-7gc3)",
         "any client that can reach a port can exhaust etcd's resources with handshakes",
         f"3.4.0-{NEVER} 3.5.0-3.5.32 3.6.0-3.6.13 3.7.0",
         "3.5.33 3.6.14 3.7.1",
     ),
-    _hole(
+    _vuln(
         "auth under NOSPACE",
         "once a NOSPACE alarm is raised, deletes and changes to users and roles need no permission",
         f"3.4.0-{NEVER} 3.5.0-3.5.35",
@@ -262,7 +262,7 @@ ADVISORIES: tuple[Advisory, ...] = (
         "etcd's source, newApplierV3Capped",
     ),
     # 3.7.5 has the same change, but the decoder of 3.7 already takes an empty field for an absent one.
-    _hole(
+    _vuln(
         "empty range_end",
         "a request with an empty range_end needs permission for one key, but reads or deletes all keys from there on",
         f"3.4.0-{NEVER} 3.5.0-3.5.36 3.6.0-3.6.17",
@@ -297,7 +297,7 @@ def known(version: Version) -> tuple[str, ...]:
     """List the other known problems of a version and their fixes, one line each, security first."""
     hits = [each for each in ADVISORIES if each.hits(version) and not each.avoid]
     return tuple(
-        f"known issue in etcd {version}: {each.what} ({each.name}{_fixed_in(each.way_out(version))})"
+        f"known issue in etcd {version}: {each.what} ({each.name}{_fixed_in(each.nearest_fix(version))})"
         for each in sorted(hits, key=lambda each: not each.security)
     )
 
@@ -321,5 +321,5 @@ def affecting(running: Mapping[str, Version]) -> tuple[Hit, ...]:
     found = []
     for advisory in sorted(ADVISORIES, key=lambda each: not each.security):
         if nodes := tuple(name for name, version in sorted(running.items()) if advisory.hits(version)):
-            found.append(Hit(advisory, nodes, advisory.way_out(min(running[name] for name in nodes))))
+            found.append(Hit(advisory, nodes, advisory.nearest_fix(min(running[name] for name in nodes))))
     return tuple(found)

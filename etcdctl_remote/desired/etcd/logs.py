@@ -40,9 +40,9 @@ def complaints(
     `taken` are the directories under `paths`; `options` are the unit options under `service`.
     """
     key, targets = _key(merged), _targets(merged)
-    lonely = next((target for target in targets if target in ALONE), None)
-    if lonely and len(targets) > 1:
-        yield Complaint(key, f"`{lonely}` cannot be combined with other targets; use `stderr` instead")
+    alone = next((target for target in targets if target in ALONE), None)
+    if alone and len(targets) > 1:
+        yield Complaint(key, f"`{alone}` cannot be combined with other targets; use `stderr` instead")
     for path in files(merged):
         if text := _misplaced(path, taken, options):
             yield Complaint(key, f"`{key}`: {text}")

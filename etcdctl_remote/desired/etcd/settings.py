@@ -111,7 +111,7 @@ def resolve(version: Version, *layers: Mapping[str, Value]) -> dict[str, str]:
             if name == GATES:
                 on = {} if value is None else on | split_gates(value)
                 continue
-            for twin in _twins(name):
+            for twin in _aliases(name):
                 merged.pop(twin, None)
                 on.pop(twin, None)
             merged.pop(name, None)
@@ -155,7 +155,7 @@ def translated(written: Mapping[str, Value], version: Version) -> dict[str, Valu
 
 def _renamed(flag: Flag, version: Version) -> str | None:
     """Name the newer or older flag that a version has instead, if it accepts the same values."""
-    others = [flags()[flag.becomes]] if flag.becomes else _ancestors(flag.name)
+    others = [flags()[flag.becomes]] if flag.becomes else _former_flags(flag.name)
     alike = (other for other in others if (other.kind, other.choices) == (flag.kind, flag.choices))
     return next((other.name for other in alike if other.known_to(version)), None)
 
@@ -306,15 +306,15 @@ def _absent(flag: Flag, version: Version) -> str:
     return f"`{flag.name}` was added in etcd {lines[0]}, and {version} does not have it; remove it"
 
 
-def _ancestors(name: str) -> list[Flag]:
+def _former_flags(name: str) -> list[Flag]:
     return [flag for flag in flags().values() if flag.becomes == name]
 
 
-def _twins(name: str) -> list[str]:
+def _aliases(name: str) -> list[str]:
     """Other spellings of one setting: the old or the new flag, the feature gate."""
     flag = flags().get(name)
     own = [word for word in (flag.becomes, flag.gate) if word] if flag else []
-    return own + [other.name for other in _ancestors(name)]
+    return own + [other.name for other in _former_flags(name)]
 
 
 def _spellings(name: str, settings: Mapping[str, Value]) -> list[str]:

@@ -75,7 +75,7 @@ def upward(running: Mapping[str, Version], target: Version, *, back: bool = Fals
     return (*stops, target)
 
 
-def stop_overs(running: Mapping[str, Version], stops: Sequence[Version]) -> dict[Version, str]:
+def intermediates(running: Mapping[str, Version], stops: Sequence[Version]) -> dict[Version, str]:
     """Map each intermediate version to the reason why it is needed."""
     left = min(running.values()).line
     return {stop: _needed(stop, left) for stop in stops[:-1]}

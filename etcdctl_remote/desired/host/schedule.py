@@ -84,7 +84,7 @@ def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec
         script=cluster.paths.backup_script,
         unset=service.UNSET,
         data=paths.directories,
-        walls=_walls(cluster),
+        walls=_sandbox(cluster),
     )
     timer = render.backup("timer", cluster=cluster.name, calendar=calendar(schedule.every))
     found = zip(installed(cluster), (text, unit, timer), strict=True)
@@ -92,7 +92,7 @@ def files(cluster: ClusterSpec, schedule: Schedule, node: str) -> tuple[FileSpec
     return one, two, three
 
 
-def _walls(cluster: ClusterSpec) -> tuple[tuple[str, tuple[str, ...]], ...]:
+def _sandbox(cluster: ClusterSpec) -> tuple[tuple[str, tuple[str, ...]], ...]:
     """Return etcd's sandbox options as the inventory sets them: some hosts do not support all defaults."""
     options = service.DEFAULTS.keys() - RUNNING
     return tuple(sorted((key, lines) for key, lines in cluster.service.items() if key in options))

@@ -145,7 +145,9 @@ def _advice(hosts: dict[str, Variables]) -> str:
     )
     flags = _flags(hosts)
     try:
-        init.new_inventory(cluster, flags["node"], login=init.Login("".join(flags["user"]), ssh=flags["ssh"]))
+        init.new_inventory(
+            cluster, flags["node"], login=init.SshFlags("".join(flags["user"]), ssh=flags["ssh"])
+        )
     except UsageError:
         flags = {"node": ["n1=10.0.0.11"]}
     given = shlex.join(

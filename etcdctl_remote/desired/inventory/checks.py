@@ -40,7 +40,7 @@ def _errors(data: object) -> Iterator[Finding]:
     yield from _loopback(nodes)
     yield from _ports(_map(data, "ports"))
     yield from _paths(data)
-    yield from _walled(data, refused=True)
+    yield from _sandboxed(data, refused=True)
     yield from _release(data)
     pki = _map(data, "pki")
     if _whole(pki.get("leaf_days", 365), "days") > _whole(pki.get("ca_days", 3650), "days") > 0:
@@ -167,7 +167,7 @@ def _warnings(data: object) -> Iterator[Finding]:
     for advice in versions.advice(version) if version else ():
         yield ("version",), False, advice
     yield from _readable(data)
-    yield from _walled(data, refused=False)
+    yield from _sandboxed(data, refused=False)
     for flag in ("heartbeat-interval", "election-timeout"):
         written = (
             _map(node, "settings").get(flag, _map(data, "settings").get(flag)) for node in nodes.values()
@@ -178,7 +178,7 @@ def _warnings(data: object) -> Iterator[Finding]:
         yield ("user",), False, "etcd does not need root; use a system user such as etcd"
 
 
-def _walled(data: object, *, refused: bool) -> Iterator[Finding]:
+def _sandboxed(data: object, *, refused: bool) -> Iterator[Finding]:
     """Find directories that the unit's sandbox keeps from etcd: the errors if `refused`, else the warnings.
 
     Some are only warnings because a drop-in on the hosts may allow them. Such a cluster may be running, and must

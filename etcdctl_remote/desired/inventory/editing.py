@@ -20,7 +20,7 @@ from . import reader, words, yamltext
 from .encoding import Encoding, decoded
 from .init import quoted
 from .model import Version
-from .yamltext import Entry, TextEdit
+from .yamltext import MapEntry, TextEdit
 
 if TYPE_CHECKING:
     from yaml.nodes import MappingNode
@@ -35,7 +35,7 @@ class Edit:
 
     meant: Callable[[Data], None]
     cuts: Sequence[TextEdit]
-    at: Entry | None
+    at: MapEntry | None
     by_hand: str
 
 
@@ -50,11 +50,11 @@ class Document:
     encoding: Encoding
     """How the file was saved, and will be."""
 
-    def top(self, key: str) -> Entry | None:
+    def top(self, key: str) -> MapEntry | None:
         """Find a top-level key."""
         return _find_entry(self.root, key)
 
-    def listed(self, name: str) -> Entry | None:
+    def listed(self, name: str) -> MapEntry | None:
         """Find a node's entry in the map, or its item in the list; None if it is not written there."""
         nodes = self.top("nodes")
         if nodes is None or _map_of(nodes):
@@ -67,7 +67,7 @@ class Document:
                 return replace(short, start=item.start, end=item.end)
         return None
 
-    def node(self, name: str) -> Entry | None:
+    def node(self, name: str) -> MapEntry | None:
         """Find where a node is written."""
         return self.listed(name) or self.top("nodes")
 
@@ -152,7 +152,7 @@ def set_address(
     return _write(document, edit, trial=trial)
 
 
-def _readdressed(text: str, place: Entry, address: str, names: Sequence[str] | None) -> Sequence[TextEdit]:
+def _readdressed(text: str, place: MapEntry, address: str, names: Sequence[str] | None) -> Sequence[TextEdit]:
     """Edit a node that is a bare address or a map. If `names` is None, the names stay as they are."""
     inner, listed = _map_of(place), yamltext.listed(names or ())
     if inner is None:
@@ -182,20 +182,20 @@ def line_of(path: Path, name: str) -> str:
     return f"{path.name}:{place.key.start_mark.line + 1}" if place else path.name
 
 
-def _find_entry(node: MappingNode | None, key: str) -> Entry | None:
+def _find_entry(node: MappingNode | None, key: str) -> MapEntry | None:
     """Find a key of a map; None if it is missing."""
     found = yamltext.entries(node) if node else []
     return next((entry for entry in found if entry.key.value == key), None)
 
 
-def _map_of(entry: Entry | None) -> MappingNode | None:
+def _map_of(entry: MapEntry | None) -> MappingNode | None:
     """Return a key's value if it is a map, or else None."""
     from yaml.nodes import MappingNode
 
     return entry.value if entry and isinstance(entry.value, MappingNode) else None
 
 
-def _reworded(entry: Entry | None, text: str) -> list[TextEdit]:
+def _reworded(entry: MapEntry | None, text: str) -> list[TextEdit]:
     """Give a key another value, if it has one plain value."""
     from yaml.nodes import ScalarNode
 

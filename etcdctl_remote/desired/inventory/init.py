@@ -39,7 +39,7 @@ SCHEMA = "http://json-schema.org/draft-07/schema#"
 
 
 @dataclass(frozen=True)
-class Login:
+class SshFlags:
     """What the flags say about SSH."""
 
     user: str = ""
@@ -52,7 +52,7 @@ def new_inventory(
     cluster: str,
     nodes: Sequence[str],
     version: str | None = None,
-    login: Login = Login(),
+    login: SshFlags = SshFlags(),
 ) -> str:
     """Write an inventory for nodes given as `name=address`; UsageError lists every mistake."""
     mistakes: list[str] = []
@@ -103,7 +103,7 @@ def _nodes(pairs: Sequence[tuple[str, str]], ssh: Sequence[str], mistakes: list[
         if match is None or match["name"] not in values:
             mistakes.append(f"--ssh {given}: expected NAME=[USER@]HOST[:PORT], with the NAME of a --node")
             continue
-        host = _try(words.dialled, match["host"].strip("[]"), f"--ssh {given}", mistakes)
+        host = _try(words.ssh_host, match["host"].strip("[]"), f"--ssh {given}", mistakes)
         own = [f"user: {quoted(match['user'])}"] if match["user"] else []
         own += [f"port: {int(match['port'])}"] if match["port"] else []
         address = dict(pairs)[match["name"]]

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 from .yamltree import Mistake
 
-SLIPS = tuple(
+PATTERNS = tuple(
     (re.compile(pattern), text)
     for pattern, text in (
         (
@@ -37,7 +37,7 @@ _COMMENT = re.compile(r"(^|\s)#.*")
 def explained(mistakes: Iterable[Mistake], text: str) -> list[Mistake]:
     """Replace the errors that a slip causes with the slip itself."""
     lines = [_COMMENT.sub("", line) for line in re.split("\r\n|\r|\n", text)]
-    slips = {at: found for at, line in enumerate(lines, 1) if (found := _slip(at, line))}
+    slips = {at: found for at, line in enumerate(lines, 1) if (found := _mistake(at, line))}
     said: list[Mistake] = []
     for mistake in mistakes:
         if not mistake.unread:
@@ -49,8 +49,8 @@ def explained(mistakes: Iterable[Mistake], text: str) -> list[Mistake]:
     return said
 
 
-def _slip(at: int, line: str) -> Mistake | None:
-    hits = ((pattern.search(line), text) for pattern, text in SLIPS)
+def _mistake(at: int, line: str) -> Mistake | None:
+    hits = ((pattern.search(line), text) for pattern, text in PATTERNS)
     return next((Mistake(at, hit.end() or 1, text) for hit, text in hits if hit), None)
 
 

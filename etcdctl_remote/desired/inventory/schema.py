@@ -77,7 +77,7 @@ def _pattern(regex: str) -> Any:
 
 Name = Annotated[str, AfterValidator(words.name), _pattern(words.NAME.pattern)]
 Release_ = Annotated[str, AfterValidator(_release), _pattern(r"v?\d+\.\d+\.\d+")]
-Dialled = Annotated[str, AfterValidator(words.dialled)]
+SshHost = Annotated[str, AfterValidator(words.ssh_host)]
 Advertised = Annotated[str, AfterValidator(words.advertised)]
 Alternative = Annotated[str, AfterValidator(words.alternative)]
 Interface = Annotated[str, AfterValidator(words.interface), _pattern(words.INTERFACE.pattern)]
@@ -175,7 +175,7 @@ class Node(Section):
         None,
         description="address or name that members and clients connect to, if it differs from `address` (NAT)",
     )
-    host: Dialled | None = Field(None, description="host that SSH connects to, if it differs from `address`")
+    host: SshHost | None = Field(None, description="host that SSH connects to, if it differs from `address`")
     names: list[Alternative] = Field(
         default_factory=list, description="extra names and addresses for this node's certificates"
     )

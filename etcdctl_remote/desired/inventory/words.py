@@ -92,7 +92,7 @@ def loopback_refused(text: str) -> str:
     return f"{text} is a loopback address, so other members cannot connect to it; expected a routable address"
 
 
-def dialled(text: str) -> str:
+def ssh_host(text: str) -> str:
     """Check the host that SSH connects to: an address, a host name, or an OpenSSH alias."""
     if _is_address(text):
         return str(ipaddress.ip_address(text))

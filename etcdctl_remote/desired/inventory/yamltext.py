@@ -29,7 +29,7 @@ class TextEdit:
 
 
 @dataclass(frozen=True)
-class Entry:
+class MapEntry:
     """One key of a map with its value, and where the entry starts and ends in the text."""
 
     key: ScalarNode
@@ -45,21 +45,21 @@ def applied(text: str, cuts: Iterable[TextEdit]) -> str:
     return text
 
 
-def entries(node: MappingNode) -> list[Entry]:
+def entries(node: MappingNode) -> list[MapEntry]:
     """List what a map itself holds, without what it merges."""
     return [
-        Entry(key, value, key.start_mark.index, max(key.end_mark.index, _end(value)))
+        MapEntry(key, value, key.start_mark.index, max(key.end_mark.index, _end(value)))
         for key, value in node.value
         if isinstance(key.value, str) and key.tag != "tag:yaml.org,2002:merge"
     ]
 
 
-def items(text: str, node: Node) -> list[Entry]:
+def items(text: str, node: Node) -> list[MapEntry]:
     """List the maps in a list, each under its first key. In block style, an item starts at its dash."""
     flow = getattr(node, "flow_style", False)
     starts = ((item, item.start_mark.index) for item in node.value)
     return [
-        Entry(item.value[0][0], item, at if flow else text.rfind("-", 0, at), _end(item))
+        MapEntry(item.value[0][0], item, at if flow else text.rfind("-", 0, at), _end(item))
         for item, at in starts
     ]
 
@@ -79,7 +79,7 @@ def reworded(scalar: ScalarNode, word: str) -> TextEdit:
     return TextEdit(scalar.start_mark.index, scalar.end_mark.index, new)
 
 
-def dropped(text: str, node: Node, entry: Entry) -> TextEdit:
+def dropped(text: str, node: Node, entry: MapEntry) -> TextEdit:
     """Remove an entry from its map or list: its lines in block style, or the entry and its comma in flow style."""
     if getattr(node, "flow_style", False):
         comma = _COMMA.match(text, entry.end)
@@ -87,7 +87,7 @@ def dropped(text: str, node: Node, entry: Entry) -> TextEdit:
     return TextEdit(_line_start(text, entry), _line_end(text, entry))
 
 
-def inserted(text: str, node: MappingNode, behind: Entry, line: str) -> TextEdit:
+def inserted(text: str, node: MappingNode, behind: MapEntry, line: str) -> TextEdit:
     """Insert the text of an entry after another entry of a map."""
     if node.flow_style:
         return TextEdit(behind.end, behind.end, f", {line}")
@@ -102,18 +102,18 @@ def listed(words: Iterable[str]) -> str:
     return f"[{', '.join(map(quoted, words))}]"
 
 
-def relisted(text: str, entry: Entry, line: str) -> list[TextEdit]:
+def relisted(text: str, entry: MapEntry, line: str) -> list[TextEdit]:
     """Give a key another list, in one line; nothing where comments stand inside the old one."""
     start = entry.value.start_mark.index
     return [] if "#" in text[start : entry.end] else [TextEdit(start, entry.end, line)]
 
 
-def _line_start(text: str, entry: Entry) -> int:
+def _line_start(text: str, entry: MapEntry) -> int:
     """Return where the first line of an entry begins."""
     return text.rfind("\n", 0, entry.start) + 1
 
 
-def _line_end(text: str, entry: Entry) -> int:
+def _line_end(text: str, entry: MapEntry) -> int:
     """Return where the line after an entry starts, or the end of the text."""
     found = text.find("\n", len(text[: entry.end].rstrip()))
     return len(text) if found < 0 else found + 1

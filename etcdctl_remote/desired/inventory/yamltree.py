@@ -69,7 +69,7 @@ class Tree:
         return Mistake(*self.at(path, key=key), text)
 
 
-class TooMuch(Exception):
+class TooLarge(Exception):
     """The document is deeper or larger than any inventory."""
 
 
@@ -87,7 +87,7 @@ def parse(text: str) -> Tree:
         tree.mistakes.append(_syntax(error, text))
     except yaml.YAMLError as error:
         tree.mistakes.append(Mistake(1, 1, f"invalid YAML: {' '.join(str(error).split())}", unread=True))
-    except TooMuch as error:
+    except TooLarge as error:
         tree.mistakes.append(Mistake(1, 1, str(error)))
     return tree
 
@@ -99,7 +99,7 @@ def _bound(events: Any) -> None:
         name = type(event).__name__
         depth += name.endswith("StartEvent") - name.endswith("EndEvent")
         if depth > LIMIT_DEPTH:
-            raise TooMuch(f"nested more than {LIMIT_DEPTH} levels deep; expected an inventory")
+            raise TooLarge(f"nested more than {LIMIT_DEPTH} levels deep; expected an inventory")
 
 
 def _syntax(error: yaml.MarkedYAMLError, text: str) -> Mistake:
@@ -109,14 +109,14 @@ def _syntax(error: yaml.MarkedYAMLError, text: str) -> Mistake:
     line, column = (mark.line + 1, mark.column + 1) if mark else (1, 1)
     what = ", ".join(part for part in (error.context, error.problem) if part)
     seen = "".join(text.splitlines()[line - 1 : line])
-    hint = next((f"; {way}" for words, way in _WAYS.items() if words in what), "")
+    hint = next((f"; {way}" for words, way in _HINTS.items() if words in what), "")
     if "\t" in seen[: len(seen) - len(seen.lstrip())]:
         hint = "; indent with spaces, not tabs"
     return Mistake(line, column, f"invalid YAML: {what}{hint}", unread=True)
 
 
 _NEIGHBOURS = "check the indentation: all keys of a map must start in the same column"
-_WAYS = {
+_HINTS = {
     "mapping values are not allowed": _NEIGHBOURS,
     "did not find expected key": _NEIGHBOURS,
     "expected ',' or '}'": "inside {…}, put a value with braces or commas in quotes",
@@ -130,7 +130,7 @@ _WAYS = {
 def _walk(node: Any, path: Path, tree: Tree) -> Any:
     tree.seen += 1
     if len(path) > LIMIT_DEPTH or tree.seen > LIMIT_NODES:
-        raise TooMuch("the aliases (`*name`) expand to too much data; expected an inventory")
+        raise TooLarge("the aliases (`*name`) expand to too much data; expected an inventory")
     tree.values[path] = (node.start_mark.line + 1, node.start_mark.column + 1)
     if node.id == "mapping":
         return _mapping(node, path, tree)

@@ -14,7 +14,7 @@ from ...desired.inventory.durations import duration
 from ...pki import chain
 from ...pki.inspect import Leaf, read_leaf
 from ...pki.profiles import Kind, Profile, node_profiles
-from .verdicts import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Fault, Survey, Verdict
+from .verdicts import CLIENT_CA, CLIENT_INTERMEDIATE, PEER_CA, Flaw, Survey, Validity
 
 ROTATE, ROTATE_CA = "`rotate-certs`", "`rotate-certs --ca`"
 BUNDLES = {CLIENT_CA: "ca.crt", PEER_CA: "peer-ca.crt"}
@@ -71,46 +71,46 @@ def bundle(pem: bytes | None) -> tuple[Leaf, ...]:
 
 
 def faults(
-    survey: Survey, node: str, kind: Kind, leaf: Leaf, cure: str, ahead: timedelta | None = None
-) -> Iterator[Fault]:
+    survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str, ahead: timedelta | None = None
+) -> Iterator[Flaw]:
     """Judge what a leaf says, wherever it is: dates, issuer, names, usages."""
     signer = survey.held.authorities.signer(kind) if survey.held else None
-    renew = ROTATE_CA if cure == ROTATE and signer and leaf.not_after >= signer.not_after else cure
+    renew = ROTATE_CA if fix == ROTATE and signer and leaf.not_after >= signer.not_after else fix
     if renew == ROTATE and survey.within and survey.within > leaf.last_third:
         renew = f"`rotate-certs --within {duration(survey.within)}`"
     yield from dates(survey, node, leaf, ahead, survey.within or leaf.last_third, renew)
-    yield from _issuer(survey, node, kind, leaf, cure)
+    yield from _issuer(survey, node, kind, leaf, fix)
     profile = _profile(survey, node, kind)
     lacks = sorted(profile.names - leaf.names) if profile else []
     if lacks:
-        yield Fault(Verdict.WRONG_NAMES, f"it lacks {', '.join(lacks)}", cure)
+        yield Flaw(Validity.WRONG_NAMES, f"it lacks {', '.join(lacks)}", fix)
     unfit = [usage for usage in (profile.usages if profile else ()) if usage not in leaf.usages]
     if unfit:
-        yield Fault(Verdict.WRONG_USAGES, f"it cannot be used as a {' and '.join(unfit)} certificate", cure)
+        yield Flaw(Validity.WRONG_USAGES, f"it cannot be used as a {' and '.join(unfit)} certificate", fix)
 
 
 def dates(
-    survey: Survey, node: str, leaf: Leaf, ahead: timedelta | None, window: timedelta, cure: str
-) -> Iterator[Fault]:
+    survey: Survey, node: str, leaf: Leaf, ahead: timedelta | None, window: timedelta, fix: str
+) -> Iterator[Flaw]:
     """Judge a certificate's dates. `ahead`: how far the clock of `node` is ahead of this one."""
     there = survey.now + (ahead or timedelta())
     clock = f"by the clock of {node}, which shows {there:%Y-%m-%d %H:%M} UTC"
     if leaf.not_after <= survey.now:
-        yield Fault(Verdict.EXPIRED, f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC", cure)
+        yield Flaw(Validity.EXPIRED, f"expired on {leaf.not_after:%Y-%m-%d %H:%M} UTC", fix)
     elif leaf.not_after <= there:
-        yield Fault(Verdict.EXPIRED, f"expired {clock}", f"correct the clock of {node}")
+        yield Flaw(Validity.EXPIRED, f"expired {clock}", f"correct the clock of {node}")
     elif there + SLACK < leaf.not_before:
         theirs = leaf.not_before <= survey.now
         begins = f"valid from {leaf.not_before:%Y-%m-%d %H:%M} UTC"
         seen = f"{begins}, still in the future {clock}" if theirs else begins
-        do = f"correct the clock of {node}" if theirs else f"check the clocks; {cure}"
-        yield Fault(Verdict.NOT_YET_VALID, seen, do)
+        do = f"correct the clock of {node}" if theirs else f"check the clocks; {fix}"
+        yield Flaw(Validity.NOT_YET_VALID, seen, do)
     elif leaf.not_after - survey.now <= window:
         left = (leaf.not_after - survey.now) // timedelta(days=1)
-        yield Fault(Verdict.EXPIRING, f"expires on {leaf.not_after:%Y-%m-%d}, in {left} days", cure)
+        yield Flaw(Validity.EXPIRING, f"expires on {leaf.not_after:%Y-%m-%d}, in {left} days", fix)
 
 
-def _issuer(survey: Survey, node: str, kind: Kind, leaf: Leaf, cure: str) -> Iterator[Fault]:
+def _issuer(survey: Survey, node: str, kind: Kind, leaf: Leaf, fix: str) -> Iterator[Flaw]:
     """Report the bundles that lack its issuer, or that its issuer is no longer the signing CA."""
     role = PEER_CA if kind is Kind.PEER else CLIENT_CA
     seen = survey.nodes.get(node)
@@ -125,10 +125,10 @@ def _issuer(survey: Survey, node: str, kind: Kind, leaf: Leaf, cure: str) -> Ite
         if cas and not chain.leads_to(leaf.certificate, between, [ca.certificate for ca in cas])
     ]
     if strange:
-        yield Fault(Verdict.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(strange)}", cure)
+        yield Flaw(Validity.WRONG_ISSUER, f"{leaf.issuer} is not in {' or in '.join(strange)}", fix)
     elif survey.held and not survey.held.authorities.signer(kind).signed(leaf.certificate, between):
         now = survey.held.authorities.signer(kind).common_name
-        yield Fault(Verdict.WRONG_ISSUER, f"signed by {leaf.issuer}, but the current CA is {now}", cure)
+        yield Flaw(Validity.WRONG_ISSUER, f"signed by {leaf.issuer}, but the current CA is {now}", fix)
 
 
 def _intermediates(survey: Survey, node: str, kind: Kind) -> tuple[Leaf, ...]:

@@ -13,9 +13,9 @@ from ...pki.inspect import Leaf
 from ...pki.profiles import Kind
 from .fitness import DEPLOY, bundle, port
 from .on_node import NodeCertificates
-from .verdicts import CLIENT_INTERMEDIATE, DISK, LAPTOP, PEER_INTERMEDIATE, WIRE, Fault, Row, Survey, Verdict
+from .verdicts import CLIENT_INTERMEDIATE, DISK, LAPTOP, PEER_INTERMEDIATE, WIRE, Flaw, Row, Survey, Validity
 
-_ANEW = "rotate-certs --force"
+_RENEW = "rotate-certs --force"
 
 
 def intermediates(survey: Survey) -> Iterator[Row]:
@@ -31,7 +31,7 @@ def intermediates(survey: Survey) -> Iterator[Row]:
 def _row(survey: Survey, node: str, kind: Kind, place: str, leaf: Leaf) -> Row:
     outside = survey.held.authorities.signer(kind).outside if survey.held else survey.cluster.pki.external
     role = PEER_INTERMEDIATE if kind is Kind.PEER else CLIENT_INTERMEDIATE
-    return Row(node, role, place, leaf, anew=_ANEW if outside else "")
+    return Row(node, role, place, leaf, renew_by=_RENEW if outside else "")
 
 
 def _on_laptop(survey: Survey, kinds: Sequence[Kind]) -> Iterable[Leaf]:
@@ -51,7 +51,7 @@ def _on_node(survey: Survey, seen: NodeCertificates) -> Iterator[Row]:
         yield from (_row(survey, seen.node, kind, place, leaf) for leaf in there)
         for leaf in _wanted(survey, seen.node, kind, pem):
             if leaf not in there:
-                fault = Fault(Verdict.MISSING, lack, DEPLOY)
+                fault = Flaw(Validity.MISSING, lack, DEPLOY)
                 yield replace(_row(survey, seen.node, kind, place, leaf), faults=(fault,))
 
 

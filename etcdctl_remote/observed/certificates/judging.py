@@ -23,11 +23,11 @@ from .verdicts import (
     DISK,
     LAPTOP,
     WIRE,
-    Fault,
+    Flaw,
     Row,
     Survey,
-    Verdict,
-    gravest_first,
+    Validity,
+    worst_first,
 )
 
 _OPEN = 0o007
@@ -44,12 +44,12 @@ def judge(survey: Survey) -> tuple[Row, ...]:
     for node in survey.cluster.nodes:
         for kind in Kind:
             rows += _leaves(survey, node.name, kind)
-    rows = _one_way_out(survey, rows)
+    rows = _without_deploy(survey, rows)
     used = (_application(survey, one) for one in survey.applications)
     return (*rows, *(row for row in used if not (row.gone and row.left and row.left <= timedelta(0))))
 
 
-def _one_way_out(survey: Survey, rows: list[Row]) -> list[Row]:
+def _without_deploy(survey: Survey, rows: list[Row]) -> list[Row]:
     """If any node has something newer than the store, never advise a plain deploy: it would overwrite that."""
     newer = fitness.newer(survey)
     if not any(fault.do == newer for row in rows for fault in row.faults):
@@ -62,10 +62,10 @@ def _one_way_out(survey: Survey, rows: list[Row]) -> list[Row]:
     ]
 
 
-def _judged(survey: Survey, row: Row, *faults: Iterable[Fault]) -> Row:
+def _judged(survey: Survey, row: Row, *faults: Iterable[Flaw]) -> Row:
     found = [fault for some in faults for fault in some]
     left = row.leaf.not_after - survey.now if row.leaf else None
-    return replace(row, left=left, faults=gravest_first(found))
+    return replace(row, left=left, faults=worst_first(found))
 
 
 # -- CAs -------------------------------------------------------------------------------------
@@ -88,7 +88,7 @@ def _node_authorities(survey: Survey, node: str) -> Iterator[Row]:
             continue
         found = bundle(file.pem)
         if not found:
-            unreadable = Fault(Verdict.UNREADABLE, f"{name} contains no certificate", DEPLOY)
+            unreadable = Flaw(Validity.UNREADABLE, f"{name} contains no certificate", DEPLOY)
             yield _judged(survey, blank, (unreadable,))
             continue
         for leaf in found:
@@ -101,31 +101,31 @@ def _lacking(survey: Survey, blank: Row, known: set[str]) -> Iterator[Row]:
     for leaf in held_bundle(survey, blank.role):
         if leaf.fingerprint not in known:
             lacks = f"{BUNDLES[blank.role]} lacks this CA, which is in the certificate store"
-            yield _judged(survey, replace(blank, leaf=leaf), (Fault(Verdict.MISSING, lacks, DEPLOY),))
+            yield _judged(survey, replace(blank, leaf=leaf), (Flaw(Validity.MISSING, lacks, DEPLOY),))
 
 
-def _authority(survey: Survey, row: Row, *more: Fault) -> Row:
+def _authority(survey: Survey, row: Row, *more: Flaw) -> Row:
     """Judge one CA of a bundle. It becomes due while a new leaf would still get its full lifetime."""
     if row.leaf is None:
         return row
     window = survey.within or min(row.leaf.last_third, timedelta(days=survey.cluster.pki.leaf_days))
     ahead = survey.nodes[row.node].ahead if row.node in survey.nodes else None
-    found = fitness.dates(survey, row.node, row.leaf, ahead, window, _OWNERS if row.anew else ROTATE_CA)
+    found = fitness.dates(survey, row.node, row.leaf, ahead, window, _OWNERS if row.renew_by else ROTATE_CA)
     fit = is_ca(row.leaf.certificate)
-    unfit = () if fit else (Fault(Verdict.WRONG_USAGES, "it is not a CA certificate", DEPLOY),)
+    unfit = () if fit else (Flaw(Validity.WRONG_USAGES, "it is not a CA certificate", DEPLOY),)
     signs = row.leaf.fingerprint == fitness.signing(survey, row.role)
     return _judged(survey, replace(row, signs=signs), found, more, unfit)
 
 
-def _trust(survey: Survey, seen: NodeCertificates, role: str, leaf: Leaf) -> Iterator[Fault]:
+def _trust(survey: Survey, seen: NodeCertificates, role: str, leaf: Leaf) -> Iterator[Flaw]:
     """Compare a CA on a node with the store's bundle, and with what the running process may have read."""
     if survey.held and leaf.fingerprint not in {ca.fingerprint for ca in held_bundle(survey, role)}:
         other = "the certificate store does not trust this CA"
-        yield Fault(Verdict.DIFFERS_FROM_LAPTOP, other, fitness.newer(survey))
+        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, other, fitness.newer(survey))
     if seen.running and seen.stale:
         stale = "etcd has not restarted since its configuration changed, so it may still use other CAs"
-        yield Fault(
-            Verdict.NOT_LOADED, stale, "`plan` shows which members must restart, and `deploy` restarts them"
+        yield Flaw(
+            Validity.NOT_LOADED, stale, "`plan` shows which members must restart, and `deploy` restarts them"
         )
 
 
@@ -145,15 +145,15 @@ def _on_laptop(survey: Survey, node: str, kind: Kind) -> Row:
     leaf = fitness.held(survey, node, kind)
     row = Row(node, kind.value, LAPTOP, leaf)
     if leaf is None:
-        missing = Fault(Verdict.MISSING, "it was never issued", "`deploy` issues it")
+        missing = Flaw(Validity.MISSING, "it was never issued", "`deploy` issues it")
         return _judged(survey, row, (missing,))
     found = [*fitness.faults(survey, node, kind, leaf, ROTATE)]
     if leaf.key_matches is False:
-        found.append(Fault(Verdict.WRONG_KEY, "its key belongs to another certificate", ROTATE))
+        found.append(Flaw(Validity.WRONG_KEY, "its key belongs to another certificate", ROTATE))
     return _judged(survey, row, found, _refused(survey, node, kind))
 
 
-def _refused(survey: Survey, node: str, kind: Kind) -> Iterator[Fault]:
+def _refused(survey: Survey, node: str, kind: Kind) -> Iterator[Flaw]:
     """Report if a member refuses the node's client or peer certificate when we present it.
 
     If its revocation list is missing, etcd closes the connection after the handshake, without an alert.
@@ -163,7 +163,7 @@ def _refused(survey: Survey, node: str, kind: Kind) -> Iterator[Fault]:
     port, served = fitness.port(survey, kind), survey.nodes[node].served(kind)
     if served.certificate and not served.accepted and ("alert" in served.error or served.closed):
         do = f"`plan`; `logs --node {node}`" if served.closed else f"`logs --node {node}`"
-        yield Fault(Verdict.REFUSED, f"{node} refuses it on port {port}: {served.error}", do)
+        yield Flaw(Validity.REFUSED, f"{node} refuses it on port {port}: {served.error}", do)
 
 
 def _on_disk(survey: Survey, node: str, kind: Kind) -> Row:
@@ -174,8 +174,8 @@ def _on_disk(survey: Survey, node: str, kind: Kind) -> Row:
     key = seen.files.get(f"{kind.stem}.key")
     row, read = Row(node, kind.value, DISK, file=key), bundle(file.pem)
     if not read:
-        cure = fitness.remedy(survey, node, kind, None)
-        return _judged(survey, row, (Fault(Verdict.UNREADABLE, f"{name} contains no certificate", cure),))
+        fix = fitness.remedy(survey, node, kind, None)
+        return _judged(survey, row, (Flaw(Validity.UNREADABLE, f"{name} contains no certificate", fix),))
     leaf = read[0]
     return _judged(
         survey,
@@ -186,30 +186,30 @@ def _on_disk(survey: Survey, node: str, kind: Kind) -> Row:
     )
 
 
-def _key(survey: Survey, node: str, kind: Kind, leaf: Leaf, key: File | None) -> Iterator[Fault]:
+def _key(survey: Survey, node: str, kind: Kind, leaf: Leaf, key: File | None) -> Iterator[Flaw]:
     """Judge the key on disk. Only its digest is known, so it is matched only if the store has the same leaf."""
     name = f"{kind.stem}.key"
     if key is None:
-        yield Fault(Verdict.MISSING, f"{name} does not exist", fitness.remedy(survey, node, kind, None))
+        yield Flaw(Validity.MISSING, f"{name} does not exist", fitness.remedy(survey, node, kind, None))
         return
     own = fitness.held(survey, node, kind)
     if survey.held and own and own.fingerprint == leaf.fingerprint:
         secret = survey.held.credential(node, kind).key_pem
         if hashlib.sha256(secret.reveal).hexdigest() != key.sha256:
-            yield Fault(Verdict.WRONG_KEY, f"{name} is not the key of this certificate", DEPLOY)
+            yield Flaw(Validity.WRONG_KEY, f"{name} is not the key of this certificate", DEPLOY)
     if key.mode & _OPEN:
         seen = f"{name} has mode {key.mode:04o}, so any user on {node} could read it"
-        yield Fault(
-            Verdict.OPEN_KEY, seen, "`deploy`, then `rotate-certs --force` if the key may have been read"
+        yield Flaw(
+            Validity.OPEN_KEY, seen, "`deploy`, then `rotate-certs --force` if the key may have been read"
         )
 
 
-def _as_held(survey: Survey, node: str, kind: Kind, leaf: Leaf) -> Iterator[Fault]:
+def _as_held(survey: Survey, node: str, kind: Kind, leaf: Leaf) -> Iterator[Flaw]:
     own = fitness.held(survey, node, kind)
     if own and own.fingerprint != leaf.fingerprint:
         do = fitness.newer(survey) if leaf.not_before > own.not_before else DEPLOY
         seen = f"the certificate store has a different one, which expires on {own.not_after:%Y-%m-%d}"
-        yield Fault(Verdict.DIFFERS_FROM_LAPTOP, seen, do)
+        yield Flaw(Validity.DIFFERS_FROM_LAPTOP, seen, do)
 
 
 def _on_wire(survey: Survey, node: str, kind: Kind) -> Row:
@@ -230,36 +230,36 @@ def _on_wire(survey: Survey, node: str, kind: Kind) -> Row:
     )
 
 
-def _as_on_disk(seen: NodeCertificates, kind: Kind, leaf: Leaf) -> Iterator[Fault]:
+def _as_on_disk(seen: NodeCertificates, kind: Kind, leaf: Leaf) -> Iterator[Flaw]:
     disk = bundle(seen.pem(f"{kind.stem}.crt"))
     if disk and disk[0].fingerprint != leaf.fingerprint:
         other = f"etcd serves a different certificate than {seen.place}/{kind.stem}.crt"
-        yield Fault(Verdict.DIFFERS_FROM_DISK, other, f"`plan`; `logs --node {seen.node}`")
+        yield Flaw(Validity.DIFFERS_FROM_DISK, other, f"`plan`; `logs --node {seen.node}`")
 
 
-def _unseen(seen: NodeCertificates, served: Served, disk: Row) -> Fault:
+def _unseen(seen: NodeCertificates, served: Served, disk: Row) -> Flaw:
     """Explain why no certificate was seen on a port. Advice about the files on disk takes priority."""
     if not seen.running:
         if not seen.files:
-            return Fault(Verdict.NOT_SEEN, f"etcd is not installed on {seen.node}", "`deploy`")
-        return Fault(Verdict.NOT_SEEN, "etcd is not running", f"`logs --node {seen.node}`, then `start`")
+            return Flaw(Validity.NOT_SEEN, f"etcd is not installed on {seen.node}", "`deploy`")
+        return Flaw(Validity.NOT_SEEN, "etcd is not running", f"`logs --node {seen.node}`, then `start`")
     error = served.error or "etcd sent no certificate"
-    return Fault(Verdict.NOT_SEEN, error, disk.faults[0].do if disk.faults else f"`logs --node {seen.node}`")
+    return Flaw(Validity.NOT_SEEN, error, disk.faults[0].do if disk.faults else f"`logs --node {seen.node}`")
 
 
-def _absent(survey: Survey, node: str, name: str) -> Fault:
+def _absent(survey: Survey, node: str, name: str) -> Flaw:
     """Say why a file was not seen: an unreachable host, no etcd, or only this file gone."""
     seen = survey.nodes.get(node)
     if seen is None:
         return _unreached(survey, node)
     if not seen.files and not seen.running:
-        return Fault(Verdict.MISSING, f"etcd is not installed on {node}", "`deploy`")
-    return Fault(Verdict.MISSING, f"{name} does not exist", DEPLOY if survey.held else "`deploy`")
+        return Flaw(Validity.MISSING, f"etcd is not installed on {node}", "`deploy`")
+    return Flaw(Validity.MISSING, f"{name} does not exist", DEPLOY if survey.held else "`deploy`")
 
 
-def _unreached(survey: Survey, node: str) -> Fault:
-    do = survey.ways_out.get(node) or f"make {node} reachable"
-    return Fault(Verdict.NOT_SEEN, survey.unreachable.get(node, "not observed"), do)
+def _unreached(survey: Survey, node: str) -> Flaw:
+    do = survey.hints.get(node) or f"make {node} reachable"
+    return Flaw(Validity.NOT_SEEN, survey.unreachable.get(node, "not observed"), do)
 
 
 # -- applications ----------------------------------------------------------------------------
@@ -268,12 +268,12 @@ def _unreached(survey: Survey, node: str) -> Fault:
 def _application(survey: Survey, one: Issued) -> Row:
     """Judge a certificate that was issued to an application; only the laptop's copy is known."""
     leaf = one.leaf
-    row = Row(one.name, APPLICATION, LAPTOP, leaf, anew=one.reissue_command())
+    row = Row(one.name, APPLICATION, LAPTOP, leaf, renew_by=one.reissue_command())
     if survey.held and leaf.serial in survey.held.revocations.serials:
-        return _judged(survey, row, (Fault(Verdict.REVOKED, f"issued by {leaf.issuer}", ""),))
-    cure = f"`{one.reissue_command()}`"
+        return _judged(survey, row, (Flaw(Validity.REVOKED, f"issued by {leaf.issuer}", ""),))
+    fix = f"`{one.reissue_command()}`"
     if survey.held and not leaf.trusted_by(survey.held.ca_bundle):
-        return _judged(survey, row, (Fault(Verdict.RETIRED, f"{leaf.issuer} was replaced", cure),))
+        return _judged(survey, row, (Flaw(Validity.RETIRED, f"{leaf.issuer} was replaced", fix),))
     return _judged(
-        survey, row, fitness.dates(survey, one.name, leaf, None, survey.within or leaf.last_third, cure)
+        survey, row, fitness.dates(survey, one.name, leaf, None, survey.within or leaf.last_third, fix)
     )

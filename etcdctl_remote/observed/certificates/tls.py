@@ -165,8 +165,8 @@ class Stream:
         Before Python 3.13 only the inner object has it, and returns objects instead of bytes.
         """
         inner = getattr(self._tls, "_sslobj", None)
-        told = getattr(self._tls, _CHAIN, None) or getattr(inner, _CHAIN, None)
-        shown = told() if told else None
+        get_chain = getattr(self._tls, _CHAIN, None) or getattr(inner, _CHAIN, None)
+        shown = get_chain() if get_chain else None
         if shown is None:
             return None
         return tuple(one if isinstance(one, bytes) else one.public_bytes(_DER) for one in shown)

@@ -22,7 +22,7 @@ CLIENT_INTERMEDIATE, PEER_INTERMEDIATE = "client intermediate CA", "peer interme
 """Roles besides `server`, `peer` and `client`."""
 
 
-class Verdict(StrEnum):
+class Validity(StrEnum):
     """The state of a certificate at one place, the most serious last."""
 
     OK = "ok"
@@ -50,16 +50,16 @@ class Verdict(StrEnum):
     EXPIRED = "expired"
 
 
-GRAVITY = {verdict: number for number, verdict in enumerate(Verdict)}
-MILD = frozenset({Verdict.OK, Verdict.REVOKED, Verdict.RETIRED, Verdict.EXPIRING, Verdict.NOT_LOADED})
+SEVERITY = {verdict: number for number, verdict in enumerate(Validity)}
+MILD = frozenset({Validity.OK, Validity.REVOKED, Validity.RETIRED, Validity.EXPIRING, Validity.NOT_LOADED})
 """Verdicts that are not a failure by themselves."""
 
 
 @dataclass(frozen=True)
-class Fault:
+class Flaw:
     """One thing that is not as it should be: what was seen, and what to do."""
 
-    verdict: Verdict
+    verdict: Validity
     seen: str
     do: str
 
@@ -75,13 +75,13 @@ class Row:
     leaf: Leaf | None = None
     left: timedelta | None = None
     """The time until it expires, by this computer's clock."""
-    faults: tuple[Fault, ...] = ()
+    faults: tuple[Flaw, ...] = ()
     """The gravest first."""
     signs: bool = False
     """Whether it is the CA that signs new certificates."""
     file: File | None = None
     """Owner and mode on the node's disk."""
-    anew: str = ""
+    renew_by: str = ""
     """The command that renews it; only for applications and for intermediates of an external CA."""
 
     @property
@@ -90,14 +90,14 @@ class Row:
         return self.role in (CLIENT_CA, PEER_CA, CLIENT_INTERMEDIATE, PEER_INTERMEDIATE)
 
     @property
-    def verdict(self) -> Verdict:
+    def verdict(self) -> Validity:
         """The gravest of what was found."""
-        return self.faults[0].verdict if self.faults else Verdict.OK
+        return self.faults[0].verdict if self.faults else Validity.OK
 
     @property
     def gone(self) -> bool:
         """Whether it is shown only for the record, so its expiry does not matter."""
-        return self.verdict in (Verdict.REVOKED, Verdict.RETIRED)
+        return self.verdict in (Validity.REVOKED, Validity.RETIRED)
 
     @property
     def days(self) -> int | None:
@@ -124,12 +124,12 @@ class Survey:
     within: timedelta | None = None
     """When something counts as expiring; None: when a third of its life is left."""
     applications: tuple[Issued, ...] = ()
-    ways_out: Mapping[str, str] = field(default_factory=dict)
+    hints: Mapping[str, str] = field(default_factory=dict)
     """What to do about hosts that could not be checked, if known."""
 
 
 @dataclass(frozen=True)
-class Report:
+class CertReport:
     """Every certificate of a cluster, at every place, judged."""
 
     cluster: str
@@ -146,10 +146,10 @@ class Report:
     """How long a new CA would live."""
 
     @property
-    def verdict(self) -> Verdict:
+    def verdict(self) -> Validity:
         """The gravest of all."""
         found = (row.verdict for row in self.rows if not row.gone)
-        return max(found, key=GRAVITY.__getitem__, default=Verdict.OK)
+        return max(found, key=SEVERITY.__getitem__, default=Validity.OK)
 
     @property
     def first(self) -> Row | None:
@@ -167,6 +167,6 @@ class Report:
         return tuple(row for row in self.rows if row.failing(within))
 
 
-def gravest_first(faults: Iterable[Fault]) -> tuple[Fault, ...]:
+def worst_first(faults: Iterable[Flaw]) -> tuple[Flaw, ...]:
     """Sort the most serious first; equally serious faults keep their order."""
-    return tuple(sorted(faults, key=lambda fault: -GRAVITY[fault.verdict]))
+    return tuple(sorted(faults, key=lambda fault: -SEVERITY[fault.verdict]))

@@ -113,7 +113,7 @@ def _pem(der: bytes) -> bytes:
     return ssl.DER_cert_to_PEM_cert(der).encode()
 
 
-def speaks(host: Host, address: str, port: int, own: Credential | None, seconds: float) -> bool:
+def responds(host: Host, address: str, port: int, own: Credential | None, seconds: float) -> bool:
     """Whether a server responds there. Without a certificate of ours: whether it does a handshake.
 
     An open port proves little: etcd binds its ports early, and does handshakes while it still loads its data.

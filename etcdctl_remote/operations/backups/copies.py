@@ -75,8 +75,8 @@ def named(stores: Sequence[Store], name: str, by: Provenance) -> Copies:
     if found:
         ours = [each for each in found if not each.doubt]
         passed = [each for each in found if ours and each.doubt]
-        told = tuple(f"{each.store.url}: its copy of {name} was skipped: {each.doubt}" for each in passed)
-        return Copies(sorted(ours or found, key=lambda each: each.proven, reverse=True), silent, told)
+        skipped = tuple(f"{each.store.url}: its copy of {name} was skipped: {each.doubt}" for each in passed)
+        return Copies(sorted(ours or found, key=lambda each: each.proven, reverse=True), silent, skipped)
     for store in (each for each in stores if each.url not in silent):
         if hidden := hidden_backup(store, name):
             raise UsageError(
@@ -266,9 +266,9 @@ def _undated(seen: Catalog) -> Refused:
 
 def some(lines: Iterable[str]) -> list[str]:
     """Keep only the lines about the newest backups, and count the rest."""
-    told = sorted(lines)
-    more = len(told) - SHOWN
-    return ([f"{more} more: `backup.list` shows them all"] if more > 0 else []) + told[-SHOWN:]
+    ordered = sorted(lines)
+    more = len(ordered) - SHOWN
+    return ([f"{more} more: `backup.list` shows them all"] if more > 0 else []) + ordered[-SHOWN:]
 
 
 def _copy(store: Store, there: Mapping[str, int], name: str, by: Provenance) -> Copy:

@@ -59,9 +59,9 @@ class DrillSite:
                 programs, held.node_files(node), snapshot, spool_dir(), compact
             )
         for name in self._nodes():
-            told, host = self.now.hosts[name].installed, self.session.fleet.hosts[name]
-            if told:
-                pki = told.paths.certificates
+            config, host = self.now.hosts[name].installed, self.session.fleet.hosts[name]
+            if config:
+                pki = config.paths.certificates
                 there = Layout.release(self.version)
                 yield lambda compact: drill.drill_on_node(host, there, pki, snapshot, compact, sent)  # noqa: B023 (called at once)
 

@@ -118,7 +118,7 @@ class Fetcher:
             if not copy.problem:
                 refuse_full(self.folder, copy.size * (2 if copy.name.endswith(SEALED) else 1))
             try:
-                found = self._brought(copy, with_pki=with_pki)
+                found = self._fetch_copy(copy, with_pki=with_pki)
             except Problem as problem:
                 bad[copy.store.url] = problem
                 self._forget(copy)
@@ -130,7 +130,7 @@ class Fetcher:
                 return replace(found, elsewhere=elsewhere, passed=passed, foreign=self.foreign)
         raise _none_sound(copies.found[0].name, {**bad, **copies.silent})
 
-    def _brought(self, copy: Copy, *, with_pki: bool) -> FetchedBackup:
+    def _fetch_copy(self, copy: Copy, *, with_pki: bool) -> FetchedBackup:
         """Fetch and check one copy; a Problem if it is bad. The certificates come first, because they are small."""
         if copy.problem:
             raise copy.problem

@@ -11,7 +11,7 @@ from ...backups.listing import Listing, look
 from ...backups.manifest import Manifest
 from ...backups.old_versions import Hidden, hidden_backups, keeps_deleted
 from ...backups.provenance import read_provenance
-from ...backups.retention import Verdict, judge
+from ...backups.retention import Decision, judge
 from ...backups.store import Store
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
@@ -36,7 +36,7 @@ class StoreListing:
 
     url: str
     listing: Listing = field(default_factory=Listing)
-    verdicts: tuple[Verdict, ...] = ()
+    verdicts: tuple[Decision, ...] = ()
     """Newest first, after those that are dated in the future."""
     problem: Problem | None = None
     strange: frozenset[str] = frozenset()
@@ -69,7 +69,7 @@ class StoreListing:
 
 
 @dataclass(frozen=True)
-class Report:
+class Listings:
     """All backup locations of an inventory."""
 
     cluster: str
@@ -92,7 +92,7 @@ class Report:
         return not any(self.late(place) for place in self.places)
 
 
-def listed(cluster: ClusterSpec, stores: Iterable[Store], now: datetime) -> Report:
+def listed(cluster: ClusterSpec, stores: Iterable[Store], now: datetime) -> Listings:
     """Read all stores in parallel. One that does not respond does not hide the others."""
     there, by = {store.url: store for store in stores}, read_provenance(cluster)
 
@@ -113,15 +113,15 @@ def listed(cluster: ClusterSpec, stores: Iterable[Store], now: datetime) -> Repo
             places.append(StoreListing(url, problem=found))
         else:
             raise found
-    return Report(cluster.name, now, cluster.backup.max_age, tuple(places))
+    return Listings(cluster.name, now, cluster.backup.max_age, tuple(places))
 
 
-def write_metrics(path: Path, report: Report) -> None:
+def write_metrics(path: Path, report: Listings) -> None:
     """Write the textfile for Prometheus."""
     prometheus.write(path, prometheus.rendered(_HELP, report.cluster, _samples(report)))
 
 
-def _samples(report: Report) -> Iterator[Sample]:
+def _samples(report: Listings) -> Iterator[Sample]:
     for place in report.places:
         where = {"store": place.url}
         yield "backup_store_up", where, float(place.problem is None)

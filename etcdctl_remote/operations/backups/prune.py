@@ -12,7 +12,7 @@ from ...errors import Problem
 from ...plan.events import Listener, StepDone, StepFailed, StepStarted
 from ..consent import Declined
 from .copies import some
-from .list import Report, StoreListing
+from .list import Listings, StoreListing
 
 
 @dataclass(frozen=True)
@@ -24,7 +24,7 @@ class Pruned:
     problems: tuple[Problem, ...]
 
 
-def prune(report: Report, stores: Iterable[Store], agreed: Callable[[], bool], tell: Listener) -> Pruned:
+def prune(report: Listings, stores: Iterable[Store], agreed: Callable[[], bool], tell: Listener) -> Pruned:
     """Delete the backups after confirmation. A store that fails does not stop the others."""
     if any(place.going for place in report.places) and not agreed():
         raise Declined("not confirmed; nothing was deleted")
@@ -40,7 +40,7 @@ def prune(report: Report, stores: Iterable[Store], agreed: Callable[[], bool], t
     return Pruned(tuple(deleted), tuple(problems))
 
 
-def staying(report: Report) -> Iterator[str]:
+def staying(report: Listings) -> Iterator[str]:
     """Name the files that are kept because their manifest is damaged or not written yet."""
     for place in report.places:
         yield from some(f"{place.url}: keeping {name}: {why}" for name, why in place.listing.unknown.items())

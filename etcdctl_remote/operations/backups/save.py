@@ -31,7 +31,7 @@ from ...desired.layout import Layout
 from ...errors import Failed, Problem, Refused, UsageError
 from ...observed import auth
 from ...observed.state import DENIAL, ClusterState, HostState
-from ...pki.archive import Archive, pack, tree
+from ...pki.archive import StoreArchive, pack, tree
 from ...pki.disk import exclusive
 from ...pki.keyring import decrypt, encrypt, identities
 from ...pki.store import Store
@@ -172,7 +172,7 @@ def sealed_pki(cluster: ClusterSpec) -> bytes:
             f"they are expected in {store.root}",
         )
     with exclusive(store.root / ".lock"):
-        found = Archive(cluster.name, tree(store.root))
+        found = StoreArchive(cluster.name, tree(store.root))
     return encrypt(pack(found), cluster.backup.encrypt)
 
 
@@ -190,8 +190,8 @@ def choose_member(now: ClusterState, node: str = "") -> str:
         return node
     denied = [name for name in now.denied if node in ("", name)]
     if denied and (node or not able):
-        told = now.hosts[denied[0]].installed
-        etcdctl = told.etcdctl if told else Layout().etcdctl
+        config = now.hosts[denied[0]].installed
+        etcdctl = config.etcdctl if config else Layout().etcdctl
         raise _denied(denied, {name: auth.denial(name, now.hosts[name]) for name in denied}, etcdctl)
     if node or not able:
         raise Refused(
@@ -229,8 +229,8 @@ def _save_snapshot(doing: StageReporter, host: HostState, path: Path, taken_at: 
                 {host.node: f"{auth.user(host.node)} does not have that role ({denial[1]})"},
                 host.installed.etcdctl,
             ) from error
-    told = host.endpoint.version
-    release = Version.leading(told) if told else session.cluster.version
+    version = host.endpoint.version
+    release = Version.leading(version) if version else session.cluster.version
     return Manifest(
         name=path.name,
         cluster=session.cluster.name,

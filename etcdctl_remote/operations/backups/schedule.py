@@ -137,7 +137,7 @@ def plan(cluster: ClusterSpec, seen: ScheduleState, wanted: ScheduleRequest) -> 
     )
     left_out = tuple(name for node in cluster.nodes if (name := node.name) not in able)
     return Plan(
-        f"schedule backups of {cluster.name}: {told(wish)}",
+        f"schedule backups of {cluster.name}: {describe(wish)}",
         tuple(stage for stage in stages if stage.steps),
         tuple(_left_out(left_out, seen.now)),
         left_out=left_out,
@@ -194,7 +194,7 @@ def newest(kept: Mapping[str, OnNode]) -> datetime | None:
     return max((each.taken_at for node in kept.values() for each in node.backups), default=None)
 
 
-def told(wish: Schedule) -> str:
+def describe(wish: Schedule) -> str:
     """Describe the schedule in a few words."""
     kept = f"{wish.keep}, for {wish.days} days, up to {size(wish.max_size)}"
     return f"one every {duration(wish.every)}; each node keeps {kept}"

@@ -12,7 +12,7 @@ from dataclasses import replace
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Problem
 from ...observed.certificates.wire import own, shown
-from ...observed.gateway import NAMELESS, STATUS
+from ...observed.gateway import NO_USER, STATUS
 from ...pki.profiles import Kind
 from ...pki.store import Store
 from ..session import Session
@@ -42,5 +42,5 @@ def _enabled(session: Session) -> bool | None:
         mine = own(held, (name, Kind.CLIENT))
         served, text = shown(host, cluster.node(name).bind, cluster.ports.client, mine, STATUS)
         if served.accepted:
-            return NAMELESS in text
+            return NO_USER in text
     return None

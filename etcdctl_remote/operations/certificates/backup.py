@@ -14,7 +14,7 @@ from ...desired.inventory.encoding import whole
 from ...desired.inventory.model import ClusterSpec
 from ...errors import Refused, UsageError
 from ...pki import disk
-from ...pki.archive import LARGEST, Archive, Tree, pack, tree, unpack, write
+from ...pki.archive import LARGEST, StoreArchive, Tree, pack, tree, unpack, write
 from ...pki.backup_key import FILE
 from ...pki.disk import PARTIAL, exclusive, writing
 from ...pki.generation import refuse_other_nodes
@@ -23,12 +23,12 @@ from ...pki.store import Store
 
 ASIDE = ".moved-aside."
 """The separator between the name of a store and the time at which it was moved aside."""
-_MEND = "existing files were not changed; fix the disk problem, then run the task again"
+_DISK_HINT = "existing files were not changed; fix the disk problem, then run the task again"
 
 
 def backup(
     cluster: ClusterSpec, store: Store, out: Path, recipients: Sequence[str], passphrase: Passphrase
-) -> Archive:
+) -> StoreArchive:
     """Write the backup; for recipients if there are any, else for the passphrase."""
     if store.load() is None:
         raise Refused(
@@ -44,10 +44,10 @@ def backup(
             "choose a file in a folder that you can write to",
         )
     with exclusive(store.root / ".lock"):
-        found = Archive(cluster.name, tree(store.root))
+        found = StoreArchive(cluster.name, tree(store.root))
     to = recipients or passphrase.get(f"for {out.name}", new=True)
     content = encrypt(pack(found), to)
-    with writing("the backup", out, _MEND):
+    with writing("the backup", out, _DISK_HINT):
         disk.put(out, content)
     return found
 
@@ -82,7 +82,7 @@ def staged(store: Store) -> Iterator[Store]:
     partial = store.root.with_name(f"{PARTIAL}restore-{store.root.name}")
     shutil.rmtree(partial, ignore_errors=True)
     try:
-        with writing("the certificates", store.root, _MEND):
+        with writing("the certificates", store.root, _DISK_HINT):
             yield replace(store, root=partial)
     finally:
         shutil.rmtree(partial, ignore_errors=True)

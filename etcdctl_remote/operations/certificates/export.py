@@ -41,16 +41,16 @@ def export(cluster: ClusterSpec, asked: IssueOptions, now: datetime, keys: Keyri
         )
     given = bundle(out, root, found, with_key=found.key_pem is not None)
     notes = [*deliver(Store.beside(cluster), given, found, held.ca_bundle)]
-    anew = found.reissue_command(str(given.folder))
+    again = found.reissue_command(str(given.folder))
     notes += [] if found.key_pem else ["no key was written: only the certificate's owner has it"]
     if old:
         notes.append(
-            f"the CA {found.leaf.issuer!r} is being replaced: `{anew}` issues a certificate from the new CA"
+            f"the CA {found.leaf.issuer!r} is being replaced: `{again}` issues a certificate from the new CA"
         )
     if KINDS[found.kind].nameless and found.leaf.subject:
         notes.append(
             f"this certificate has the common name {found.leaf.subject!r}, "
             "so etcd's JSON gateway refuses it after `auth enable`; "
-            f"`{anew}` issues one without a common name"
+            f"`{again}` issues one without a common name"
         )
     return Issuance(found, root / issued.FOLDER / found.number, given, tuple(notes))

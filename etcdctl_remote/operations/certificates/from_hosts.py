@@ -23,7 +23,7 @@ from ...desired.layout import Layout
 from ...errors import Failed, Problem, Refused, UsageError, bare, gather, none_reached
 from ...observed.state import HostState
 from ...pki import from_nodes
-from ...pki.archive import Archive, write
+from ...pki.archive import StoreArchive, write
 from ...pki.from_nodes import NAMES, Files
 from ...pki.generation import Generation
 from ...remote.host import Command, Host
@@ -35,7 +35,7 @@ from .backup import signing_key_file, staged, swap_in
 
 
 @dataclass(frozen=True)
-class Result:
+class Recovered:
     """What was done."""
 
     done: str = ""
@@ -43,7 +43,7 @@ class Result:
     notes: tuple[str, ...] = ()
 
 
-def restore_from_hosts(session: Session, now: datetime) -> Result:
+def restore_from_hosts(session: Session, now: datetime) -> Recovered:
     """Rebuild the certificate store from the hosts' files; an existing store is moved aside."""
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
@@ -52,14 +52,14 @@ def restore_from_hosts(session: Session, now: datetime) -> Result:
     hosts = {name: host for name, host in seen.hosts.items() if named(cluster, host) and host.installed}
     token = _token(session, hosts)
     if _store_is_complete(session, token):
-        return Result()
+        return Recovered()
     files, without = _read(session, hosts)
     with staged(store) as restored:
-        write(Archive(cluster.name, signing_key_file(store.root)), restored.root)
+        write(StoreArchive(cluster.name, signing_key_file(store.root)), restored.root)
         generation = from_nodes.save(restored, cluster, token, files)
         done = swap_in(store, restored.root, now)
     session.remember(generation, seen)
-    return Result(
+    return Recovered(
         f"{done} (certificates read from {' '.join(files)})",
         tuple(_notes(cluster, generation, files, {**seen.unreachable, **without})),
     )
@@ -101,10 +101,10 @@ def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str
             raise Refused(
                 f"{host.name}: sudo logs the output of commands on this host, "
                 "so the private keys would end up in its log",
-                kept.way_out,
+                kept.fix,
             )
-        told = hosts[host.name].installed
-        place = (told.paths if told else Layout(config="")).certificates
+        config = hosts[host.name].installed
+        place = (config.paths if config else Layout(config="")).certificates
         about = f"read the certificates in {place}"
         files = _parsed(
             host.name,
@@ -118,13 +118,13 @@ def _read(session: Session, hosts: Mapping[str, HostState]) -> tuple[Mapping[str
     found = session.fleet.spread({name: session.fleet.hosts[name] for name in hosts}, ask)
     failures = {name: each for name, each in found.items() if isinstance(each, Exception)}
     files = {name: each for name, each in found.items() if not isinstance(each, Exception)}
-    told = {name: _told(name, each) for name, each in failures.items() if isinstance(each, Problem)}
-    if not files or len(told) < len(failures):
+    reasons = {name: _with_hint(name, each) for name, each in failures.items() if isinstance(each, Problem)}
+    if not files or len(reasons) < len(failures):
         raise gather(failures, "read certificates")
-    return files, told
+    return files, reasons
 
 
-def _told(name: str, problem: Problem) -> str:
+def _with_hint(name: str, problem: Problem) -> str:
     return bare(name, problem) + (f" ({problem.hint})" if problem.hint else "")
 
 

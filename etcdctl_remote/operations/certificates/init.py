@@ -18,7 +18,7 @@ from ...errors import Refused, UsageError
 from ...pki import importing
 from ...pki.authority import Authority
 from ...pki.crl import Port
-from ...pki.generation import Authorities, Generation, adopt, new_authorities
+from ...pki.generation import Authorities, Generation, from_cas, new_authorities
 from ...pki.keyring import Passphrase
 from ...pki.profiles import Profile, node_profiles
 from ...pki.reading import seen
@@ -40,7 +40,7 @@ class Imports:
 
 
 @dataclass(frozen=True)
-class Result:
+class InitResult:
     """What was done, or would be."""
 
     done: tuple[str, ...]
@@ -73,7 +73,7 @@ def refuse_second(session: Session) -> None:
         )
 
 
-def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run: bool) -> Result:
+def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run: bool) -> InitResult:
     """Create or import the CAs. If the store has CAs already, protect their keys as the inventory says."""
     _refuse_conflicting_flags(cluster, imports)
     now = datetime.now(UTC)
@@ -81,14 +81,14 @@ def certs_init(cluster: ClusterSpec, store: Store, imports: Imports, *, dry_run:
     held = store.load()
     if held:
         _refuse_other(cluster, held, wanted)
-        return Result(tuple(_resealed(cluster, store, dry_run=dry_run)), warnings, held.authorities)
+        return InitResult(tuple(_resealed(cluster, store, dry_run=dry_run)), warnings, held.authorities)
     made = new_authorities(cluster, now)
     authorities = Authorities(wanted.get("client", made.client), wanted.get("peer", made.own_peer))
     done = tuple(_line(cluster, name, ca, taken=name in wanted) for name, ca in authorities.distinct.items())
     if not dry_run:
-        begun = replace(adopt(authorities), issued=done, new_authorities=True, seen=seen(store.root))
+        begun = replace(from_cas(authorities), issued=done, new_authorities=True, seen=seen(store.root))
         store.save(begun)
-    return Result(done, warnings, authorities)
+    return InitResult(done, warnings, authorities)
 
 
 def _refuse_conflicting_flags(cluster: ClusterSpec, imports: Imports) -> None:

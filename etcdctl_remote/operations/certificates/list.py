@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from ...errors import Problem, bare, gather
 from ...observed.certificates.judging import judge
 from ...observed.certificates.on_node import NodeCertificates, look
-from ...observed.certificates.verdicts import Report, Survey
+from ...observed.certificates.verdicts import CertReport, Survey
 from ...pki.generation import Generation
 from ...pki.issued import Issued, for_listing
 from ...pki.resealing import protection_warnings
@@ -16,7 +16,7 @@ from ...pki.rotation import waits
 from ..session import Session
 
 
-def certs(session: Session, within: timedelta | None = None) -> Report:
+def certs(session: Session, within: timedelta | None = None) -> CertReport:
     """Check all places at once, and judge. Unreachable hosts are included, with the reason.
 
     `within`: what counts as expiring; None: the last third of a certificate's lifetime.
@@ -28,7 +28,7 @@ def certs(session: Session, within: timedelta | None = None) -> Report:
     unreachable = {name: bare(name, problem) for name, problem in problems.items()}
     hints = {name: problem.hint for name, problem in problems.items() if problem.hint}
     survey = Survey(cluster, held, nodes, unreachable, datetime.now(UTC), within, applications, hints)
-    return Report(
+    return CertReport(
         cluster.name,
         survey.now,
         judge(survey),

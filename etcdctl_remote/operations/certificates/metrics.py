@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from ...observed.certificates.verdicts import MILD, Report, Row
+from ...observed.certificates.verdicts import MILD, CertReport, Row
 from .. import prometheus
 from ..prometheus import Sample
 
@@ -19,17 +19,17 @@ _HELP = {
 }
 
 
-def write(path: Path, report: Report) -> None:
+def write(path: Path, report: CertReport) -> None:
     """Replace the file."""
     prometheus.write(path, exposition(report))
 
 
-def exposition(report: Report) -> str:
+def exposition(report: CertReport) -> str:
     """Render the report in Prometheus' text format."""
     return prometheus.rendered(_HELP, report.cluster, _samples(report))
 
 
-def _samples(report: Report) -> Iterator[Sample]:
+def _samples(report: CertReport) -> Iterator[Sample]:
     for row in report.rows:
         if row.gone:
             continue

@@ -43,14 +43,14 @@ PAUSES: dict[State, Pause] = {State.TRUST_BOTH: "before-leaves", State.NEW_LEAVE
 
 
 @dataclass(frozen=True)
-class Task:
+class CaRequest:
     """What is asked for."""
 
     which: Collection[Which] = rotation.BOTH
     pause: Pause = ""
 
 
-def replace_ca(session: Session, consent: Consent, task: Task) -> Plan:
+def replace_ca(session: Session, consent: Consent, task: CaRequest) -> Plan:
     """Replace the CAs, or continue where an earlier run stopped; return all that was planned."""
     cluster, held, clock = resolved(session.cluster), require_certificates(session), datetime.now(UTC)
     _refuse_which(cluster, held, task.which)

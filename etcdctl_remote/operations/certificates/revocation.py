@@ -10,7 +10,7 @@ from pathlib import Path
 from ...desired.inventory import reader
 from ...errors import Refused, UsageError
 from ...pki import crl, issued
-from ...pki.crl import Port, Revocations, Revoked, Target
+from ...pki.crl import Port, Revocations, Revoked, ToRevoke
 from ...pki.generation import Generation
 from ...pki.issued import Issued
 from ...pki.profiles import Kind
@@ -41,7 +41,7 @@ def refuse_bad_input(source: Path, wanted: RevokeOptions) -> None:
         _refuse_unsigned(held, _new(held, targets))
 
 
-def found(root: Path, held: Generation, wanted: RevokeOptions, now: datetime) -> tuple[Target, ...]:
+def found(root: Path, held: Generation, wanted: RevokeOptions, now: datetime) -> tuple[ToRevoke, ...]:
     """Find what is to be revoked; UsageError if there is no such certificate, Refused if a node needs it."""
     if bool(wanted.name) == bool(wanted.serial):
         raise UsageError(
@@ -66,7 +66,7 @@ def found(root: Path, held: Generation, wanted: RevokeOptions, now: datetime) ->
 
 def listed(
     held: Generation,
-    targets: Sequence[Target],
+    targets: Sequence[ToRevoke],
     wanted: RevokeOptions,
     now: datetime,
     *,
@@ -91,8 +91,8 @@ def listed(
 
 
 def where_listed(
-    held: Generation, targets: Sequence[Target], revocations: Revocations, wanted: RevokeOptions
-) -> tuple[Target, ...]:
+    held: Generation, targets: Sequence[ToRevoke], revocations: Revocations, wanted: RevokeOptions
+) -> tuple[ToRevoke, ...]:
     """Fill in the ports of unknown serials from the lists. A serial in an imported list counts as known."""
     entries = {entry.serial: entry for entry in revocations.entries}
     return tuple(
@@ -107,7 +107,7 @@ def where_listed(
     )
 
 
-def _new(held: Generation, targets: Sequence[Target]) -> list[Revoked]:
+def _new(held: Generation, targets: Sequence[ToRevoke]) -> list[Revoked]:
     return [target.revoked for target in targets if target.revoked.serial not in held.revocations.serials]
 
 
@@ -129,7 +129,7 @@ def _refuse_unsigned(held: Generation, new: Sequence[Revoked]) -> None:
 
 def _by_serial(
     root: Path, held: Generation, register: Sequence[Issued], wanted: RevokeOptions, now: datetime
-) -> Target:
+) -> ToRevoke:
     serial = _hex(wanted.serial)
     in_use = [slot for slot, leaf in held.leaves.items() if leaf.serial == serial]
     if in_use:
@@ -152,17 +152,21 @@ def _by_serial(
         return _issued(one, held, now)
     former = former_leaf(root, serial)
     if former is None:
-        return Target(Revoked(serial, "", now, None, ("client", "peer")), None, accounted=False, known=False)
+        return ToRevoke(
+            Revoked(serial, "", now, None, ("client", "peer")), None, accounted=False, known=False
+        )
     (node, kind), credential, leaf = former
     name = f"the former {kind.value} certificate of {node}"
-    return Target(Revoked(serial, name, now, leaf.not_after, _ports(kind, held)), credential, accounted=False)
+    return ToRevoke(
+        Revoked(serial, name, now, leaf.not_after, _ports(kind, held)), credential, accounted=False
+    )
 
 
-def _issued(one: Issued, held: Generation, now: datetime) -> Target:
+def _issued(one: Issued, held: Generation, now: datetime) -> ToRevoke:
     """Build the target. A certificate without client usage cannot connect, so it is tested with a twin."""
     credential = one.credential if "client" in one.leaf.usages else None
     revoked = Revoked(one.leaf.serial, one.name, now, one.leaf.not_after, _ports(Kind.CLIENT, held))
-    return Target(revoked, credential)
+    return ToRevoke(revoked, credential)
 
 
 def _ports(kind: Kind, held: Generation) -> tuple[Port, ...]:

@@ -8,19 +8,19 @@ from datetime import UTC, datetime
 from ...errors import Failed
 from ...observed.certificates.acceptance import Acceptance, Protocol, probe
 from ...pki.authority import Authority, Credential, key_pem, new_key
-from ...pki.crl import Port, Target
+from ...pki.crl import Port, ToRevoke
 from ...pki.generation import Generation
 from ...pki.profiles import Kind, Profile
 from ...remote.host import Host
 from ..session import Session
 
-SPOKEN: Mapping[Port, tuple[Protocol, ...]] = {"client": ("h2", "http/1.1"), "peer": ("http/1.1",)}
+PROTOCOLS: Mapping[Port, tuple[Protocol, ...]] = {"client": ("h2", "http/1.1"), "peer": ("http/1.1",)}
 """What each port speaks."""
 ATTEMPTS = 3
 _WORDS: Mapping[Protocol, str] = {"h2": "gRPC", "http/1.1": "HTTP"}
 
 
-def prove(session: Session, held: Generation, targets: Sequence[Target]) -> None:
+def prove(session: Session, held: Generation, targets: Sequence[ToRevoke]) -> None:
     """Connect to every member with each revoked certificate, then with a valid one; Failed names wrong results."""
     shown = {target.revoked.serial: _shown(session, held, target) for target in targets}
 
@@ -56,9 +56,9 @@ def _wrong(session: Session, held: Generation, host: Host, port: Port, revoked: 
     number = cluster.ports.client if port == "client" else cluster.ports.peer
     good = held.credential(node.name, Kind.CLIENT if port == "client" else Kind.PEER)
     wrong = []
-    for protocol in SPOKEN[port]:
+    for protocol in PROTOCOLS[port]:
         where = f"port {number} ({_WORDS[protocol]})"
-        bad, fine = (_dialled(host, node.bind, number, own, protocol) for own in (revoked, good))
+        bad, fine = (_probed(host, node.bind, number, own, protocol) for own in (revoked, good))
         if bad.accepted is not False:
             wrong.append(f"{where} {_said(bad)}")
         if fine.accepted is not True:
@@ -66,7 +66,7 @@ def _wrong(session: Session, held: Generation, host: Host, port: Port, revoked: 
     return wrong
 
 
-def _dialled(host: Host, address: str, port: int, own: Credential, protocol: Protocol) -> Acceptance:
+def _probed(host: Host, address: str, port: int, own: Credential, protocol: Protocol) -> Acceptance:
     """Connect until the result is conclusive: a busy member gets up to `ATTEMPTS` tries."""
     answers = (probe(host, address, port, own, protocol) for _ in range(ATTEMPTS))
     answer = next(answers)
@@ -83,7 +83,7 @@ def _said(bad: Acceptance) -> str:
     )
 
 
-def _shown(session: Session, held: Generation, target: Target) -> dict[Port, Credential]:
+def _shown(session: Session, held: Generation, target: ToRevoke) -> dict[Port, Credential]:
     """Choose what to present to each port: the certificate itself, or a twin."""
     if target.credential:
         return dict.fromkeys(target.revoked.ports, target.credential)
@@ -99,10 +99,10 @@ def _shown(session: Session, held: Generation, target: Target) -> dict[Port, Cre
         "so the test uses a temporary certificate with the same serial, "
         "signed by this cluster's CA. Its key is discarded afterwards"
     )
-    return {port: _twin(signers[port], target.revoked.serial) for port in target.revoked.ports}
+    return {port: _same_serial(signers[port], target.revoked.serial) for port in target.revoked.ports}
 
 
-def _twin(signer: Authority, serial: str) -> Credential:
+def _same_serial(signer: Authority, serial: str) -> Credential:
     """A certificate like the revoked one: etcd compares serials only."""
     key = new_key("ecdsa-p256")
     profile = Profile("revoked", (), (), ("client",), 1, uris=("urn:etcdctl-remote:revoked",))

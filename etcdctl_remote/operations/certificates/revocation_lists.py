@@ -13,12 +13,16 @@ from ...desired.inventory.encoding import whole
 from ...errors import Refused, UsageError
 from ...pki import crl
 from ...pki.authority import Authority
-from ...pki.crl import Port, Revocations, Revoked, Target
+from ...pki.crl import Port, Revocations, Revoked, ToRevoke
 from ...pki.generation import Generation
 
 
 def import_lists(
-    held: Generation, targets: Sequence[Target], paths: str, signers: Mapping[Port, Authority], now: datetime
+    held: Generation,
+    targets: Sequence[ToRevoke],
+    paths: str,
+    signers: Mapping[Port, Authority],
+    now: datetime,
 ) -> Revocations:
     """Import lists from comma-separated files. Each must also contain all earlier revocations.
 
@@ -66,7 +70,7 @@ def _by_port(
 
 
 def _wrong(
-    held: Generation, targets: Sequence[Target], holds: Mapping[Port, frozenset[str]], now: datetime
+    held: Generation, targets: Sequence[ToRevoke], holds: Mapping[Port, frozenset[str]], now: datetime
 ) -> Iterator[str]:
     """Say what the lists lack."""
     for target in targets:
@@ -83,7 +87,7 @@ def _wrong(
 
 
 def _entries(
-    before: Revocations, targets: Sequence[Target], ports: Mapping[str, tuple[Port, ...]], now: datetime
+    before: Revocations, targets: Sequence[ToRevoke], ports: Mapping[str, tuple[Port, ...]], now: datetime
 ) -> tuple[Revoked, ...]:
     """Add the new entries. Earlier ones also get every port whose list now contains them."""
     known = {target.revoked.serial: target.revoked for target in targets}

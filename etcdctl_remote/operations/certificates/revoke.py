@@ -19,7 +19,7 @@ from datetime import UTC, datetime
 from ...errors import Refused
 from ...observed.state import ClusterState
 from ...pki import crl
-from ...pki.crl import Revocations, Target
+from ...pki.crl import Revocations, ToRevoke
 from ...pki.generation import Generation
 from ...pki.keyring import Sealed
 from ...plan.step import Plan
@@ -87,7 +87,7 @@ def revoke(session: Session, consent: Consent, wanted: RevokeOptions) -> Plan:
     return todo
 
 
-def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Sequence[Target]) -> Plan:
+def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Sequence[ToRevoke]) -> Plan:
     """Plan as deploy does, one node after the other. `held` is the store before this revocation."""
     if not now.formed:
         raise Refused(f"{want.cluster.name} is not running yet; nothing was changed", "run `deploy` first")
@@ -95,7 +95,7 @@ def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Seque
         raise lost_quorum(want, now)
     drift = planner.plan(replace(want, generation=held), now)
     unaccounted = [target.revoked.serial for target in targets if not target.accounted]
-    if drift and any(_refused_anew(want, now, serial) for serial in unaccounted):
+    if drift and any(_newly_refused(want, now, serial) for serial in unaccounted):
         switch_certificates.refuse_lost_revocations(replace(want, generation=held), now)
         raise Refused(
             "the nodes do not match the inventory and may still use the certificate, "
@@ -119,7 +119,7 @@ def plan(want: DesiredState, now: ClusterState, held: Generation, targets: Seque
     return replace(switch_certificates.titled_for_lists(todo), notes=notes)
 
 
-def _unknown(want: DesiredState, now: ClusterState, targets: Sequence[Target]) -> tuple[str, ...]:
+def _unknown(want: DesiredState, now: ClusterState, targets: Sequence[ToRevoke]) -> tuple[str, ...]:
     """Warn of a serial that neither the store nor a node knows."""
     there = {
         serial
@@ -131,7 +131,7 @@ def _unknown(want: DesiredState, now: ClusterState, targets: Sequence[Target]) -
     return (UNKNOWN,) if lost else ()
 
 
-def _refused_anew(want: DesiredState, now: ClusterState, serial: str) -> bool:
+def _newly_refused(want: DesiredState, now: ClusterState, serial: str) -> bool:
     """Whether some node still accepts the serial on a port that will refuse it."""
     files = [file for file, der in want.generation.revocations.files.items() if serial in crl.serials(der)]
     return not files or any(

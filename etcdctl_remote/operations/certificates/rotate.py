@@ -95,7 +95,7 @@ def plan(want: DesiredState, now: ClusterState, clock: datetime) -> Plan:
     serving = [name for name in seen if now.hosts[name].well]
     broken = [name for name in writes if name not in serving]
     awaited = [*serving, *(name for name in broken if not _stopped(now.hosts[name]))]
-    _refuse_sick(want, now, [name for name in seen if name not in awaited], writes)
+    _refuse_down(want, now, [name for name in seen if name not in awaited], writes)
 
     crashed = _crashed(now, writes)
     repaired = broken if now.has_quorum else [*broken, *crashed]
@@ -145,19 +145,19 @@ def _other_cas(want: DesiredState, behind: Collection[str]) -> Refused:
     )
 
 
-def _refuse_sick(want: DesiredState, now: ClusterState, others: list[str], todo: Collection[str]) -> None:
+def _refuse_down(want: DesiredState, now: ClusterState, others: list[str], todo: Collection[str]) -> None:
     """Refuse to touch members while another one is unhealthy for a reason other than its certificates.
 
     Expired certificates anywhere may be the reason, even for a member whose own certificates are new.
     """
     expired = any(renewal.expired for renewal in want.generation.renewals)
-    sick = {name: conditions.silence(now, name) for name in others if now.hosts[name].unit.running}
-    if sick and now.has_quorum and todo and not expired:
+    unhealthy = {name: conditions.silence(now, name) for name in others if now.hosts[name].unit.running}
+    if unhealthy and now.has_quorum and todo and not expired:
         raise Refused(
-            f"{', '.join(sick)}: running but unhealthy, although the certificates are correct. "
+            f"{', '.join(unhealthy)}: running but unhealthy, although the certificates are correct. "
             "No other member is touched until that is fixed; nothing was changed",
             "find the cause with `health`, `certs` and `logs`, and fix it first",
-            sick,
+            unhealthy,
         )
 
 

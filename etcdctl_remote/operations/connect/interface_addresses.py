@@ -13,7 +13,7 @@ from ...errors import Failed, Problem, UsageError, answered
 from ...remote.fleet import Fleet
 from ...remote.host import Command, Host
 
-_PASSING = frozenset({"secondary", "deprecated", "temporary", "dadfailed"})
+_TRANSIENT = frozenset({"secondary", "deprecated", "temporary", "dadfailed"})
 """Flags of an address that may disappear, or that another tool may move."""
 DOING = "read interface addresses"
 
@@ -63,7 +63,7 @@ def candidates(listed: str) -> list[str]:
     found: dict[str, list[tuple[str, bool]]] = {"inet": [], "inet6": []}
     for line in listed.split("\n"):
         fields = line.partition("\\")[0].split()
-        if len(fields) > 3 and fields[2] in found and not _PASSING & set(fields):
+        if len(fields) > 3 and fields[2] in found and not _TRANSIENT & set(fields):
             text, _, prefix = fields[3].partition("/")
             with suppress(ValueError):
                 found[fields[2]].append((words.address(text), prefix not in ("", "32", "128")))

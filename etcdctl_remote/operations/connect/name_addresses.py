@@ -68,8 +68,8 @@ def _resolved_by_others(session: Session, host: Host, name: str) -> set[str]:
         scripts.load("preflight/resolve"), (name,), about=about, writes=False, root=False, timeout=10
     )
     others = {other: each for other, each in session.fleet.hosts.items() if other != host.name}
-    told, _ = answered(session.fleet.spread(others, lambda other: other.run(command).text), about)
-    return _parsed(line for text in told.values() for line in text.splitlines())
+    answers, _ = answered(session.fleet.spread(others, lambda other: other.run(command).text), about)
+    return _parsed(line for text in answers.values() for line in text.splitlines())
 
 
 def _parsed(lines: Iterable[str]) -> set[str]:

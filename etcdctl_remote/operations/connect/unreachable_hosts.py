@@ -20,7 +20,7 @@ def problem(session: Session) -> Problem:
     away = [name for name, each in session.unreachable.items() if _silent(each)]
     if away and session.fleet.hosts:
         with suppress(Problem):
-            ways = "; ".join(_ways(session, session.observe(), away))
+            ways = "; ".join(_hints(session, session.observe(), away))
             found = copy(found)
             found.hint = "; ".join(filter(None, (found.hint, ways)))
     return found
@@ -31,7 +31,7 @@ def _silent(each: Problem) -> bool:
     return isinstance(each, Unreachable) and not isinstance(each, HostKeyRefused | LoginFailed)
 
 
-def _ways(session: Session, now: ClusterState, away: list[str]) -> Iterator[str]:
+def _hints(session: Session, now: ClusterState, away: list[str]) -> Iterator[str]:
     cluster = session.cluster
     # Without the CA keys a new node gets no certificates, and creating new CAs needs all hosts.
     found = () if lost_certificates.keyless(session) else vacancies(cluster, now)

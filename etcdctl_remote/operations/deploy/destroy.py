@@ -28,7 +28,7 @@ from ..rollout.safety_checks import refuse_unreachable
 from ..rollout.uninstall import OURS, installed, kept_log_files, uninstall_steps
 from ..session import Session
 
-STRANGE = {Data.OTHER: "files that are not etcd's"}
+NOT_ETCD = {Data.OTHER: "files that are not etcd's"}
 
 
 def destroy(session: Session, consent: Consent, *, confirm: str, delete_data: bool) -> Plan:
@@ -89,7 +89,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, at: datetime, *, token: str, d
     up = [name for name, host in mine.items() if host.unit.active not in ("inactive", "failed")]
     stages = (
         *stop_all_stages(cluster, up, now),
-        Stage("Remove what was installed", take, gate=conditions.nobody_runs(tuple(mine))),
+        Stage("Remove what was installed", take, gate=conditions.none_runs(tuple(mine))),
     )
     note = (
         "data directories are DELETED"
@@ -127,7 +127,7 @@ def _refuse_moved(cluster: ClusterSpec, mine: Mapping[str, HostState]) -> None:
 def _staying(cluster: ClusterSpec, host: HostState) -> list[str]:
     """Name the directories that stay because they may not be ours, and the data that cannot be kept."""
     notes = [
-        f"{host.node}: {path} is kept: it holds {STRANGE.get(data, data)}"
+        f"{host.node}: {path} is kept: it holds {NOT_ETCD.get(data, data)}"
         for path, data in data_paths(cluster, host)
         if data not in (Data.ABSENT, *OURS)
     ]

@@ -7,11 +7,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from ...desired.inventory import reader
-from ...desired.inventory.init import Login, new_inventory
+from ...desired.inventory.init import SshFlags, new_inventory
 from ...errors import UsageError
 
 
-def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, login: Login) -> Path:
+def init(path: str, *, cluster: str, nodes: Sequence[str], version: str, login: SshFlags) -> Path:
     """Write the inventory and return its path."""
     target = Path(path or "inventory.yaml").expanduser()
     if login.key and not login.key.startswith("~") and target.parent != Path():

@@ -209,7 +209,7 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
             "remove those nodes from the inventory",
             strangers,
         )
-    _refuse_hollow(cluster, now)
+    _refuse_without_data(cluster, now)
     refuse_obstacles(now, (name for name, host in up.items() if host.well), anyway=BY_HAND)
     note = (
         f"every client of {cluster.name} stops working: a Kubernetes control plane becomes read-only or "
@@ -218,7 +218,7 @@ def plan_stop(cluster: ClusterSpec, now: ClusterState, held: Generation | None =
     return Plan(f"stop {cluster.name}", tuple(stop_all_stages(cluster, up, now)), (note,) if up else ())
 
 
-def _refuse_hollow(cluster: ClusterSpec, now: ClusterState) -> None:
+def _refuse_without_data(cluster: ClusterSpec, now: ClusterState) -> None:
     """Refuse to stop a member whose data was removed while it ran: it would not start again."""
     found = {
         name: gone(cluster, host) for name, host in now.hosts.items() if runs_without_data(cluster, host)

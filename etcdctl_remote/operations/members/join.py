@@ -240,14 +240,14 @@ class CatchUp:
         if host is None or not host.unit.running:
             return conditions.why_silent(now, self.node)
         if host.endpoint is None:
-            return self._takes_in(now, host.taken_in) or conditions.why_silent(now, self.node)
+            return self._received(now, host.received) or conditions.why_silent(now, self.node)
         furthest, applied = now.furthest, host.endpoint.raft_applied
         if host.serving or (furthest - applied <= LAG and applied >= NEAR * furthest):
             return None
         pace = self._pace("entries", now, applied, furthest, lambda rate: f"{rate:.0f}")
         return f"{self.node} has applied {applied} of {furthest} entries{pace}"
 
-    def _takes_in(self, now: ClusterState, there: int) -> str:
+    def _received(self, now: ClusterState, there: int) -> str:
         """Say how much of the database has arrived; empty while none has."""
         whole = max((h.endpoint.db_size for h in now.hosts.values() if h.endpoint), default=0)
         if not there:

@@ -90,7 +90,7 @@ def once_stopped(leaver: Leaver, host: HostState, title: str, steps: Sequence[St
     if host.unit.active not in ("inactive", "failed"):
         stop = permit(Intent(Act.STOP, host.node), also=unlisted)
         yield Stage(f"Stop {host.node}", (StopEtcd(host.node),), gate=stop, kind=StageKind.STOP_REMOVED)
-    stopped = conditions.every(conditions.nobody_runs([host.node]), unlisted)
+    stopped = conditions.every(conditions.none_runs([host.node]), unlisted)
     yield Stage(title, tuple(steps), gate=stopped, kind=StageKind.UNINSTALL_REMOVED)
 
 

@@ -40,8 +40,8 @@ def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
         )
     if to == leader:
         return Plan(title, notes=(Fact(f"{to} is already the leader"),))
-    successor, told = _successor(cluster, now, to, leader), now.hosts[leader].installed
-    if told is None:
+    successor, config = _successor(cluster, now, to, leader), now.hosts[leader].installed
+    if config is None:
         raise Refused(
             f"{leader} is the leader, but its etcd was not installed by etcdctl-remote; nothing was changed",
             "see `status`",
@@ -49,7 +49,7 @@ def plan(cluster: ClusterSpec, now: ClusterState, to: str) -> Plan:
     name = cluster.node(to).name if to else membership.gate_name(now, successor)
     stage = Stage(
         f"Transfer leadership to {name}",
-        (MoveLeader(leader, name, successor.id, told.argv, stops=False),),
+        (MoveLeader(leader, name, successor.id, config.argv, stops=False),),
         gate=planned(Intent(Act.MOVE_LEADER, leader), now=now, also=_well(successor)),
         until=_leads(name),
         deadline=HAND_OVER,

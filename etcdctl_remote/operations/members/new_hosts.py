@@ -14,7 +14,7 @@ from ...pki.generation import Due
 from ..rollout import membership
 from ..rollout.check_settings import refuse_unstartable
 from ..rollout.desired_state import DesiredState
-from ..rollout.misplaced_data import at_home
+from ..rollout.misplaced_data import in_place
 from ..rollout.safety_checks import refuse_unfit_hosts
 from ..session import Session
 
@@ -93,7 +93,7 @@ def preflight(session: Session, want: DesiredState, now: ClusterState, turnover:
 
     cluster = replace(want.cluster, nodes=tuple(n for n in want.cluster.nodes if n.name in now.hosts))
     fleet = replace(session.fleet, hosts={n: h for n, h in session.fleet.hosts.items() if n in now.hosts})
-    elsewhere = [name for name, host in now.hosts.items() if host.serving and not at_home(cluster, host)]
+    elsewhere = [name for name, host in now.hosts.items() if host.serving and not in_place(cluster, host)]
     checks.refuse_failing(
         cluster,
         want.generation,

@@ -30,8 +30,8 @@ def find(cluster: ClusterSpec, now: ClusterState, name: str) -> Target:
         refuse_ambiguous(cluster, now, node, member)
         return Target(gate_name(now, member) if member else name, node, member)
     nodes = nodes_by_id(cluster, now)
-    ghosts = [member for member in now.members if member.id not in nodes]
-    same = [member for member in ghosts if name in (member.name, f"{member.id:x}")]
+    absent = [member for member in now.members if member.id not in nodes]
+    same = [member for member in absent if name in (member.name, f"{member.id:x}")]
     if len(same) > 1:
         ids = ", ".join(f"{member.id:x}" for member in same)
         raise UsageError(f"{len(same)} members are named {name}", f"name one by its id: {ids}")
@@ -40,7 +40,7 @@ def find(cluster: ClusterSpec, now: ClusterState, name: str) -> Target:
     owner = next((nodes[m.id].name for m in now.members if m.id in nodes and name == f"{m.id:x}"), "")
     if owner:
         raise UsageError(f"member {name} is the node {owner}", f"use its name: --name {owner}")
-    known = [node.name for node in cluster.nodes] + [member.name or f"{member.id:x}" for member in ghosts]
+    known = [node.name for node in cluster.nodes] + [member.name or f"{member.id:x}" for member in absent]
     raise UsageError(
         f"no node or member is named {name}; nothing was changed", f"choose one of: {', '.join(known)}"
     )
@@ -77,9 +77,9 @@ def _ambiguities(
             own = nodes.get(same.id)
             way = f"it belongs to node {own.name}" if own else f"run `remove-node --name {same.id:x}` first"
             yield f"member {same.id:x} at {' '.join(same.peer_urls)} is also named {node.name}: {way}"
-    ghosts = [each for each in now.members if each.id not in nodes]
-    if member is None and host is None and ghosts:
-        found = ", ".join(f"{each.id:x} ({each.name or 'never started'})" for each in ghosts)
+    absent = [each for each in now.members if each.id not in nodes]
+    if member is None and host is None and absent:
+        found = ", ".join(f"{each.id:x} ({each.name or 'never started'})" for each in absent)
         yield (
             f"its host cannot be asked, and these members belong to no node: {found}. "
             f"If {node.name} is one of them, remove that member first with `remove-node --name NAME`"

@@ -24,7 +24,7 @@ def _unlisted(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
         for name, host in now.hosts.items()
         if host.installed and host.data is Data.MEMBER
     }
-    pairs = sorted(pair.partition("=") for told in here.values() for pair in told.listed)
+    pairs = sorted(pair.partition("=") for config in here.values() for pair in config.listed)
     pairs += [(each.name or f"{each.id:x}", "=", url) for each in now.last_members for url in each.peer_urls]
     return {url: name for name, _, url in pairs if name not in here and url not in nodes}
 

@@ -116,7 +116,7 @@ def swap(job: Rebuild, suffix: str = "unused") -> Stage:
         steps += [step for step in _install(job, node) if not _harmless(step)]
     # The new cluster has the inventory's members, with new ids, so a pending member change no longer applies.
     steps += [pending_change.deleting(change.host) for change in pending_change.read(job.now)]
-    return Stage("Switch to the new data", tuple(steps), gate=conditions.nobody_runs(job.note.hosts))
+    return Stage("Switch to the new data", tuple(steps), gate=conditions.none_runs(job.note.hosts))
 
 
 def start(job: Rebuild) -> Stage:

@@ -79,8 +79,8 @@ def with_old_data(now: ClusterState, note: RestoreNote, kept: Mapping[str, Moved
         host = hosts[name]
         if old.member and host.installed:
             wal = host.installed.wal and f"{host.installed.wal}/{place}"
-            told = replace(host.installed, data=f"{host.installed.data}/{place}", wal=wal)
-            hosts[name] = replace(host, data=Data.MEMBER, installed=told)
+            config = replace(host.installed, data=f"{host.installed.data}/{place}", wal=wal)
+            hosts[name] = replace(host, data=Data.MEMBER, installed=config)
         else:
             hosts[name] = replace(host, data=Data.ABSENT)
     return replace(now, hosts=hosts)

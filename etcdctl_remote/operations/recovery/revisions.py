@@ -37,7 +37,7 @@ def restore_command_with_bump(
     version, words = cluster.version, restore_command(cluster.version)
     if not can_raise(version):
         return words
-    highest = max((told for told in _told(now).values() if told <= _furthest(at)), default=0)
+    highest = max((revision for revision in _revisions(now).values() if revision <= _furthest(at)), default=0)
     above = max(highest + JUMP, int(at.timestamp()) * PACE)
     by = f"{RAISE}{JUMP}:{above}" if revision is None else f"{_BUMP}{max(JUMP, above - revision)}"
     return (*words, by, "--mark-compacted")
@@ -57,15 +57,15 @@ def tell_restarts(session: Session) -> None:
 
 def implausible_notes(now: ClusterState, at: datetime) -> Iterator[str]:
     """Name members that report an impossible revision. It is ignored: near the largest number, etcd stops for good."""
-    for name, told in sorted(_told(now).items()):
-        if told > _furthest(at):
+    for name, revision in sorted(_revisions(now).items()):
+        if revision > _furthest(at):
             yield (
-                f"{name} reports revision {told}, which is impossibly high: the new revisions will be lower. If clients "
+                f"{name} reports revision {revision}, which is impossibly high: the new revisions will be lower. If clients "
                 "have seen that revision, restart every client that watches keys"
             )
 
 
-def _told(now: ClusterState) -> dict[str, int]:
+def _revisions(now: ClusterState) -> dict[str, int]:
     return {name: host.endpoint.revision for name, host in now.hosts.items() if host.endpoint}
 
 

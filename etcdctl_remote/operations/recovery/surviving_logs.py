@@ -106,8 +106,8 @@ def snapshot_step(cluster: ClusterSpec, now: ClusterState, best: Survivor, into:
 def refuse_unread(now: ClusterState, found: Mapping[str, Survivor]) -> None:
     """Refuse to choose while a member's log could not be read: it may be the newest."""
     if unread := [name for name, host in now.hosts.items() if host.data is Data.MEMBER and name not in found]:
-        told = now.hosts[unread[0]].installed
-        data = told.data if told else "DATA"
+        config = now.hosts[unread[0]].installed
+        data = config.data if config else "DATA"
         raise Refused(
             f"the log of {', '.join(unread)} could not be read, and it may have the newest writes; nothing was changed",
             f"the reason is shown above. If permission is denied, run `sudo chown -R --reference={data} {data}/member` "
@@ -141,7 +141,7 @@ def refuse_mixed(cluster: ClusterSpec, found: Mapping[str, Survivor]) -> None:
     )
 
 
-class _Enough(Exception):
+class _EndOfLog(Exception):
     """The rest of a file is empty."""
 
 
@@ -165,13 +165,13 @@ def _file(host: Host, places: tuple[str, str], back: int) -> Survivor | None:
             head.extend(data)
             if head.count(b"\n") < 2:
                 if len(head) > HEAD:
-                    raise _Enough
+                    raise _EndOfLog
                 return
             first, second, data = bytes(head).split(b"\n", 2)
             head[:] = first + b"\n" + second + b"\n"
         reading.take(data)
         if reading.ended:
-            raise _Enough
+            raise _EndOfLog
 
     command = Command(
         scripts.load("restore/send_log"),
@@ -180,7 +180,7 @@ def _file(host: Host, places: tuple[str, str], back: int) -> Survivor | None:
         writes=False,
     )
     code = 0
-    with suppress(_Enough):
+    with suppress(_EndOfLog):
         code = host.stream(command, None, take, errors.take)
     if code:
         raise Failed(f"{host.name}: the log in {log} cannot be read: {line(errors)}", "check that directory")

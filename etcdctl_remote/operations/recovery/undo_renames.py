@@ -109,7 +109,7 @@ def _back(cluster: ClusterSpec, now: ClusterState, note: RestoreNote, at: dateti
     if note.done:
         yield write_note(cluster, replace(note, done=False), "Record that the undo has started")
     back = tuple(PutBack(name, places) for name in note.hosts)
-    yield Stage("Move the previous data back", back, gate=conditions.nobody_runs(tuple(now.hosts)))
+    yield Stage("Move the previous data back", back, gate=conditions.none_runs(tuple(now.hosts)))
 
 
 def _made(at: datetime) -> str:

@@ -17,11 +17,11 @@ from ..session import Session
 def refuse_status_denied(session: Session, now: ClusterState, stops: Collection[Version]) -> None:
     """Refuse a version on the path that would deny us the status: we could not observe its first member."""
     hiding = [version for version in stops if advisories.hides_status(version)]
-    told = {name: host.installed for name, host in now.hosts.items() if host.installed}
-    if not hiding or not told:
+    configs = {name: host.installed for name, host in now.hosts.items() if host.installed}
+    if not hiding or not configs:
         return
     said = session.fleet.each(
-        lambda host: _denied(host, told[host.name]), tuple(told), doing="checking permissions in etcd"
+        lambda host: _denied(host, configs[host.name]), tuple(configs), doing="checking permissions in etcd"
     )
     denied = {name: why for name, why in sorted(said.items()) if why}
     if denied:
@@ -39,13 +39,13 @@ def refuse_status_denied(session: Session, now: ClusterState, stops: Collection[
         )
 
 
-def _denied(host: Host, told: UnitConfig) -> str:
+def _denied(host: Host, config: UnitConfig) -> str:
     """Return etcd's error if our certificate lacks the root role. In every version, only that role may list users."""
     try:
         host.run(
             Command(
                 scripts.load("etcdctl/read"),
-                (*told.argv, "user", "list"),
+                (*config.argv, "user", "list"),
                 about="list etcd's users",
                 writes=False,
             )

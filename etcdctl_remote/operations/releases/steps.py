@@ -257,7 +257,7 @@ def newest_etcdctl(cluster: ClusterSpec, now: ClusterState) -> tuple[str, tuple[
     """
     running = running_releases(cluster, now)
     node = max(running, key=lambda name: (running[name], name == now.leader))
-    told = now.hosts[node].installed
-    if told is None:
+    config = now.hosts[node].installed
+    if config is None:
         raise Failed(f"{node}: this cluster's etcd is not installed there")
-    return node, told.paths.argv(told.endpoint, f"{Layout.release(running[node])}/etcdctl")
+    return node, config.paths.argv(config.endpoint, f"{Layout.release(running[node])}/etcdctl")

@@ -55,7 +55,7 @@ from .steps import (
 
 
 @dataclass(frozen=True)
-class Request:
+class UpgradeRequest:
     """What the operator asks for."""
 
     target: Version
@@ -65,7 +65,7 @@ class Request:
     """Whether the target is an older patch of the same minor version, which etcd treats like an upgrade."""
 
 
-def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
+def upgrade(session: Session, consent: Consent, request: UpgradeRequest) -> Plan:
     """Upgrade, or continue where an earlier run stopped; return the whole plan.
 
     The plan that is shown is a forecast. Each restart is planned again, within the risks that were agreed to.
@@ -84,8 +84,8 @@ def upgrade(session: Session, consent: Consent, request: Request) -> Plan:
     refuse_unfit_inventory(cluster.source, releases)
     refuse_status_denied(session, now, releases)
 
-    stop_overs = upgrade_path.stop_overs(running, releases)
-    archives = all_archives(session, releases, now, consent.dry_run, stop_overs)
+    intermediates = upgrade_path.intermediates(running, releases)
+    archives = all_archives(session, releases, now, consent.dry_run, intermediates)
     change = replace(change, releases=releases, archives=archives)
     first = _preparation(change, now)
     todo = plan(change, first, now)
@@ -117,7 +117,7 @@ def plan(change: ReleaseChange, first: Plan, now: ClusterState) -> Plan:
     for release in releases:
         want = change.desired(release)
         if _enters_3_6(release, before):
-            stages += _listing_anew(then).stages
+            stages += _rewrite_members(then).stages
         if checkpoint.needed(release, before):
             stages += checkpoint.plan(change, then, max(before)).stages
         restarts = rolling(want, then).stages
@@ -146,7 +146,7 @@ def _preparation(change: ReleaseChange, now: ClusterState) -> Plan:
 def _notes(change: ReleaseChange, now: ClusterState) -> Iterator[str]:
     """Explain each intermediate version, the target's known issues, and other changes that the restarts apply."""
     running, target = running_releases(change.cluster, now), change.releases[-1]
-    for release, why in upgrade_path.stop_overs(running, change.releases).items():
+    for release, why in upgrade_path.intermediates(running, change.releases).items():
         yield f"intermediate version {release}, because {why}"
     if not versions.listed(target):
         known = versions.newest(target.line)
@@ -168,7 +168,7 @@ def _enter_line(session: Session, change: ReleaseChange, release: Version) -> No
         # A killed run may not have waited for it. Until then etcd refuses the next minor version and any downgrade.
         await_cluster_version(session, change, max(running))
     if _enters_3_6(release, running):
-        session.execute(_listing_anew(now))
+        session.execute(_rewrite_members(now))
     if checkpoint.needed(release, running):
         now = observe_serving(session, change, release)
         checkpoint.execute(session, checkpoint.plan(change, now, max(running)))
@@ -178,7 +178,7 @@ def _enters_3_6(release: Version, running: Collection[Version]) -> bool:
     return release.line == "3.6" and any(version.line == "3.5" for version in running)
 
 
-def _listing_anew(now: ClusterState) -> Plan:
+def _rewrite_members(now: ClusterState) -> Plan:
     """Make the 3.5 members write their member list where 3.6 reads it."""
     step = RewriteMembers(*membership.voter_to_ask(now))
     return Plan("rewrite the member list", (Stage("Rewrite the member list for etcd 3.6", (step,)),))

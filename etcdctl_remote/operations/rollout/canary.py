@@ -21,9 +21,9 @@ from typing import Any, Literal
 from ...desired.host.hostspec import client_addresses
 from ...desired.inventory.model import ClusterSpec
 from ...errors import ConnectionLost, in_full
-from ...observed.gateway import STATUS, TROUBLE, Gateway, decoded, encoded
+from ...observed.gateway import ERRORS, STATUS, Gateway, decoded, encoded
 from ...observed.state import clock
-from ...plan.canary import Report, Tally
+from ...plan.canary import CanaryReport, Tally
 from ...plan.events import Watched
 from ...plan.permit import disturbance
 from ...plan.step import Plan
@@ -53,7 +53,7 @@ EXPIRED = "the lease of the test keys expired, perhaps because this computer was
 Role = Literal["write", "read", "look"]
 
 
-class Member:
+class MemberClient:
     """A member, with one connection for each role. The thread that watches the member keeps them open."""
 
     def __init__(self, name: str, connect: Callable[[], Gateway]) -> None:
@@ -62,7 +62,7 @@ class Member:
         self.error = ""
         """The last error."""
 
-    def tend(self, *roles: Role) -> None:
+    def reconnect(self, *roles: Role) -> None:
         """Make the connections that are missing."""
         for role in roles:
             if role not in self._open:
@@ -79,7 +79,7 @@ class Member:
             raise ConnectionError(self.error or "not connected yet")
         try:
             return gateway.ask(path, body)
-        except TROUBLE as error:
+        except ERRORS as error:
             self.failed(error)
             self._open.pop(role, None)
             gateway.close()
@@ -102,7 +102,7 @@ class Canary:
     def __init__(self, session: Session) -> None:
         nodes = [node for node in session.cluster.nodes if node.name in session.fleet.hosts]
         self._session = session
-        self._members = [Member(node.name, partial(connect, session, node.name)) for node in nodes]
+        self._members = [MemberClient(node.name, partial(connect, session, node.name)) for node in nodes]
         self._tally = Tally([member.name for member in self._members], time.monotonic)
         self._turn: dict[Role, int] = {"write": 0, "read": 0}
         self._prefix = f"{PREFIX}{session.journal.run if session.journal else time.time_ns()}/"
@@ -111,7 +111,7 @@ class Canary:
         self._lost: int | None = None
         self._why, self._expired = "", False
         self._writer = threading.Thread(target=self._write, daemon=True, name="canary-write")
-        self.report: Report | None = None
+        self.report: CanaryReport | None = None
         """The result after `stop`; None if the canary never ran."""
 
     @property
@@ -165,7 +165,7 @@ class Canary:
                     self._once("/v3/lease/grant", {"ID": self._lease, "TTL": TTL}, GRANTED)
                     self._kept = clock()
                 self._anywhere("write", "/v3/kv/put", self._entry(number + 1))
-            except TROUBLE as error:
+            except ERRORS as error:
                 if isinstance(error, PermissionError) and not number:
                     self._why = str(error)
                     break
@@ -195,23 +195,23 @@ class Canary:
                     self._tally.missed_read()
                 if clock() - self._kept > TTL / 5:
                     self._keep()
-            except TROUBLE:
+            except ERRORS:
                 continue
 
-    def _look(self, member: Member) -> None:
+    def _look(self, member: MemberClient) -> None:
         """Ask one member how it is, and keep the connections to it."""
         pause = LOOK * max(2, len(self._members))
         while not self._done.is_set():
             try:
-                member.tend("look")
-                told = member.ask("look", STATUS, {})
-                self._tally.answered(member.name, int(told.get("raftTerm", 0)), int(told.get("leader", 0)))
-                member.tend("write", "read")
+                member.reconnect("look")
+                reply = member.ask("look", STATUS, {})
+                self._tally.answered(member.name, int(reply.get("raftTerm", 0)), int(reply.get("leader", 0)))
+                member.reconnect("write", "read")
             except (ConnectionLost, PermissionError) as error:
                 member.failed(error)
                 self._tally.unseen(member.name)
                 break
-            except TROUBLE as error:
+            except ERRORS as error:
                 member.failed(error)
                 self._tally.silent(member.name)
             self._done.wait(pause)
@@ -226,7 +226,7 @@ class Canary:
             member = self._members[self._turn[role] % len(self._members)]
             try:
                 return member.ask(role, path, body)
-            except TROUBLE as error:
+            except ERRORS as error:
                 trouble = error
                 self._turn[role] += 1
         raise trouble
@@ -240,8 +240,8 @@ class Canary:
                 raise
 
     def _keep(self) -> None:
-        told = self._anywhere("read", "/v3/lease/keepalive", {"ID": self._lease})
-        if int(told.get("result", {}).get("TTL", 0)):
+        reply = self._anywhere("read", "/v3/lease/keepalive", {"ID": self._lease})
+        if int(reply.get("result", {}).get("TTL", 0)):
             self._kept = clock()
 
     def _entry(self, number: int) -> dict[str, object]:
@@ -256,7 +256,7 @@ class Canary:
                 if self._lost is None:
                     self._lost = number - len(self._found(number))
                 self._once("/v3/lease/revoke", {"ID": self._lease}, GONE)
-            except TROUBLE as error:
+            except ERRORS as error:
                 self._why = str(error)
                 self._done.wait(PAUSE)
             else:
@@ -272,11 +272,11 @@ class Canary:
             "range_end": encoded(self._prefix[:-1] + chr(ord("/") + 1)),
         }
         while True:
-            told = self._anywhere("write", "/v3/kv/range", {**asked, "limit": PAGE})
-            pairs = [(decoded(kv["key"]), decoded(kv.get("value", ""))) for kv in told.get("kvs", ())]
+            reply = self._anywhere("write", "/v3/kv/range", {**asked, "limit": PAGE})
+            pairs = [(decoded(kv["key"]), decoded(kv.get("value", ""))) for kv in reply.get("kvs", ())]
             good = {value for key, value in pairs if key == self._prefix + value}
             found |= {int(value) for value in good if 0 < int(value) <= number}
-            if not told.get("more"):
+            if not reply.get("more"):
                 return found
             asked["key"] = encoded(pairs[-1][0] + "\0")
 

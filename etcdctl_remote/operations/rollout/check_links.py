@@ -58,7 +58,7 @@ def refuse_unreachable_peers(
                 "their existing connections still work",
                 f"fix the problem shown for each host{RENEW if any(each.tls for each in found) else ''}, then run the "
                 "task again",
-                _told(found),
+                _by_node(found),
             )
         )
 
@@ -78,12 +78,12 @@ def judge(before: ClusterState, found: Iterable[Finding], after: ClusterState) -
             f"{', '.join(names)} {'is' if one else 'are'} running but disconnected from "
             f"{'its' if one else 'their'} peers, and a restart would not fix that",
             "open the ports between them, then run the task again",
-            _told(found),
+            _by_node(found),
         )
     )
 
 
-def _told(found: Iterable[Finding]) -> dict[str, str]:
+def _by_node(found: Iterable[Finding]) -> dict[str, str]:
     """Join the messages of each node."""
     seen: dict[str, str] = {}
     for finding in found:

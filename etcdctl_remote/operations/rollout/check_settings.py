@@ -20,7 +20,7 @@ from ...secret import Secret
 from ..session import Session
 from .desired_state import DesiredState
 
-WHO = (
+IDENTITY_FLAGS = (
     *(
         "name",
         "initial-cluster",
@@ -144,7 +144,7 @@ def _apart(flags: Mapping[str, str], place: NodeSpec) -> Iterator[str]:
     if flags.get("enable-log-rotation") == "true":
         apart["log-outputs"] = "stderr,log"  # rotation needs a file, or etcd exits at once
     for name, value in sorted(flags.items()):
-        if name not in WHO and name not in UNSEEN:
+        if name not in IDENTITY_FLAGS and name not in UNSEEN:
             yield f"--{name}={apart.get(name, value)}"
 
 

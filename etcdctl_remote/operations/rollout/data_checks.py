@@ -62,8 +62,8 @@ def refuse_hash_mismatch(session: Session, now: ClusterState) -> None:
     for revision in (common, AT_NOW):
         found: dict[str, Hash] = {}
         try:
-            for name, told in asked.items():
-                found[name] = hashed(session.fleet.hosts[name], told, revision)
+            for name, config in asked.items():
+                found[name] = hashed(session.fleet.hosts[name], config, revision)
         except Failed as problem:
             why = problem.message
             continue
@@ -98,17 +98,17 @@ def held(session: Session, now: ClusterState) -> dict[str, Hash]:
         for name, host in now.hosts.items()
         if host.serving and host.installed and host.endpoint
     }
-    return {name: hashed(session.fleet.hosts[name], told, AT_NOW, WHOLE) for name, told in asked.items()}
+    return {name: hashed(session.fleet.hosts[name], config, AT_NOW, WHOLE) for name, config in asked.items()}
 
 
 def _listed(members: Collection[Member]) -> frozenset[str]:
     return frozenset(f"{member.id:x}{' (learner)' * member.learner}" for member in members)
 
 
-def hashed(host: Host, told: UnitConfig, revision: int, wait: int = 30) -> Hash:
+def hashed(host: Host, config: UnitConfig, revision: int, wait: int = 30) -> Hash:
     """Ask one member for its hash; Failed where it has compacted that revision, or not reached it."""
     words = (
-        *told.argv,
+        *config.argv,
         f"--command-timeout={wait}s",
         "endpoint",
         "hashkv",

@@ -77,6 +77,6 @@ def as_stopped(now: ClusterState, nodes: Collection[str]) -> ClusterState:
     return replace(now, hosts=hosts)
 
 
-def went_on(before: HostState, after: HostState, token: str) -> bool:
+def is_own(before: HostState, after: HostState, token: str) -> bool:
     """Whether new files in a data directory come from the first start of this cluster's etcd."""
     return token_of(after) == token and (after.unit.running or not idle(before))

@@ -71,17 +71,17 @@ def confirmed(
     now: ClusterState, check: Callable[[Sequence[Member]], str | None], but: str = ""
 ) -> str | None:
     """Return why a majority of the voters does not confirm a check, or None. Each makes its own linearizable read."""
-    told = {
+    lists = {
         name: host.members
         for name, host in now.hosts.items()
         if host.serving and host.members and name != but
     }
-    for name, members in sorted(told.items()):
+    for name, members in sorted(lists.items()):
         if reason := check(members):
             return f"according to {name}, {reason}"
-    voters = max((sum(not m.learner for m in members) for members in told.values()), default=0)
-    if not told or len(told) < quorum(voters):
-        return f"only {len(told)} of {voters} voters report the member list"
+    voters = max((sum(not m.learner for m in members) for members in lists.values()), default=0)
+    if not lists or len(lists) < quorum(voters):
+        return f"only {len(lists)} of {voters} voters report the member list"
     return None
 
 
@@ -136,13 +136,13 @@ def voter_to_ask(now: ClusterState, but: Collection[str] = ()) -> tuple[str, tup
         if host.serving and host.installed and name not in but
     ]
     able.sort(key=lambda name: (bool(now.hosts[name].missing), name != now.leader))
-    told = now.hosts[able[0]].installed if able else None
-    if told is None:
+    config = now.hosts[able[0]].installed if able else None
+    if config is None:
         raise Refused(
             "no other member responds, so the request cannot be sent; nothing was changed",
             "see `status`",
         )
-    return able[0], told.argv
+    return able[0], config.argv
 
 
 # -- carrying out ---------------------------------------------------------------------------------

@@ -79,13 +79,13 @@ def _elsewhere(cluster: ClusterSpec, now: ClusterState, host: HostState) -> str:
     if Data.MEMBER not in (host.data, host.wal) or (host.wrong_dir and host.wrong_dir.by):
         return ""
     if host.serving and (place := other_data_dir(host)):
-        return _gone_on(host, place)
-    if at_home(cluster, host) or not _some_at_home(cluster, now):
+        return _outdated_data(host, place)
+    if in_place(cluster, host) or not _some_in_place(cluster, now):
         return ""
-    return f"{_gone_on(host, host.installed.data if host.installed else '')}. Or {BACK}"
+    return f"{_outdated_data(host, host.installed.data if host.installed else '')}. Or {BACK}"
 
 
-def _gone_on(host: HostState, place: str) -> str:
+def _outdated_data(host: HostState, place: str) -> str:
     """The old data lacks the writes that the member has acknowledged since, so it must not go back to it."""
     return (
         f"etcd has been running with its data in {place}, so any data in other directories is out of date. Run "
@@ -93,15 +93,15 @@ def _gone_on(host: HostState, place: str) -> str:
     )
 
 
-def _some_at_home(cluster: ClusterSpec, now: ClusterState) -> bool:
+def _some_in_place(cluster: ClusterSpec, now: ClusterState) -> bool:
     """Whether a healthy member uses the inventory's directories. Then they are right, and others can be replaced."""
-    return any(host.serving and at_home(cluster, host) for host in now.hosts.values())
+    return any(host.serving and in_place(cluster, host) for host in now.hosts.values())
 
 
-def at_home(cluster: ClusterSpec, host: HostState) -> bool:
+def in_place(cluster: ClusterSpec, host: HostState) -> bool:
     """Whether the installed etcd has its data and its log where the inventory says."""
-    paths, told = cluster.paths, host.installed
-    return told is None or (told.data, told.wal) == (paths.data, paths.wal or "")
+    paths, used = cluster.paths, host.installed
+    return used is None or (used.data, used.wal) == (paths.data, paths.wal or "")
 
 
 def moved(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str | None:
@@ -113,19 +113,19 @@ def moved(cluster: ClusterSpec, host: HostState, *, links: bool = False) -> str 
 def _differences(cluster: ClusterSpec, host: HostState, *, links: bool) -> Iterator[str]:
     if host.installed is None:
         return
-    paths, told, unit = cluster.paths, host.installed, host.paths.get(Layout.UNIT)
+    paths, used, unit = cluster.paths, host.installed, host.paths.get(Layout.UNIT)
     user = re.search(r"^User=(\S+)$", unit.text or "", re.M) if unit else None
-    place = directory(host, told.data)
+    place = directory(host, used.data)
     if place and place.owner == cluster.user:
         user = None  # the owner of the data counts: a deploy fixes an edited unit
     differences = [
-        ("paths.data", told.data, paths.data),
-        ("paths.wal", told.wal, paths.wal or ""),
-        ("paths.config", told.config, paths.config),
+        ("paths.data", used.data, paths.data),
+        ("paths.wal", used.wal, paths.wal or ""),
+        ("paths.config", used.config, paths.config),
         ("user", user[1] if user else cluster.user, cluster.user),
     ]
     if links:
-        differences.append(("paths.bin", told.paths.bin, paths.bin))
+        differences.append(("paths.bin", used.paths.bin, paths.bin))
     yield from (
         f"{key} is {is_ or 'not set'} on the host" for key, is_, wanted in differences if is_ != wanted
     )

@@ -35,7 +35,7 @@ from ...plan.steps.node import CreateUser, InstallRelease, RestartEtcd, StartEtc
 from . import membership, switch_certificates
 from .check_settings import installed
 from .desired_state import DesiredState, as_paths, stale
-from .first_start import as_stopped, failing, set_aside_stages, started_without_log, still_unformed, went_on
+from .first_start import as_stopped, failing, is_own, set_aside_stages, started_without_log, still_unformed
 from .membership_checks import moving
 from .misplaced_data import deferred, retrying_elsewhere, without
 from .plan_notes import notes, with_silent
@@ -111,11 +111,11 @@ def rolling(want: DesiredState, now: ClusterState) -> Plan:
     if restart and now.denied:
         raise denied(want, now)
     quiet = [node for node in want.cluster.nodes if node not in restart]
-    turning = {node.name: _turn(want, specs[node.name], now) for node in quiet}
+    turning = {node.name: _certificate_steps(want, specs[node.name], now) for node in quiet}
     stages = [
         *set_aside_stages(want.cluster, now, stopping, _still_awaited(want, stopping)),
-        Stage("Write files", tuple(_side_by_side(want, specs, turning, now))),
-        *_told_first(want, now, [node.name for node in quiet]),
+        Stage("Write files", tuple(_without_restart(want, specs, turning, now))),
+        *_peer_urls_first(want, now, [node.name for node in quiet]),
         Stage(
             "Start the members that are down",
             start_steps(want.cluster, [node.name for node in down], want.generation),
@@ -180,7 +180,7 @@ def repair_without_quorum(want: DesiredState, now: ClusterState) -> Plan:
     return Plan(_title(want), tuple(stage for stage in stages if stage.steps), (*want.cluster.warnings, note))
 
 
-def _side_by_side(
+def _without_restart(
     want: DesiredState,
     specs: Mapping[str, HostSpec],
     turning: Mapping[str, tuple[WriteFiles, ...]],
@@ -191,7 +191,7 @@ def _side_by_side(
         yield from _install(want, _without_certificates(want, specs[name], steps), now)
 
 
-def _turn(want: DesiredState, spec: HostSpec, now: ClusterState) -> tuple[WriteFiles, ...]:
+def _certificate_steps(want: DesiredState, spec: HostSpec, now: ClusterState) -> tuple[WriteFiles, ...]:
     """Return the steps that change a healthy member's certificates. They run one member at a time."""
     host = now.hosts[spec.node]
     return switch_certificates.write_steps(want, spec, host) if host.serving else ()
@@ -251,19 +251,19 @@ def _one_by_one(
         yield prepare
         if name in away:
             step = _moving(want, now, away[name], turns[:number])
-            yield from _told(step, now, away, turns[:number], repaired)
+            yield from _update_peer_url(step, now, away, turns[:number], repaired)
         yield restarting
 
 
-def _told_first(want: DesiredState, now: ClusterState, names: Collection[str]) -> Iterator[Stage]:
+def _peer_urls_first(want: DesiredState, now: ClusterState, names: Collection[str]) -> Iterator[Stage]:
     """Update the peer URLs of members that move without a restart: they are down, or already at the new address."""
     away = moving(want, now)
     first = [name for name in away if name in names]
     for number, name in enumerate(first, 1):
-        yield from _told(_moving(want, now, away[name], [name]), now, away, first[:number], away)
+        yield from _update_peer_url(_moving(want, now, away[name], [name]), now, away, first[:number], away)
 
 
-def _told(
+def _update_peer_url(
     step: MoveMember,
     now: ClusterState,
     away: Mapping[str, Member],
@@ -370,7 +370,7 @@ def _changed(want: DesiredState, name: str, now: ClusterState, later: ClusterSta
     before, after = now.hosts[name], later.hosts[name]
     if after.serving and not before.serving and (place := other_data_dir(after)):
         return f"{name}: its unit pointed etcd to {place}, and etcd is now running with the data there"
-    began = went_on(before, after, want.generation.token)
+    began = is_own(before, after, want.generation.token)
     for was, is_ in ((before.data, after.data), (before.wal, after.wal)):
         if is_ is Data.NO_LOG and not after.unit.running:
             return (

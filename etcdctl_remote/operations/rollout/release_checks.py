@@ -36,7 +36,7 @@ def other_release(want: DesiredState, now: ClusterState) -> dict[str, str]:
     return seen
 
 
-def unlike_others(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
+def other_minor(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
     """A new member must start with the oldest minor version that the others run, even during an upgrade.
 
     That is the cluster's version, and etcd rejects members below it.
@@ -54,7 +54,7 @@ def unlike_others(names: Collection[str], want: DesiredState, now: ClusterState)
     return dict.fromkeys(names, seen)
 
 
-def amid_downgrade(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
+def during_downgrade(names: Collection[str], want: DesiredState, now: ClusterState) -> dict[str, str]:
     """During a downgrade etcd rejects a new member of the newer version. By then the old member would be removed."""
     line = version_conditions.line_of(version_conditions.going_back(now))
     if line in ("", want.cluster.version.line):

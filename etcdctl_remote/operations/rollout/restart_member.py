@@ -105,7 +105,7 @@ def stop_all_stages(
     after = {now.leader: tuple(others)} if not replaced else {}
     steps = tuple(StopEtcd(name, after=after.get(name, ()), replaced=replaced) for name in up)
     if steps:
-        yield Stage("Stop all members", steps, gate=stopping(now), until=conditions.nobody_runs(tuple(up)))
+        yield Stage("Stop all members", steps, gate=stopping(now), until=conditions.none_runs(tuple(up)))
 
 
 def move_leader_steps(name: str, now: ClusterState, *, stops: bool = True) -> tuple[MoveLeader, ...]:
@@ -121,10 +121,10 @@ def move_leader_steps(name: str, now: ClusterState, *, stops: bool = True) -> tu
         if (node := now.node_of(voter)) not in (None, name) and now.hosts[node].serving
     ]
     others = sorted(able, key=lambda voter: now.node_of(voter) not in steady)
-    told = now.hosts[name].installed
-    if not (others and told and now.hosts[name].endpoint):
+    config = now.hosts[name].installed
+    if not (others and config and now.hosts[name].endpoint):
         return ()
-    return (MoveLeader(name, others[0].name, others[0].id, told.argv, stops),)
+    return (MoveLeader(name, others[0].name, others[0].id, config.argv, stops),)
 
 
 def led_by_another(name: str, now: ClusterState, happens: str) -> Iterator[Stage]:

@@ -263,9 +263,9 @@ def ended_by(session: Session, now: ClusterState, start: Plan) -> Plan:
     swapped = moved_aside(cluster, note, session.observe)
     in_use = {host.marker.cluster_id for host in now.hosts.values() if host.serving and host.marker}
     if swapped and not (marked_back(note, now) or note.undone in in_use):
-        end, told = mark_done(cluster, began), f"the data on {', '.join(swapped)} is from {began}"
+        end, origin = mark_done(cluster, began), f"the data on {', '.join(swapped)} is from {began}"
     else:
-        end, told = (
+        end, origin = (
             delete_notes(cluster, note, f"Delete the record of {began}"),
             f"the data is from before {began}",
         )
@@ -277,4 +277,4 @@ def ended_by(session: Session, now: ClusterState, start: Plan) -> Plan:
     ]
     # With a quorum the note goes first: a member that fails to start must not keep `replace-node` refused.
     stages = (end, *start.stages) if now.has_quorum else (*start.stages, end)
-    return replace(start, stages=stages, notes=(*start.notes, told, *joining))
+    return replace(start, stages=stages, notes=(*start.notes, origin, *joining))

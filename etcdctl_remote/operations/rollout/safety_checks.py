@@ -26,7 +26,7 @@ from .identity_checks import (
 from .membership_checks import differences, interrupted, unexplained
 from .misplaced_data import misplaced
 from .quota_checks import quota_too_small
-from .release_checks import amid_downgrade, other_release, unlike_others, unreleased
+from .release_checks import during_downgrade, other_minor, other_release, unreleased
 from .restore_state import read_note, refuse_unfinished
 
 Check = Callable[[DesiredState, ClusterState], Mapping[str, str]]
@@ -76,7 +76,7 @@ def refuse_unfit_hosts(want: DesiredState, now: ClusterState, names: Collection[
     title = f"cannot add {', '.join(names)} to {want.cluster.name}"
     own = (foreign_process, foreign_data, other_cluster, misplaced, *host_checks.SETUP)
     checks = [partial(_among, check, names) for check in own]
-    known = partial(former_member, names), partial(unlike_others, names), partial(amid_downgrade, names)
+    known = partial(former_member, names), partial(other_minor, names), partial(during_downgrade, names)
     _refuse(title, (*checks, *known, two_clusters, unreleased), want, now)
 
 
@@ -112,7 +112,7 @@ def refuse_unreachable(now: ClusterState) -> None:
     """Stop if a host has become unreachable since we connected: its state is unknown."""
     if now.unreachable:
         lost = dict(sorted(now.unreachable.items()))
-        ways = "; ".join(dict.fromkeys(now.ways_out.values())) or "run the task again"
+        ways = "; ".join(dict.fromkeys(now.hints.values())) or "run the task again"
         raise unchanged(Unreachable("not every host could be checked", ways, lost))
 
 

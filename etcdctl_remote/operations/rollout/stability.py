@@ -17,7 +17,7 @@ from ...plan.step import Gate
 SETTLE = 10.0
 """Seconds for an election that is under way: up to two election timeouts, and some more."""
 
-GLANCE = 3.0
+SHORT_SETTLE = 3.0
 """The shorter wait of read-only tasks. One late answer from a busy host does not mean a hung member."""
 
 INTERVAL = 0.3

@@ -197,17 +197,17 @@ def _refuse_older(want: DesiredState, now: ClusterState) -> None:
         }
         for name, host in now.hosts.items()
     }
-    told = {
+    reasons = {
         name: "; ".join(f"{file} revokes {', '.join(sorted(serials))}" for file, serials in files.items())
         for name, files in lost.items()
         if files
     }
-    if told:
+    if reasons:
         raise Refused(
             f"certs/{want.cluster.name} is older than a revocation: its list lacks certificates that are revoked on "
             "the nodes. They would be accepted again; nothing was changed",
             f"restore the newer certs folder (`certs.restore --from FILE`). If it is lost, {_import_advice(want, now)}",
-            told,
+            reasons,
         )
 
 

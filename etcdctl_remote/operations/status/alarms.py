@@ -16,7 +16,7 @@ class Alarms:
 
     cluster: str
     standing: tuple[Alarm, ...]
-    told: bool
+    known: bool
     """Whether any member answers: without one nothing is known."""
 
 

@@ -50,18 +50,18 @@ def may(session: Session, act: str, nodes: Sequence[str]) -> GateAnswer:
     """
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
-    everybody = tuple(session.fleet.hosts)
-    now = settled(lambda: session.observe(dials=everybody), len(session.cluster.nodes))
+    everyone = tuple(session.fleet.hosts)
+    now = settled(lambda: session.observe(dials=everyone), len(session.cluster.nodes))
     now = session.with_unusable(now)
     wanted, on = Act(act), quorum_view(now)
-    _refuse_strangers(session, on, nodes)
+    _refuse_unknown(session, on, nodes)
     verdict = gate.may([Intent(wanted, node) for node in nodes], now)
     stopped = (conditions.would_start(node)(now) for node in nodes if wanted in (Act.STOP, Act.RESTART))
     verdict = replace(verdict, refusals=(*verdict.refusals, *filter(None, stopped)))
     return GateAnswer(session.cluster.name, wanted, tuple(nodes), on.members, verdict)
 
 
-def _refuse_strangers(session: Session, on: QuorumView, nodes: Sequence[str]) -> None:
+def _refuse_unknown(session: Session, on: QuorumView, nodes: Sequence[str]) -> None:
     """Refuse names that are neither a node nor a member. Any answer about them would mislead."""
     known = {node.name for node in session.cluster.nodes} | {member.name for member in on.members}
     refuse_mistakes(

@@ -26,8 +26,8 @@ def health(session: Session) -> Health:
     """Check every member of the inventory; an unreachable node is unhealthy, never left out."""
     if not session.fleet.hosts:
         raise none_reached(session.unreachable)
-    asked, mute = answered(session.fleet.spread(session.fleet.hosts, partial(_ask, session)), "health")
-    lost = {**session.unreachable, **mute}
+    asked, silent = answered(session.fleet.spread(session.fleet.hosts, partial(_ask, session)), "health")
+    lost = {**session.unreachable, **silent}
     if not asked:
         none = none_reached(lost)
         raise Unreachable("the health check could not run on any host", none.hint, none.hosts)

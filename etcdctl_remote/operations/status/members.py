@@ -40,7 +40,7 @@ class Members:
 
     cluster: str
     rows: tuple[Row, ...]
-    told: bool
+    known: bool
     """Whether a quorum confirms the list. If not, the rows are what one member has, if any."""
     unreachable: tuple[str, ...] = ()
 

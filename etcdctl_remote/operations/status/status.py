@@ -26,7 +26,7 @@ from ..deploy.former_backups import backups_note
 from ..rollout import lost_certificates, pending_change, restore_state
 from ..rollout.host_checks import unguarded
 from ..rollout.membership_checks import misnamed
-from ..rollout.stability import GLANCE, settled
+from ..rollout.stability import SHORT_SETTLE, settled
 from ..session import Session
 
 _LEAVES = frozenset(f"{kind.stem}.crt" for kind in Kind)
@@ -40,7 +40,7 @@ def status(session: Session) -> Status:
     paths = {node.name: (cluster.paths.restore_note, Layout.PENDING_CHANGE) for node in cluster.nodes}
     held = session.readable()
     dials = tuple(session.fleet.hosts) if held else ()
-    now = session.examined(settled(lambda: session.observe(paths, dials), len(cluster.nodes), GLANCE))
+    now = session.examined(settled(lambda: session.observe(paths, dials), len(cluster.nodes), SHORT_SETTLE))
     certificates = session.certificates()
     now, days = (
         with_unusable(now, held, certificates),

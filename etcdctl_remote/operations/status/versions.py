@@ -78,20 +78,20 @@ def looked_up(session: Session) -> Versions:
         newest,
         advisories.affecting(concerned),
         tuple(f"{name} {unreleased_advice(link, release)}" for name, release in odd.items())
-        or _ways(running, now, cluster),
+        or _advice(running, now, cluster),
         tuple(sorted(each for each in {*running.values(), cluster.version} if not versions.listed(each))),
         versions.date(),
     )
 
 
-def _ways(running: dict[str, Version], now: ClusterState, cluster: ClusterSpec) -> tuple[str, ...]:
+def _advice(running: dict[str, Version], now: ClusterState, cluster: ClusterSpec) -> tuple[str, ...]:
     """Say what to do. Say nothing if no reachable node runs etcd but unreachable ones may."""
     if not running and len(now.hosts) < len(cluster.nodes):
         return ()
-    return *under_way(now), *_way(running, cluster.version)
+    return *under_way(now), *_fix(running, cluster.version)
 
 
-def _way(running: dict[str, Version], wanted: Version) -> tuple[str, ...]:
+def _fix(running: dict[str, Version], wanted: Version) -> tuple[str, ...]:
     """Say how to get to a version without known vulnerabilities."""
     lines = []
     found = sorted(set(running.values())) or [wanted]

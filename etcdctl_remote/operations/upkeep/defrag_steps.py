@@ -75,13 +75,13 @@ def observe_databases(
             "cluster still works",
             removed,
         )
-    told = {
+    data_dirs = {
         name: host.installed.data
         for name, host in now.hosts.items()
         if host.installed and host.well and name in nodes
     }
     found = session.fleet.each(
-        lambda host: look(host, told[host.name]), tuple(told), doing="checking free space"
+        lambda host: look(host, data_dirs[host.name]), tuple(data_dirs), doing="checking free space"
     )
     return DefragState(now, found, known)
 
@@ -89,9 +89,9 @@ def observe_databases(
 def remove_leftover_copies(at: DefragState) -> Iterator[Stage]:
     """Remove leftover copies of the database. etcd 3.7 never does."""
     steps = tuple(
-        RemoveCopies(name, told.data, each.left)
+        RemoveCopies(name, config.data, each.left)
         for name, each in sorted(at.beside.items())
-        if each.left and (told := at.now.hosts[name].installed)
+        if each.left and (config := at.now.hosts[name].installed)
     )
     if steps:
         yield Stage("Remove leftover copies of the database", steps)
@@ -151,15 +151,15 @@ def refuse_no_room(at: DefragState, todo: Plan) -> None:
 
 def refuse_risky_release(now: ClusterState) -> None:
     """Refuse versions whose data can diverge if they are killed during a defragmentation."""
-    told = {name: host.endpoint.version for name, host in now.hosts.items() if host.endpoint}
-    running = {name: Version.leading(version) for name, version in told.items() if version}
+    versions = {name: host.endpoint.version for name, host in now.hosts.items() if host.endpoint}
+    running = {name: Version.leading(version) for name, version in versions.items() if version}
     bad = [name for name, version in running.items() if advisories.diverges_when_killed(version)]
     if bad:
         raise Refused(
             "in this etcd version, a member that is killed during a defragmentation may end up with wrong data "
             f"({advisories.KILLED}); nothing was changed",
             "first run `upgrade --to 3.5.6`, or upgrade to a newer version",
-            {name: f"etcd {told[name]}" for name in bad},
+            {name: f"etcd {versions[name]}" for name in bad},
         )
 
 

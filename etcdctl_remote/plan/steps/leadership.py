@@ -10,7 +10,7 @@ from ...observed.state import DENIAL, ClusterState
 from ...remote.host import Command, Host
 from ..step import Progress
 
-LEADS_STILL = 69
+STILL_LEADER = 69
 """Exit code of the script if etcd did not transfer leadership (EX_UNAVAILABLE)."""
 
 LEADERLESS = 68
@@ -50,7 +50,7 @@ class MoveLeader:
             said = untrusted.line((error.stderr.strip() or "no message").split("\n")[-1])
             if error.exit_status == LEADERLESS and self.stops:
                 return f"{said}; the safety check runs again before {self.host} is stopped"
-            if error.exit_status != LEADS_STILL:
+            if error.exit_status != STILL_LEADER:
                 raise
             if DENIAL.search(said) and not self.stops:
                 raise self._denied(error, said) from error

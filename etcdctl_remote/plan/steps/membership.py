@@ -70,11 +70,11 @@ class JoinAsLearner:
     def _added(self, host: Host) -> Member:
         words = ("member", "add", self.host, "--learner", f"--peer-urls={self.peer_url}")
         try:
-            host.run(_patiently(self.etcdctl, words, UNHEALTHY, LINKED, str(self)))
+            host.run(_retrying(self.etcdctl, words, UNHEALTHY, LINKED, str(self)))
         except CommandFailed as error:
             mine = _at(listed(host, self.etcdctl), self.peer_url)
             if mine is None:
-                raise _told(error, _WHY_NOT_ADDED) from error
+                raise _explained(error, _WHY_NOT_ADDED) from error
             return mine
         mine = _at(listed(host, self.etcdctl), self.peer_url)
         if mine is None:
@@ -118,11 +118,11 @@ class PromoteMember:
             return
         words = ("member", "promote", f"{mine.id:x}")
         try:
-            host.run(_patiently(self.etcdctl, words, BEHIND, IN_SYNC, str(self)))
+            host.run(_retrying(self.etcdctl, words, BEHIND, IN_SYNC, str(self)))
         except CommandFailed as error:
             again = _at(listed(host, self.etcdctl), self.peer_url)
             if again is None or again.learner:
-                raise _told(error, _WHY_NOT_PROMOTED) from error
+                raise _explained(error, _WHY_NOT_PROMOTED) from error
 
 
 _WHY_NOT_PROMOTED = {
@@ -154,7 +154,7 @@ class RemoveMember:
             host.run(Command(scripts.load("etcdctl/change"), words, about=str(self), timeout=30))
         except CommandFailed as error:
             if _has(listed(host, self.etcdctl), self.member_id):
-                raise _told(error, _WHY_NOT_REMOVED) from error
+                raise _explained(error, _WHY_NOT_REMOVED) from error
 
 
 _WHY_NOT_REMOVED = {
@@ -191,7 +191,7 @@ class MoveMember:
         try:
             host.run(Command(scripts.load("etcdctl/change"), words, about=str(self), timeout=30))
         except CommandFailed as error:
-            raise _told(
+            raise _explained(
                 error, {"Peer URLs already exists": "another member has this peer URL: see `members`"}
             ) from error
 
@@ -218,18 +218,18 @@ def _asked(host: Host, etcdctl: Sequence[str]) -> str:
             Command(scripts.load("etcdctl/read"), words, about=about, writes=False, timeout=30)
         ).text
     except CommandFailed as error:
-        raise _told(error, {}) from error
+        raise _explained(error, {}) from error
     return next((line for line in text.split("\n") if line.startswith('{"header"')), text)
 
 
-def _patiently(
+def _retrying(
     etcdctl: Sequence[str], words: Sequence[str], passing: str, seconds: int, about: str
 ) -> Command:
     args = (passing, str(seconds), *etcdctl, *words)
     return Command(scripts.load("etcdctl/patiently"), args, about=about, timeout=seconds * 3 + 30.0)
 
 
-def _told(error: CommandFailed, why: dict[str, str]) -> CommandFailed:
+def _explained(error: CommandFailed, why: dict[str, str]) -> CommandFailed:
     """Say what etcd said, without its log, and what to do about it."""
     hint = next((hint for said, hint in why.items() if said in error.stderr), "see `members` and `status`")
     return CommandFailed(

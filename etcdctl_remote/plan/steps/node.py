@@ -134,7 +134,7 @@ class InstallUnit:
         try:
             files.write(host, files=(self.unit,), by=by)
         except CommandFailed as error:
-            hint = units.MEND if error.exit_status == units.MISFIT else error.hint
+            hint = units.FIX if error.exit_status == units.BAD_UNIT else error.hint
             raise CommandFailed(error.host, error.about, error.exit_status, error.stderr, hint) from error
 
 
@@ -174,11 +174,11 @@ class StartEtcd:
         return "start etcd"
 
     def run(self, host: Host, progress: Progress) -> None:
-        from ...observed.certificates.wire import speaks
+        from ...observed.certificates.wire import responds
 
         end = time.monotonic() + HEAD_START * len(self.after)
         for address, port in self.after:
-            while not speaks(host, address, port, self.own, HEAD_START) and time.monotonic() < end:
+            while not responds(host, address, port, self.own, HEAD_START) and time.monotonic() < end:
                 time.sleep(0.1)
         host.run(units.start())
         if self.wait:
@@ -215,11 +215,11 @@ class StopEtcd:
         return "stop etcd"
 
     def run(self, host: Host, progress: Progress) -> None:
-        from ...observed.certificates.wire import speaks
+        from ...observed.certificates.wire import responds
 
         end = time.monotonic() + HEAD_START
         for address, port in self.after:
-            while time.monotonic() < end and speaks(host, address, port, None, 1.0):
+            while time.monotonic() < end and responds(host, address, port, None, 1.0):
                 time.sleep(0.05)
         host.run(units.end() if self.replaced else units.stop())
 

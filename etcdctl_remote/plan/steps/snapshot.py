@@ -82,24 +82,24 @@ def members(path: Path) -> dict[str, str]:
     return dict(sorted(found.items()))
 
 
-def fetch(host: Host, etcdctl: tuple[str, ...], into: Path, sent: Callable[[int], None], told: int) -> Sums:
+def fetch(host: Host, etcdctl: tuple[str, ...], into: Path, sent: Callable[[int], None], size: int) -> Sums:
     """Write a member's snapshot to a new file that only its owner can read; Failed unless it is complete."""
     return received(
-        host, Command(scripts.load("backups/snapshot"), etcdctl, about="save a snapshot"), into, sent, told
+        host, Command(scripts.load("backups/snapshot"), etcdctl, about="save a snapshot"), into, sent, size
     )
 
 
 def received(
-    host: Host, command: Command, into: Path, sent: Callable[[int], None], told: int | None = None
+    host: Host, command: Command, into: Path, sent: Callable[[int], None], size: int | None = None
 ) -> Sums:
     """Write a command's output to a new file; Failed unless it is a complete snapshot.
 
-    The size is limited: to what a database of `told` bytes can have grown to, and to the free space on this disk.
+    The size is limited: to what a database of `size` bytes can have grown to, and to the free space on this disk.
     """
     try:
         free = shutil.disk_usage(into.parent).free
         room = free - free // 20
-        return _received(host, command, into, sent, room if told is None else min(room, 2 * told + GROWTH))
+        return _received(host, command, into, sent, room if size is None else min(room, 2 * size + GROWTH))
     except OSError as error:
         raise Failed(
             f"{into.parent}: the snapshot cannot be written: {error.strerror or error}",

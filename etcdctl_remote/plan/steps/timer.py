@@ -33,7 +33,7 @@ class InstallTimer:
         try:
             files.write(host, files=self.units, by=units.replace_timer(TIMER, service.LINES))
         except CommandFailed as error:
-            hint = units.MEND if error.exit_status == units.MISFIT else error.hint
+            hint = units.FIX if error.exit_status == units.BAD_UNIT else error.hint
             raise CommandFailed(error.host, error.about, error.exit_status, error.stderr, hint) from error
 
 

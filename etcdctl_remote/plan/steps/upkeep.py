@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 LOG = 64 << 20
 """Bytes that etcd allocates for its next log file. So many must stay free beside a copy of the database."""
 
-PATIENT = 3600
+MAX_WAIT = 3600
 """Seconds to wait for work that etcd finishes in any case: a shorter timeout would not stop it."""
 
 
@@ -71,8 +71,8 @@ class Defragment:
 
     def run(self, host: Host, progress: Progress) -> None:
         self.refuse_full(database_copies.look(host, self.data))
-        words = (*self.etcdctl, f"--command-timeout={PATIENT}s", "defrag")
-        command = Command(scripts.load("etcdctl/change"), words, about="defragment", timeout=PATIENT + 30.0)
+        words = (*self.etcdctl, f"--command-timeout={MAX_WAIT}s", "defrag")
+        command = Command(scripts.load("etcdctl/change"), words, about="defragment", timeout=MAX_WAIT + 30.0)
         asked(host, command, "check `health` and `logs`, then run the task again")
         if self.sync:
             about = "sync the directory of the defragmented database"
@@ -103,12 +103,12 @@ class Compact:
     def run(self, host: Host, progress: Progress) -> None:
         words = (
             *self.etcdctl,
-            f"--command-timeout={PATIENT}s",
+            f"--command-timeout={MAX_WAIT}s",
             "compaction",
             "--physical",
             str(self.revision),
         )
-        asked(host, Command(scripts.load("etcdctl/compact"), words, about=str(self), timeout=PATIENT + 30.0))
+        asked(host, Command(scripts.load("etcdctl/compact"), words, about=str(self), timeout=MAX_WAIT + 30.0))
 
 
 @dataclass(frozen=True)
@@ -154,7 +154,7 @@ class RaiseCorruptAlarm:
         return f"raise the alarm {CORRUPT} for {self.target}, whose data differs"
 
     def run(self, host: Host, progress: Progress) -> None:
-        from ...observed.gateway import TROUBLE
+        from ...observed.gateway import ERRORS
 
         try:
             member = self.connect()
@@ -162,7 +162,7 @@ class RaiseCorruptAlarm:
                 member.ask(ALARM, {"action": "ACTIVATE", "memberID": str(self.member_id), "alarm": CORRUPT})
             finally:
                 member.close()
-        except TROUBLE as error:
+        except ERRORS as error:
             raise Failed(
                 f"{self.host}: {self}: {error}",
                 f"do it by hand: run `sudo systemctl disable --now etcd` on {self.target}, then `alarms.resolve`, then "

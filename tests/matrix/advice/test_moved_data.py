@@ -7,7 +7,7 @@ import re
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import drive, kept, obedient
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
@@ -23,7 +23,7 @@ def lab(lab3: Lab) -> Lab:
     return lab3
 
 
-def move(lab: Lab, node: Node, old: str = DATA, new: str = SSD) -> None:
+def move(lab: Lab, node: LabNode, old: str = DATA, new: str = SSD) -> None:
     """Follow the manual."""
     page = (drive.ROOT / "docs/files.md").read_text("utf-8").partition("### Move the data to another disk")[2]
     steps = re.findall(r"```sh\n(.*?)```", page, re.S)[0]
@@ -35,7 +35,7 @@ def do(lab: Lab, *words: str) -> drive.Done:
     return drive.must(lab, *words, "-y", "--confirm", lab.name)
 
 
-def assert_well(lab: Lab, *moved: Node, value: str = "kept") -> None:
+def assert_well(lab: Lab, *moved: LabNode, value: str = "kept") -> None:
     """No advice, nothing to do, the key everywhere; and these members have their database open on the new disk."""
     assert obedient.obey(lab) == []
     assert {drive.get(node, "precious") for node in lab.nodes} == {value}
@@ -43,7 +43,7 @@ def assert_well(lab: Lab, *moved: Node, value: str = "kept") -> None:
         assert execute(node, f"flock -n {SSD}/member/snap/db echo free || echo used").strip() == "used"
 
 
-def survives_every_task(lab: Lab, *moved: Node) -> None:
+def survives_every_task(lab: Lab, *moved: LabNode) -> None:
     checked = drive.must(lab, "check").out
     assert len(re.findall(r"^n\d +data +pass", checked, re.M | re.I)) == 3, checked
     do(lab, "restart", "--node", "n2")

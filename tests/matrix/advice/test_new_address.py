@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.cluster import drive, obedient
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
@@ -34,7 +34,7 @@ def named(lab3: Lab) -> Iterator[Lab]:
         execute(node, f"cat /run/hosts.before >/etc/hosts; {GIVE}", *had[node.name])
 
 
-def name_of(node: Node) -> str:
+def name_of(node: LabNode) -> str:
     return "N1.Etcd.test" if node.name == "n1" else f"{node.name}.etcd.test"
 
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import drive, kept, obedient
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
@@ -121,5 +121,5 @@ def test_one_after_the_other(lab3: Lab, situations: Advised) -> None:
         assert all(held(node) == situation.__name__ for node in lab3.nodes)
 
 
-def held(node: Node) -> str:
+def held(node: LabNode) -> str:
     return drive.get(node, "precious")

@@ -23,7 +23,7 @@ from etcdctl_remote.backups.spool import spool
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import Failed, Refused
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.operations.backups.fetch import Fetcher
 from etcdctl_remote.plan.journal import beside, read
 from tests.cluster import clients, drive, kept, proof, secrets
@@ -152,7 +152,7 @@ def undone(lab: Lab, code: int, *said: str) -> None:
     assert (done.code, [words for words in said if words not in done.err]) == (code, []), done
 
 
-def _back_to_one_member(lab: Lab, survivor: Node) -> None:
+def _back_to_one_member(lab: Lab, survivor: LabNode) -> None:
     """What was there before a recovery serves nobody: only who has stopped the cluster goes back to it."""
     with drive.untouched(lab, "/var/lib/etcd/member"):
         undone(lab, 4, f"only {survivor.name} had data of", "run `stop`, then `restore --undo`")
@@ -442,7 +442,7 @@ def test_a_node_lost_in_mid_restore(lab3: Lab) -> None:
     drive.settle_nothing(lab3)
 
 
-def execute_once_up(node: Node, command: str) -> None:
+def execute_once_up(node: LabNode, command: str) -> None:
     """Run a command on a node that boots, as soon as it can."""
     for _ in range(100):
         with suppress(Failed):

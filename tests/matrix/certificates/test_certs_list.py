@@ -13,7 +13,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind, node_profiles
@@ -63,7 +63,7 @@ def fine(lab: Lab) -> None:
     assert {row["role"] for row in found["authorities"] if row["signs"]} == {"client CA", "peer CA"}
 
 
-def seen_by_openssl(node: Node, port: int) -> str:
+def seen_by_openssl(node: LabNode, port: int) -> str:
     """Return the fingerprint of what a port shows, as the openssl program sees it."""
     dial = ["openssl", "s_client", "-connect", f"{node.address}:{port}"]
     shown = subprocess.run(dial, input=b"", capture_output=True, check=False).stdout
@@ -110,7 +110,7 @@ def store(lab: Lab) -> Generation:
     return held
 
 
-def put(node: Node, stem: str, issued: Credential) -> None:
+def put(node: LabNode, stem: str, issued: Credential) -> None:
     """Write over the file, so that owner and mode stay."""
     for suffix, content in (("crt", issued.certificate_pem), ("key", issued.key_pem.reveal)):
         write(node, "/root/new", content)

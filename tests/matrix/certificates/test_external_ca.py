@@ -11,7 +11,7 @@ import pytest
 from cryptography import x509
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import authorities, drive, secrets
 from tests.conftest import NEWEST, Release
 from tests.unit.pki import openssl
@@ -81,7 +81,7 @@ def test_a_command_signs(lab1: Lab, authority: openssl.Made, peers: openssl.Made
     their_list_is_taken(lab, authority, tmp_path)
 
 
-def app_is_let_in(node: Node, folder: Path) -> int:
+def app_is_let_in(node: LabNode, folder: Path) -> int:
     """Ask the member with an application's files, and nothing else."""
     context = ssl.create_default_context(cafile=str(folder / "ca.crt"))
     context.load_cert_chain(folder / "app.crt", folder / "app.key")

@@ -9,7 +9,7 @@ import pytest
 from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import authorities, drive, secrets
 from tests.conftest import NEWEST, Release
 from tests.unit.pki import openssl
@@ -106,7 +106,7 @@ def kinds(lab: Lab, programs: Path, folder: Path) -> None:
             assert authorities.etcdctl(programs, lab, out, path.stem, "get", kind).split() == [kind, "1"]
 
 
-def scraped(node: Node, certificate: Path, port: int) -> int:
+def scraped(node: LabNode, certificate: Path, port: int) -> int:
     """Read the metrics as Prometheus does."""
     files = (certificate, certificate.with_suffix(".key"))
     status, text = authorities.asked(node.address, port, files, "/metrics")

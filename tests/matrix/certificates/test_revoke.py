@@ -20,7 +20,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.cluster import drive, kept
 from tests.cluster.traffic import traffic
 from tests.conftest import NEWEST, Release
@@ -31,7 +31,7 @@ UNHEARD = "7F935E19AABBCCDDEEFF0011"
 """A serial of no certificate."""
 
 
-def etcdctl(programs: Path, line: str, node: Node | None = None) -> subprocess.CompletedProcess[str]:
+def etcdctl(programs: Path, line: str, node: LabNode | None = None) -> subprocess.CompletedProcess[str]:
     """Run a printed line with a release's etcdctl, on this machine; against one node if one is named."""
     words = shlex.split(line)
     assert words[0] == "etcdctl"
@@ -47,7 +47,7 @@ def members(lab: Lab, programs: Path, line: str) -> set[bool]:
 
 
 @contextmanager
-def connection(node: Node, folder: Path, name: str) -> Iterator[HTTPSConnection]:
+def connection(node: LabNode, folder: Path, name: str) -> Iterator[HTTPSConnection]:
     """Keep a connection to a member's client port, with an application's certificate."""
     context = ssl.create_default_context(cafile=str(folder / "ca.crt"))
     context.load_cert_chain(folder / f"{name}.crt", folder / f"{name}.key")

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import clients, drive, rotation_killed
 from tests.cluster.drive import Factory
 from tests.cluster.pairs import Pair
@@ -36,7 +36,7 @@ def deployed(lab_factory: Factory, pair: Pair) -> Lab:
     return lab
 
 
-def apart(node: Node) -> None:
+def apart(node: LabNode) -> None:
     """Have a node's services wait for no other node's turn, as hosts do not.
 
     The scheduler makes the engine's groups wait for each other: an etcd with work for a millisecond waited up

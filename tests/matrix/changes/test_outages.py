@@ -14,7 +14,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, Shape, each
+from etcdctl_remote.lab.model import Lab, LabNode, Shape, each
 from etcdctl_remote.pki.store import Store
 from tests.cluster import drive
 from tests.cluster.killing import last_plan, restarts_in
@@ -144,7 +144,7 @@ def _swapped(line: str, other: str) -> str:
     return " ".join([line.split()[0], *other.split()[1:]])
 
 
-def _fingerprint(node: Node, kind: str) -> str:
+def _fingerprint(node: LabNode, kind: str) -> str:
     return execute(node, f"ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub").split()[1]
 
 
@@ -161,15 +161,15 @@ def test_a_lost_quorum(lab: Lab) -> None:
             drive.tells(done, f"{node.name}:", "inactive")
         assert "there is no quorum" in drive.must(lab, "status").out
     assert _healthy(lab) == {"n1": False, "n2": False, "n3": False}
-    sick, sudo = lab.nodes[0], "/usr/local/sbin/sudo"
-    execute(sick, f"printf '#!/bin/sh\\nexit 1\\n' >{sudo} && chmod 755 {sudo}")
+    unhealthy, sudo = lab.nodes[0], "/usr/local/sbin/sudo"
+    execute(unhealthy, f"printf '#!/bin/sh\\nexit 1\\n' >{sudo} && chmod 755 {sudo}")
     try:
         assert (
             "the state of n1 is unknown: sudo does not let ops run commands" in drive.must(lab, "status").out
         )
         drive.tells(drive.must(lab, "start", "-y"), "n1 is not started: sudo does not let ops run commands")
     finally:
-        execute(sick, f"rm {sudo}")
+        execute(unhealthy, f"rm {sudo}")
 
 
 def test_a_host_that_is_gone(lab: Lab) -> None:
@@ -291,7 +291,7 @@ def _healthy(lab: Lab) -> dict[str, bool]:
     return found
 
 
-def _await_members(members: Sequence[Node]) -> None:
+def _await_members(members: Sequence[LabNode]) -> None:
     """Wait until each of them answers a linearizable read, with nobody's help."""
     ready = "until etcdctl.sh endpoint health >/dev/null 2>&1; do sleep 0.2; done"
     each(members, lambda node: execute(node, f'timeout 60 sh -c "{ready}"'))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import drive, kept
 from tests.cluster.killing import CUT, KILLED, last_run
 
@@ -70,7 +70,7 @@ def test_the_gate_is_asked_and_obeyed(lab3: Lab) -> None:
     _behind_a_closed_port(lab3, two)
 
 
-def _behind_a_closed_port(lab: Lab, node: Node) -> None:
+def _behind_a_closed_port(lab: Lab, node: LabNode) -> None:
     """A firewall that lets in who is in already: they all serve, until the first one restarts."""
     execute(node, f"iptables -w -I INPUT {FRESH}")
     before = drive.pids(lab)

@@ -10,7 +10,7 @@ from itertools import pairwise
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from etcdctl_remote.plan.journal import beside, read
 from tests.cluster import canaries, drive, kept, proof
 from tests.cluster.elections import elections
@@ -65,7 +65,7 @@ def planned_restarts(lab: Lab, diff: str) -> list[str]:
     return restarts
 
 
-def may_dump(node: Node) -> str:
+def may_dump(node: LabNode) -> str:
     """Return the limit of a core file under which etcd runs."""
     limits = execute(node, 'grep "core file" "/proc/$(systemctl show -P MainPID etcd)/limits"')
     return limits.split()[4]

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import drive
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
@@ -124,6 +124,6 @@ def _restored(lab: Lab) -> None:
     drive.settle_nothing(lab)
 
 
-def is_link(node: Node) -> bool:
+def is_link(node: LabNode) -> bool:
     """Whether the program is our link."""
     return execute(node, 'test -L "$1" && echo yes || true', BIN) != ""

@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives import serialization as ser
 
 from etcdctl_remote.desired.host.identity import cluster_id, member_id
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, Shape
+from etcdctl_remote.lab.model import Lab, LabNode, Shape
 from etcdctl_remote.observed.state import HostState
 from etcdctl_remote.open_session import session
 from tests.cluster import drive
@@ -279,7 +279,7 @@ def test_what_goes_on_around_a_member_is_seen(cluster: Cluster) -> None:
     assert (after.halting, after.packaging) == ("", "")
 
 
-def _around(cluster: Cluster, node: Node) -> HostState:
+def _around(cluster: Cluster, node: LabNode) -> HostState:
     with session(cluster.lab.inventory, "look") as opened:
         return opened.observe().hosts[node.name]
 
@@ -298,7 +298,7 @@ def test_nothing_temporary_is_left(largest: Cluster) -> None:
     assert drive.leftovers(largest.lab) == []
 
 
-def _flag(node: Node, name: str) -> str:
+def _flag(node: LabNode, name: str) -> str:
     found = re.search(rf"--{name}=(\S+)", execute(node, 'cat "$1"', UNIT))
     assert found, name
     return found[1]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import drive, kept
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
 DROPIN = "/etc/systemd/system/etcd.service.d/mine.conf"
 
 
-def clear(node: Node, key: str) -> None:
+def clear(node: LabNode, key: str) -> None:
     script = 'mkdir -p "${1%/*}" && printf "[Service]\\n%s=\\n" "$2" >"$1" && systemctl daemon-reload'
     execute(node, script, DROPIN, key)
 

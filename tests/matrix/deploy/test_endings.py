@@ -98,9 +98,9 @@ def test_looking_goes_on_without_a_host(lab3: Lab) -> None:
     kept.serve(lab3)
     drive.impatient(lab3)
     faults.power_off(lab3.nodes[2])
-    sick = drive.run(lab3, "health", "-o", "json")
-    assert sick.code == 1
-    assert [e["healthy"] for e in sick.json()["endpoints"]] == [True, True, False]
+    unhealthy = drive.run(lab3, "health", "-o", "json")
+    assert unhealthy.code == 1
+    assert [e["healthy"] for e in unhealthy.json()["endpoints"]] == [True, True, False]
     found = drive.document(lab3, "status")
     assert found["tolerates"] == 0
     assert [m["node"] for m in found["members"]] == ["n1", "n2", "n3"]

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.cluster import drive
 from tests.conftest import NEWEST, LabFactory, Release
 from tests.lab import faults
@@ -54,7 +54,7 @@ def test_what_is_somebody_elses_is_refused_and_left_alone(lab3: Lab, release: Re
     assert not (lab3.state / "certs").exists()
 
 
-def _install_foreign_etcd(node: Node, archive: Path) -> None:
+def _install_foreign_etcd(node: LabNode, archive: Path) -> None:
     write(node, "/srv/etcd.tar.gz", archive.read_bytes())
     execute(node, "mkdir /srv/etcd && tar -xzf /srv/etcd.tar.gz -C /srv/etcd --strip-components=1")
     write(node, "/etc/systemd/system/etcd.service", FOREIGN_UNIT.encode())
@@ -160,7 +160,7 @@ def test_a_start_that_systemd_cuts_short_is_explained(lab_factory: LabFactory) -
 
 
 @contextmanager
-def _holding(node: Node, port: int, when: str = "true") -> Iterator[None]:
+def _holding(node: LabNode, port: int, when: str = "true") -> Iterator[None]:
     """Have a stranger listen on a port of a node, as soon as a condition is true there."""
     listen = f"exec systemd-socket-activate -l {node.address}:{port} sleep 600"
     script = f"until {when}; do sleep 0.02; done; {listen}"
@@ -214,7 +214,7 @@ def test_a_disk_that_fills_up_half_way(small: Lab) -> None:
 
 
 @contextmanager
-def _filling(node: Node, folder: str, when: str) -> Iterator[None]:
+def _filling(node: LabNode, folder: str, when: str) -> Iterator[None]:
     """Fill a disk of a node, but for 10 MiB, as soon as a condition is true there; free it at the end."""
     script = f"""until {when}; do sleep 0.01; done
         free=$(df -Pk {folder} | awk 'NR==2 {{print $4}}'); fallocate -l $((free - 10240))K {folder}/lab-ballast"""
@@ -229,7 +229,7 @@ def _filling(node: Node, folder: str, when: str) -> Iterator[None]:
 # -- a start that fails ----------------------------------------------------------------------
 
 
-def drop_in(node: Node, text: str) -> None:
+def drop_in(node: LabNode, text: str) -> None:
     """Write an operator's drop-in; deploy never touches it, and takes it into account."""
     execute(node, "mkdir -p /etc/systemd/system/etcd.service.d")
     write(node, "/etc/systemd/system/etcd.service.d/odd.conf", text.encode())

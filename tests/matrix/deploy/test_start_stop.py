@@ -9,7 +9,7 @@ from datetime import datetime
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.cluster import drive, kept
 
 pytestmark = pytest.mark.cluster
@@ -24,7 +24,7 @@ def active(lab: Lab) -> list[str]:
     return each(lab.nodes, lambda node: execute(node, "systemctl is-active etcd || true").strip())
 
 
-def checking(node: Node) -> float:
+def checking(node: LabNode) -> float:
     """Return how many seconds a member compared its data with the others' before it served."""
     script = "journalctl -q -u etcd.service -o cat | grep 'initial corruption check' | tail -n 2"
     began, ended = (
@@ -48,11 +48,11 @@ def test_stop_and_start(lab3: Lab) -> None:
     assert drive.must(lab3, "stop", "--confirm", lab3.name, "-o", "json").json()["changes"] == 3
     assert active(lab3) == ["inactive"] * 3
     assert "nothing to do" in drive.must(lab3, "stop", "-y").out
-    sick = drive.run(lab3, "health", "-o", "json")
-    assert sick.code == 1
-    assert sick.json()["healthy"] is False
-    assert [e["healthy"] for e in sick.json()["endpoints"]] == [False] * 3
-    assert all(e["error"] for e in sick.json()["endpoints"])
+    unhealthy = drive.run(lab3, "health", "-o", "json")
+    assert unhealthy.code == 1
+    assert unhealthy.json()["healthy"] is False
+    assert [e["healthy"] for e in unhealthy.json()["endpoints"]] == [False] * 3
+    assert all(e["error"] for e in unhealthy.json()["endpoints"])
     down = drive.document(lab3, "status")
     assert (down["tolerates"], down["leader"]) == (-1, None)
     done = drive.fails(lab3, 4, "has lost its quorum; nothing was changed", "→ run `start`")
@@ -73,9 +73,9 @@ def test_one_member_down_is_told_and_started_again(lab3: Lab) -> None:
     """Health ends with 1 and names it, status counts what may still be lost, deploy starts it."""
     kept.serve(lab3)
     execute(lab3.nodes[1], "systemctl stop etcd")
-    sick = drive.run(lab3, "health")
-    assert sick.code == 1
-    lines = sick.out.splitlines()
+    unhealthy = drive.run(lab3, "health")
+    assert unhealthy.code == 1
+    lines = unhealthy.out.splitlines()
     assert [" is healthy: " in line for line in lines] == [True, False, True]
     assert lines[1].startswith(
         f"https://{lab3.nodes[1].address}:2379 is unhealthy: failed to commit proposal: "

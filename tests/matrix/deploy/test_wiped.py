@@ -9,7 +9,7 @@ import pytest
 
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.cluster import drive, kept
 from tests.cluster.killing import killed_once_all_did, last_run
 from tests.conftest import LabFactory
@@ -177,16 +177,16 @@ def _deploy_killed_after_start(lab: Lab) -> None:
     each(lab.nodes, lambda node: execute(node, f'timeout 60 sh -c "{ready}"'))
 
 
-def _wipe(node: Node) -> None:
+def _wipe(node: LabNode) -> None:
     execute(node, 'systemctl stop etcd && find "$1" -mindepth 1 -delete', DATA)
 
 
-def _refused_by_hand(node: Node) -> None:
+def _refused_by_hand(node: LabNode) -> None:
     with pytest.raises(Failed, match="Assertion failed"):
         execute(node, "systemctl start etcd")
     assert _state(node) in ("inactive", "failed")
     assert execute(node, 'find "$1" -mindepth 1', DATA) == ""
 
 
-def _state(node: Node) -> str:
+def _state(node: LabNode) -> str:
     return execute(node, "systemctl show -P ActiveState etcd").strip()

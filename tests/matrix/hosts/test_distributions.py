@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.lab.access import give_password
 from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.secret import Secret
@@ -100,7 +100,7 @@ def _findings(lab: Lab) -> dict[str, dict[str, str]]:
     return found
 
 
-def _obey(node: Node, advice: str) -> None:
+def _obey(node: LabNode, advice: str) -> None:
     """Type the commands that a message has, as the user who logs in."""
     commands = re.findall(r"`(sudo [^`]+)`", advice)
     assert commands, advice
@@ -108,7 +108,7 @@ def _obey(node: Node, advice: str) -> None:
         _as_ops(node, command.replace("apt-get purge", "apt-get purge -y"))
 
 
-def _as_ops(node: Node, command: str) -> str:
+def _as_ops(node: LabNode, command: str) -> str:
     return execute(node, 'exec runuser -u ops -- sh -c "$1"', command)
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import drive
 
 pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
@@ -36,7 +36,7 @@ def named(lab3: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterato
         execute(node, "cat /run/hosts.before >/etc/hosts")
 
 
-def _resolve(lab: Lab, host: Node, otherwise: Mapping[str, list[str]]) -> None:
+def _resolve(lab: Lab, host: LabNode, otherwise: Mapping[str, list[str]]) -> None:
     """Make a host resolve each node's name to the node's address, or to the addresses given."""
     found = {node.name: [node.address] for node in lab.nodes} | dict(otherwise)
     lines = "".join(f"{address} {NAMES[name]}\n" for name, each in found.items() for address in each)

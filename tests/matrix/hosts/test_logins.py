@@ -13,7 +13,7 @@ import pytest
 
 from etcdctl_remote.lab.access import give_password
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.cluster import drive, kept, terminal
 from tests.conftest import LabFactory
 from tests.lab import variants
@@ -56,7 +56,7 @@ def test_odd_logins(lab_factory: LabFactory) -> None:
         assert drive.leftovers(lab) == []
 
 
-def _odd(node: Node) -> None:
+def _odd(node: LabNode) -> None:
     variants.umask_077(node)
     variants.foreign_locale(node)
     variants.proxies(node)

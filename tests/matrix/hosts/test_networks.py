@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePublicKey
 from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.cluster import drive
 from tests.conftest import LabFactory
 
@@ -109,7 +109,7 @@ def test_members_that_are_dialled_by_the_names_of_their_nodes(lab3: Lab) -> None
 
 
 @contextmanager
-def _nat(own: dict[Node, str]) -> Iterator[None]:
+def _nat(own: dict[LabNode, str]) -> Iterator[None]:
     """Translate a public address to each node's own, on that node; the others route it there."""
     rule = "-d {} -m comment --comment lab-nat -j DNAT --to-destination {}"
     try:
@@ -190,7 +190,7 @@ def test_other_ports_places_and_keys(lab3: Lab) -> None:
     _wal_gone_and_back(lab3, lab3.node("n2"))
 
 
-def _wal_gone_and_back(lab: Lab, node: Node) -> None:
+def _wal_gone_and_back(lab: Lab, node: LabNode) -> None:
     execute(node, "systemctl stop etcd && mv /mnt/kv/wal /mnt/kv/unmounted && systemctl start etcd; true")
     assert execute(node, "systemctl show -P MainPID etcd").strip() == "0"
     with drive.untouched(lab, "/srv/kv/"):
@@ -201,7 +201,7 @@ def _wal_gone_and_back(lab: Lab, node: Node) -> None:
     assert drive.get(node, "deployed") == "in the end"
 
 
-def _metrics(node: Node, certificate: str) -> str:
+def _metrics(node: LabNode, certificate: str) -> str:
     script = f"""p=/etc/kv/pki/current
     printf 'GET /metrics HTTP/1.0\\r\\n\\r\\n' |
         openssl s_client -quiet -CAfile $p/ca.crt {certificate} -connect "$1:12381" 2>/dev/null; true"""

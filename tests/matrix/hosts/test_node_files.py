@@ -15,7 +15,7 @@ import pytest
 from etcdctl_remote.desired.inventory import reader
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.plan.steps.node import SetAside
 from etcdctl_remote.plan.steps.release import SaveSnapshot
 from etcdctl_remote.remote.fleet import Fleet
@@ -46,7 +46,7 @@ def others(lab: Lab) -> Iterator[None]:
     assert each(lab.nodes, lambda node: execute(node, SEEN)) == before
 
 
-def his(node: Node, script: str, place: str = DATA) -> str:
+def his(node: LabNode, script: str, place: str = DATA) -> str:
     """Do something in a directory as the user that etcd runs as."""
     return execute(node, 'cd "$1" && exec runuser -u etcd -- sh -euc "$2"', place, script)
 
@@ -209,7 +209,7 @@ def test_a_folder_of_backups(lab3: Lab) -> None:
 
 
 @contextmanager
-def host(lab: Lab, node: Node) -> Iterator[Any]:
+def host(lab: Lab, node: LabNode) -> Iterator[Any]:
     """Connect to a node as tasks do."""
     fleet, _ = Fleet.connect(reader.load(lab.inventory))
     try:

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
-from etcdctl_remote.lab.model import Lab, Node, each
+from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.cluster import drive, kept
 from tests.conftest import NEWEST
 
@@ -105,7 +105,7 @@ def test_an_etcd_of_another_installation(lab3: Lab) -> None:
     for task in (("status",), ("deploy", "-y")):
         recognised(lab3, *task, says="from another installation is stopped here and has data: etcd.service")
 
-    def contain(node: Node) -> None:
+    def contain(node: LabNode) -> None:
         write(node, "/etc/systemd/system/kv.service", POD.encode())
         execute(
             node,

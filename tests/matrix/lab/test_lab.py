@@ -23,7 +23,7 @@ LabOf = Callable[..., nodes.Lab]
 
 
 def ssh(
-    lab: nodes.Lab, node: nodes.Node, command: str, user: str = "ops", stdin: str = "", *more: str
+    lab: nodes.Lab, node: nodes.LabNode, command: str, user: str = "ops", stdin: str = "", *more: str
 ) -> subprocess.CompletedProcess[str]:
     options = [*more, "-i", str(lab.key), "-F", "none", "-oBatchMode=yes", "-oStrictHostKeyChecking=yes"]
     options += [f"-oUserKnownHostsFile={lab.known_hosts}", "-oConnectTimeout=20"]
@@ -31,7 +31,7 @@ def ssh(
     return subprocess.run(argv, input=stdin, capture_output=True, text=True, timeout=60, check=False)
 
 
-def reaches(one: nodes.Node, other: str, within: int = 20) -> bool:
+def reaches(one: nodes.LabNode, other: str, within: int = 20) -> bool:
     """Whether a TCP connection from one node to another's sshd opens, by bash's own /dev/tcp."""
     script = 'timeout "$2" bash -c "exec 3<>/dev/tcp/$1/22" && echo yes || echo no'
     return execute(one, script, other, str(within)).strip() == "yes"
@@ -152,13 +152,13 @@ def test_cut_parts_two_nodes_and_only_those(lab3: nodes.Lab) -> None:
         assert reaches(one, two.address6)
 
 
-def power_cycle(node: nodes.Node) -> None:
+def power_cycle(node: nodes.LabNode) -> None:
     faults.power_off(node)
     faults.power_on(node)
 
 
 @pytest.mark.parametrize("how", [faults.reboot, power_cycle])
-def test_a_node_comes_back_as_itself(lab3: nodes.Lab, how: Callable[[nodes.Node], None]) -> None:
+def test_a_node_comes_back_as_itself(lab3: nodes.Lab, how: Callable[[nodes.LabNode], None]) -> None:
     """After a reboot or a power cut: the same addresses, host keys and files, and a new boot."""
     node = lab3.nodes[1]
     write(node, "/var/lib/kept", b"kept")

@@ -6,7 +6,7 @@ import pytest
 
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import drive, proof
 from tests.conftest import LabFactory
 
@@ -43,7 +43,7 @@ do n=$((n+1)); [ $n -lt 60 ] || exit 1; sleep 0.5; done"""
 """An address to etcd, too."""
 
 
-def joins(lab: Lab, node: Node) -> str:
+def joins(lab: Lab, node: LabNode) -> str:
     """Have a member that nobody knows run on a node, with that node's certificates; return its id in hex."""
     others = ",".join(f"{each.name}=https://{each.address}:2380" for each in lab.nodes)
     execute(node, STRANGER, node.address, others, NAME)
@@ -51,7 +51,7 @@ def joins(lab: Lab, node: Node) -> str:
     return f"{member['ID']:x}"
 
 
-def lines(node: Node) -> list[str]:
+def lines(node: LabNode) -> list[str]:
     """Read a node's unit, without the list of members and whose release it runs."""
     text = execute(node, 'cat "$1"', Layout.UNIT).splitlines()
     return [line for line in text if "--initial-cluster=" not in line]

@@ -19,7 +19,7 @@ from cryptography import x509
 
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import clients, drive, proof
 from tests.cluster.killing import CUT, KILLED
 from tests.cluster.matrix import PACE
@@ -35,7 +35,7 @@ ADD = 'ip addr show to "$1" | grep -q . || ip addr add "$1/24" dev eth0'
 WIPE = "systemctl stop etcd; rm -rf /var/lib/etcd"
 
 
-def near(node: Node) -> str:
+def near(node: LabNode) -> str:
     """Return the address by which a node is a member."""
     last = NEAR.get(node.name)
     return f"{node.address.rpartition('.')[0]}.{last}" if last else node.address
@@ -82,7 +82,7 @@ def ensure(lab: Lab, *names: str) -> None:
         drive.must(lab, "remove-node", "-y", "--name", name, "--confirm", lab.name)
 
 
-def _serves(node: Node) -> bool:
+def _serves(node: LabNode) -> bool:
     found = execute(node, "etcdctl.sh --command-timeout=2s endpoint health >/dev/null 2>&1 && echo yes; true")
     return found.strip() == "yes"
 

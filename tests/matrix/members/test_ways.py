@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node, Shape
+from etcdctl_remote.lab.model import Lab, LabNode, Shape
 from tests.cluster import drive, filling, full, obedient, proof
 from tests.conftest import NEWEST, Release
 from tests.lab import faults
@@ -34,7 +34,7 @@ def lab(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
     return found
 
 
-def kept(*nodes: Node) -> None:
+def kept(*nodes: LabNode) -> None:
     """Assert that all hold what was written, and the same."""
     assert {drive.get(node, "precious") for node in nodes} == {"kept"}
     proof.alike(list(nodes))

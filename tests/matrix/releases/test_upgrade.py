@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, Node
+from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import clients, drive, proof
 from tests.cluster.killing import CUT, KILLED
 from tests.cluster.matrix import PACE
@@ -175,7 +175,7 @@ def test_a_member_that_a_killed_run_left_down(
     drive.settle_nothing(lab)
 
 
-def left_down(lab: Lab, version: str, *words: str) -> Node:
+def left_down(lab: Lab, version: str, *words: str) -> LabNode:
     """Break a release on the node that restarts next, and kill the task right after that restart."""
     steps = [each for stage in drive.document(lab, *words, "--dry-run")["stages"] for each in stage["steps"]]
     name = next(each["host"] for each in steps if each["step"] == "restart etcd")

@@ -7,17 +7,17 @@ from typing import NoReturn
 import pytest
 from invoke.exceptions import Exit
 
-from etcdctl_remote.console.ask import Asker
+from etcdctl_remote.console.ask import TerminalAsker
 from etcdctl_remote.errors import LeftAtQuestion, UsageError
 from etcdctl_remote.secret import Secret
 from etcdctl_remote.tasks.flags import reported
 from tests.unit.console.streams import Terminal, files, terminals
 
 
-def asker(answer: str) -> tuple[Asker, Terminal]:
+def asker(answer: str) -> tuple[TerminalAsker, Terminal]:
     """Return somebody at a terminal who answers so, and what they see."""
     output, _, err = terminals(environ={"NO_COLOR": "1"})
-    return Asker(output, Terminal(answer), lambda prompt: answer.strip()), err
+    return TerminalAsker(output, Terminal(answer), lambda prompt: answer.strip()), err
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,7 @@ def test_without_a_terminal_the_flag_is_named(blind: str) -> None:
     """A pipe on either side: nobody is asked, nothing is read, the error says what to give."""
     output, _, _ = files() if blind == "stderr" else terminals()
     stdin = io.StringIO("y\n") if blind == "stdin" else Terminal("y\n")
-    asked = Asker(output, stdin, lambda prompt: pytest.fail("asked for a password"))
+    asked = TerminalAsker(output, stdin, lambda prompt: pytest.fail("asked for a password"))
     with pytest.raises(UsageError) as yes:
         asked.confirm("Run these 14 steps?")
     with pytest.raises(UsageError) as name:

@@ -13,7 +13,7 @@ from invoke.exceptions import Exit
 from etcdctl_remote.console.canary import document, summary
 from etcdctl_remote.console.output import Output
 from etcdctl_remote.errors import Failed
-from etcdctl_remote.plan.canary import Report
+from etcdctl_remote.plan.canary import CanaryReport
 from etcdctl_remote.plan.events import StepStarted, Watched
 from etcdctl_remote.plan.permit import stops
 from etcdctl_remote.plan.step import Plan, Stage
@@ -22,7 +22,7 @@ from etcdctl_remote.plan.steps.membership import MoveMember
 from etcdctl_remote.plan.steps.node import RestartEtcd, StartEtcd, StopEtcd
 from etcdctl_remote.tasks.running import canary_listener, finish
 
-QUIET = Report(412, 0, 0, 0.214, 1.0, 0, {"n1": 0.0, "n2": None})
+QUIET = CanaryReport(412, 0, 0, 0.214, 1.0, 0, {"n1": 0.0, "n2": None})
 ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "n2": 0.0, "n3": 2.1})
 
 
@@ -50,12 +50,12 @@ ROLLED = replace(QUIET, longest_gap=1.34, leader_changes=1, stops={"n1": 1.94, "
             "within 1 election timeout of 1 s; 2 leader changes; no stop of a member seen; n2 not seen",
         ),
         (
-            Report(why="n1: the JSON gateway is off there"),
+            CanaryReport(why="n1: the JSON gateway is off there"),
             "canary: no measurement: n1: the JSON gateway is off there",
         ),
     ],
 )
-def test_one_line(report: Report, line: str) -> None:
+def test_one_line(report: CanaryReport, line: str) -> None:
     """Each figure with its unit; what is bad in capitals."""
     assert summary(report, ("n1", "n2", "n3")) == line
 
@@ -73,7 +73,7 @@ def test_who_was_not_stopped_is_left_out() -> None:
 @pytest.mark.parametrize(
     ("report", "fails"), [(QUIET, False), (replace(QUIET, lost=1), True), (replace(QUIET, stale=1), True)]
 )
-def test_what_is_grave_fails_the_task(report: Report, fails: bool) -> None:
+def test_what_is_grave_fails_the_task(report: CanaryReport, fails: bool) -> None:
     """A script has to hear of a write that was gone, be it for a moment."""
     todo = Plan("restart demo", (Stage("Restart n1", (RestartEtcd("n1"),)),))
     with pytest.raises(Exit) if fails else nullcontext():
@@ -109,7 +109,7 @@ def test_it_stands_at_the_end_of_a_task(capsys: pytest.CaptureFixture[str]) -> N
 def test_a_task_that_fails_tells_it_too(capsys: pytest.CaptureFixture[str]) -> None:
     """Before the error; nothing where there was no canary."""
 
-    def fail(report: Report | None) -> None:
+    def fail(report: CanaryReport | None) -> None:
         with canary_listener(Output("json")) as seen:
             if report:
                 seen(Watched(report))

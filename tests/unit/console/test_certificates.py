@@ -10,7 +10,7 @@ from syrupy.assertion import SnapshotAssertion
 
 from etcdctl_remote.console.certificates import CertificatesView, document
 from etcdctl_remote.console.style import ansi, plain
-from etcdctl_remote.observed.certificates.verdicts import Fault, Report, Row, Survey, Verdict
+from etcdctl_remote.observed.certificates.verdicts import CertReport, Flaw, Row, Survey, Validity
 from etcdctl_remote.observed.state import Served, Wire
 from etcdctl_remote.pki.inspect import Leaf, read_leaf
 from etcdctl_remote.pki.profiles import Kind
@@ -37,7 +37,7 @@ def leaf(subject: str, digest: str, days: int = 365) -> Leaf:
     )
 
 
-def row(node: str, role: str, place: str, what: Leaf | None, *faults: Fault, signs: bool = False) -> Row:
+def row(node: str, role: str, place: str, what: Leaf | None, *faults: Flaw, signs: bool = False) -> Row:
     return Row(node, role, place, what, what.not_after - BORN if what else None, faults, signs)
 
 
@@ -52,10 +52,10 @@ AUTHORITIES = tuple(
     for role, ca in (("client CA", CLIENT_CA), ("peer CA", PEER_CA))
     for node, place in (("-", "laptop"), ("n1", "disk"), ("n2", "disk"))
 )
-NAMES = Fault(Verdict.WRONG_NAMES, "it lacks 10.0.0.2, n2.example.net", "`deploy` puts the laptop's there")
-DIFFERS = Fault(Verdict.DIFFERS_FROM_LAPTOP, "not the laptop's", "`deploy` puts the laptop's there")
-CLOSED = Fault(Verdict.NOT_SEEN, "Connection refused", "`logs --node n2`, then `start`")
-GONE = Fault(Verdict.NOT_SEEN, "no route to host", "make n3 reachable")
+NAMES = Flaw(Validity.WRONG_NAMES, "it lacks 10.0.0.2, n2.example.net", "`deploy` puts the laptop's there")
+DIFFERS = Flaw(Validity.DIFFERS_FROM_LAPTOP, "not the laptop's", "`deploy` puts the laptop's there")
+CLOSED = Flaw(Validity.NOT_SEEN, "Connection refused", "`logs --node n2`, then `start`")
+GONE = Flaw(Validity.NOT_SEEN, "no route to host", "make n3 reachable")
 ROWS = (
     *AUTHORITIES,
     row("n3", "client CA", "disk", None, GONE),
@@ -69,7 +69,7 @@ ROWS = (
         "peer",
         "laptop",
         PEER,
-        Fault(Verdict.EXPIRING, "ends on 2030-08-25, in 100 days", "`rotate-certs`"),
+        Flaw(Validity.EXPIRING, "ends on 2030-08-25, in 100 days", "`rotate-certs`"),
     ),
     row("n2", "peer", "disk", OTHER, NAMES, DIFFERS),
     row("n2", "peer", "wire:2380", None, CLOSED),
@@ -77,7 +77,7 @@ ROWS = (
     row("n3", "server", "wire:2379", None, GONE),
     row("billing", "application", "laptop", leaf("billing", "77778888", 500)),
 )
-REPORT = Report("demo", BORN, ROWS, ("there is a note",), {"n3": "no route to host"})
+REPORT = CertReport("demo", BORN, ROWS, ("there is a note",), {"n3": "no route to host"})
 
 
 def test_the_table(snapshot: SnapshotAssertion) -> None:
@@ -93,22 +93,22 @@ def test_the_table_on_a_terminal(snapshot: SnapshotAssertion) -> None:
 
 def test_nothing_is_deployed_yet() -> None:
     """One line, and the next task."""
-    gone = Fault(Verdict.MISSING, "etcd is not installed on n1", "`deploy`")
-    text = CertificatesView(Report("demo", BORN, (row("n1", "server", "disk", None, gone),))).text(plain)
+    gone = Flaw(Validity.MISSING, "etcd is not installed on n1", "`deploy`")
+    text = CertificatesView(CertReport("demo", BORN, (row("n1", "server", "disk", None, gone),))).text(plain)
     assert text == "demo is not deployed yet, so it has no certificates. Next: `deploy`"
 
 
 def test_what_has_expired_is_said_so() -> None:
     """No "in -3 days"."""
     old = Row("n1", "server", "disk", leaf("x", "11112222", 1), -3 * DAY)
-    text = CertificatesView(Report("demo", BORN, (old,))).text(plain)
+    text = CertificatesView(CertReport("demo", BORN, (old,))).text(plain)
     assert text.endswith("expired on 2030-05-18")
 
 
 def test_what_fails_by_its_date_alone_is_said_so() -> None:
     """Nothing else is wrong with it: how long, and what renews it before it is due."""
     rows = (row("n1", "server", "disk", leaf("x", "11112222", 365)), AUTHORITIES[0])
-    text = CertificatesView(Report("demo", BORN, rows), 4000 * DAY).text(plain)
+    text = CertificatesView(CertReport("demo", BORN, rows), 4000 * DAY).text(plain)
     assert "fails: n1 (server): expires within 4000d: `rotate-certs --within 4000d`" in text
     assert "fails: laptop (client CA): expires within 4000d: `rotate-certs --ca`" in text
 
@@ -116,14 +116,14 @@ def test_what_fails_by_its_date_alone_is_said_so() -> None:
 def test_no_renewal_is_advised_that_would_not_last() -> None:
     """A new one would live no longer than the limit: monitoring would go on calling."""
     rows = (row("n1", "server", "disk", leaf("x", "11112222", 365)), AUTHORITIES[0])
-    report = Report("demo", BORN, rows, leaf_days=365, ca_days=3650)
+    report = CertReport("demo", BORN, rows, leaf_days=365, ca_days=3650)
     for limit, none in ((365, ["pki.leaf_days"]), (4000, ["pki.leaf_days", "pki.ca_days"])):
         text = CertificatesView(report, limit * DAY).text(plain)
         fails = [line for line in text.splitlines() if line.startswith("fails: ")]
         assert len(fails) == len(none)
         assert all("a new one would too" in line and "`rotate-certs" not in line for line in fails)
         assert [key for key in ("pki.leaf_days", "pki.ca_days") if key in text] == none
-    short = Report("demo", BORN, (row("n1", "server", "disk", leaf("x", "11112222", 20)),), leaf_days=365)
+    short = CertReport("demo", BORN, (row("n1", "server", "disk", leaf("x", "11112222", 20)),), leaf_days=365)
     assert "expires within 363d: `rotate-certs --within 363d`" in CertificatesView(short, 363 * DAY).text(
         plain
     )
@@ -147,7 +147,7 @@ def test_no_key_is_shown() -> None:
     from etcdctl_remote.observed.certificates.judging import judge
 
     sight: Survey = with_node(healthy_certificates(), "n1", wire=Wire(Served(error="x"), Served(error="y")))
-    report = Report("demo", BORN, judge(sight))
+    report = CertReport("demo", BORN, judge(sight))
     text = json.dumps(document(report)) + CertificatesView(report).text(plain)
     assert "PRIVATE" not in text
     for name, file in sight.nodes["n1"].files.items():
@@ -156,7 +156,7 @@ def test_no_key_is_shown() -> None:
 
 def test_the_table_rewords_a_verdict_that_json_keeps() -> None:
     """Scripts compare the verdict."""
-    fault = Fault(Verdict.OPEN_KEY, "peer.key has mode 0644", "`deploy`")
-    report = Report("demo", BORN, (row("n2", "peer", "disk", PEER, fault),))
+    fault = Flaw(Validity.OPEN_KEY, "peer.key has mode 0644", "`deploy`")
+    report = CertReport("demo", BORN, (row("n2", "peer", "disk", PEER, fault),))
     assert "exposed key: peer.key has mode 0644" in CertificatesView(report).text(plain)
     assert document(report)["verdict"] == "open key"

@@ -18,7 +18,7 @@ import pytest
 from rich.console import Console
 
 from etcdctl_remote.console import live as module
-from etcdctl_remote.console.ask import Asker
+from etcdctl_remote.console.ask import TerminalAsker
 from etcdctl_remote.console.clean import clean
 from etcdctl_remote.console.live import Live
 from etcdctl_remote.console.output import Output
@@ -170,7 +170,7 @@ def test_a_question_between_stages_stands_alone() -> None:
     with display() as (live, output, err):
         live(StageStarted(1, 1, "Try it", ("laptop",)))
         live(StepDone("laptop", "try it", 0.1))
-        asked = Asker(output, Terminal("demo\n"))
+        asked = TerminalAsker(output, Terminal("demo\n"))
         assert asked.typed("demo", "all is lost")
         assert "✓ [1/1] Try it (laptop, 0.0 s)\n" in err.getvalue()
         time.sleep(0.25)

@@ -9,14 +9,14 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 
-from etcdctl_remote.console.logs import WINDOW, Entry, follow, merge, show
+from etcdctl_remote.console.logs import WINDOW, LogLine, follow, merge, show
 from tests.unit.console.streams import files, terminals
 from tests.waiting import PATIENCE
 
 
-def entries(node: str, *times: int) -> list[Entry]:
+def entries(node: str, *times: int) -> list[LogLine]:
     """Return one entry at each time."""
-    return [Entry(at, node, f"{node}@{at}") for at in times]
+    return [LogLine(at, node, f"{node}@{at}") for at in times]
 
 
 def nobody(line: str) -> None:
@@ -34,14 +34,14 @@ class Link:
     """A node's journal, which goes on until it is closed."""
 
     def __init__(self) -> None:
-        self._given = queue.Queue[Entry | None]()
+        self._given = queue.Queue[LogLine | None]()
 
-    def __iter__(self) -> Iterator[Entry]:
+    def __iter__(self) -> Iterator[LogLine]:
         while entry := self._given.get(timeout=PATIENCE):
             yield entry
             self._given.task_done()
 
-    def send(self, entry: Entry) -> None:
+    def send(self, entry: LogLine) -> None:
         """Return once it has arrived."""
         self._given.put(entry)
         self._given.join()
@@ -55,8 +55,8 @@ def test_following_sorts_what_arrives_within_one_window() -> None:
     slow, quick = Link(), Link()
 
     def meanwhile(seconds: float) -> None:
-        quick.send(Entry(3, "n2", "later"))
-        slow.send(Entry(2, "n1", "earlier, but arrived later"))
+        quick.send(LogLine(3, "n2", "later"))
+        slow.send(LogLine(2, "n1", "earlier, but arrived later"))
 
     stream = follow({"n1": slow, "n2": quick}, nobody, meanwhile)
     assert [next(stream).at, next(stream).at] == [2, 3]
@@ -69,7 +69,7 @@ def test_following_does_not_wait_for_more() -> None:
     link = Link()
     with ThreadPoolExecutor(1) as beside:
         began = time.monotonic()
-        beside.submit(link.send, Entry(1, "n1", "alone"))
+        beside.submit(link.send, LogLine(1, "n1", "alone"))
         stream = follow({"n1": link}, nobody)
         assert next(stream).message == "alone"
         assert WINDOW <= time.monotonic() - began < PATIENCE
@@ -81,12 +81,12 @@ def test_a_flood_does_not_hold_entries_back() -> None:
     """A node that writes without pause cannot starve the display."""
     over, ended = threading.Event(), threading.Event()
 
-    def flood() -> Iterator[Entry]:
+    def flood() -> Iterator[LogLine]:
         end = time.monotonic() + PATIENCE
         for at in count():
             if over.wait(0.001) or time.monotonic() > end:
                 break
-            yield Entry(at, "n1", "x")
+            yield LogLine(at, "n1", "x")
         ended.set()
 
     stream = follow({"n1": flood()}, nobody)
@@ -100,8 +100,8 @@ def test_a_lost_node_does_not_end_the_others() -> None:
     """Its error is told once; the rest goes on to its end."""
     lost: list[str] = []
 
-    def broken() -> Iterator[Entry]:
-        yield Entry(1, "n1", "last words")
+    def broken() -> Iterator[LogLine]:
+        yield LogLine(1, "n1", "last words")
         raise ConnectionError("link down")
 
     found = list(
@@ -118,7 +118,7 @@ def test_the_lines() -> None:
     """Microseconds in UTC, the node padded, more lines below, no colours in a file."""
     output, out, _ = files()
     at = 1795237953_123456
-    show(output, [Entry(at, "n1", "one\ntwo \x1b[31mred"), Entry(at, "node2", "x")], ("n1", "node2"))
+    show(output, [LogLine(at, "n1", "one\ntwo \x1b[31mred"), LogLine(at, "node2", "x")], ("n1", "node2"))
     assert out.getvalue() == (
         "2026-11-21T05:12:33.123456Z n1    | one\n"
         "                                  | two red\n"

@@ -11,7 +11,7 @@ from etcdctl_remote import scripts
 from etcdctl_remote.console.reports import status_document, status_table
 from etcdctl_remote.console.style import plain
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.causes import Kind
+from etcdctl_remote.observed.causes import Topic
 from etcdctl_remote.observed.clusters import copied
 from etcdctl_remote.observed.failure import Failure
 from etcdctl_remote.observed.next_start import NextStart, read_next_start
@@ -28,7 +28,7 @@ from etcdctl_remote.observed.state import (
     UnitConfig,
     UnitState,
 )
-from etcdctl_remote.observed.wal import State, Tail
+from etcdctl_remote.observed.wal import HardState, Tail
 from etcdctl_remote.operations.recovery.recover import best_undamaged, loss_note, refuse_startable
 from etcdctl_remote.operations.recovery.surviving_logs import Survivor
 from etcdctl_remote.operations.rollout.restart_member import restart_stages
@@ -128,7 +128,7 @@ def test_what_is_overridden_or_not_understood_is_no_obstacle(lines):
 
 
 def test_a_kill_for_memory_names_the_limit_and_its_file():
-    killed = Failure(("oom-kill",), "the kernel killed etcd", "add more", Kind.MEMORY, ended=True)
+    killed = Failure(("oom-kill",), "the kernel killed etcd", "add more", Topic.MEMORY, ended=True)
     said = printed(seen(down(2, "limit=/d/a.conf|MemoryMax=100M", failure=killed)))
     assert "n2 keeps crashing: /d/a.conf sets MemoryMax=100M" in said
     assert "add more" not in said
@@ -186,7 +186,7 @@ def test_a_member_list_may_be_out_of_date_while_a_member_with_data_is_stopped():
 
 def test_damage_in_an_old_log_leads_to_start_and_not_to_recover():
     logged = Failure(
-        ("panic",), "its data directory is damaged", "replace it", Kind.DATA, ended=True, at=1000.0
+        ("panic",), "its data directory is damaged", "replace it", Topic.DATA, ended=True, at=1000.0
     )
     fresh, old = (
         printed(seen(leaderless(1), *(down(n, failure=logged, clock=clock) for n in (2, 3))))
@@ -204,7 +204,7 @@ def test_etcd_starts_without_etcdctl():
 
 
 def log(number, index, cluster_id=9):
-    tail = Tail(2, index, State(2), 0, 0, number, cluster=cluster_id)
+    tail = Tail(2, index, HardState(2), 0, 0, number, cluster=cluster_id)
     return Survivor(f"n{number}", tail, "0.wal", datetime(2030, 1, 1, tzinfo=UTC), 100)
 
 

@@ -64,7 +64,7 @@ def test_a_host_with_another_key_has_its_own_way() -> None:
     """It was installed anew, and answers: nobody is told to put another machine there."""
     hosts = healthy_hosts()
     del hosts["n3"]
-    now = ClusterState(hosts, {"n3": "its key has changed"}, ways_out={"n3": "`ssh-keygen -R n3`"})
+    now = ClusterState(hosts, {"n3": "its key has changed"}, hints={"n3": "`ssh-keygen -R n3`"})
     (line,) = status(cluster_spec(), now, {}).advice
     assert line == "the state of n3 is unknown: its key has changed; `ssh-keygen -R n3`"
 
@@ -429,15 +429,15 @@ def test_a_laggard_is_measured_against_the_furthest() -> None:
 
 
 @pytest.mark.parametrize(
-    ("in_use", "cure"),
+    ("in_use", "fix"),
     [(10 * 1024**2, "`defrag`"), (1900 * 1024**2, "`compact --revision 5`, then run `defrag`")],
 )
-def test_a_nearly_full_database(in_use: int, cure: str) -> None:
+def test_a_nearly_full_database(in_use: int, fix: str) -> None:
     """The quota is compared with the file: free pages inside it come back by defragmenting."""
     hosts = {**healthy_hosts(), "n1": serving_host("n1", db_size=1900 * 1024**2, db_in_use=in_use)}
     (advice,) = status_of(hosts).advice
     assert advice.startswith("the database of n1 fills 92 % of its quota")
-    assert cure in advice
+    assert fix in advice
 
 
 def test_certificates_near_their_end() -> None:
@@ -452,12 +452,12 @@ def test_certificates_near_their_end() -> None:
 
 def test_who_is_mute_for_an_expired_certificate_is_not_restarted() -> None:
     """They serve each other over old connections: a restart by hand would end the quorum."""
-    mute = {
+    silent = {
         name: replace(found, endpoint=None, members=None, endpoint_error="x509: certificate has expired")
         for name, found in healthy_hosts().items()
     }
     before, after = (
-        status(cluster_spec(), ClusterState(mute), dict.fromkeys(NAMES, days)) for days in (300, -5)
+        status(cluster_spec(), ClusterState(silent), dict.fromkeys(NAMES, days)) for days in (300, -5)
     )
     assert any("systemctl restart" in line for line in before.advice)
     assert after.advice[0] == "n1: a certificate has expired. Run `rotate-certs` to renew it"
@@ -476,12 +476,12 @@ def test_an_address_from_an_interface_is_no_obstacle() -> None:
 
 def test_health_needs_every_endpoint() -> None:
     """One sick endpoint makes the cluster unhealthy, and so does having none."""
-    well, sick = (
+    well, unhealthy = (
         EndpointHealth("n1", "https://a:2379", True, 1.0),
         EndpointHealth("n2", "https://b:2379", False),
     )
     assert Health("demo", (well, well)).healthy
-    assert not Health("demo", (well, sick)).healthy
+    assert not Health("demo", (well, unhealthy)).healthy
     assert not Health("demo", ()).healthy
 
 

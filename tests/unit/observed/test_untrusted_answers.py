@@ -100,7 +100,7 @@ def test_answers_of_the_gateway(status: str, members: str) -> None:
     """The same over etcd's JSON gateway, which writes numbers as texts."""
     try:
         found = answers.asked(cast(Gateway, Says(status, members)))
-    except answers.TROUBLE:
+    except answers.ERRORS:
         return
     assert all(map(untrusted_input.is_one_line, untrusted_input.texts_in(found)))
     assert all(map(plain, found.members))

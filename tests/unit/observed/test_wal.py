@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 
 from etcdctl_remote import scripts
 from etcdctl_remote.observed import wal
-from etcdctl_remote.observed.wal import LONGEST, Reading, State, Tail, crc32c
+from etcdctl_remote.observed.wal import LONGEST, HardState, Reading, Tail, crc32c
 from tests.shells import runs, sh
 from tests.unit.observed.bolt import PAGE, database
 from tests.unit.observed.wal_records import MEMBER, Log
@@ -48,7 +48,7 @@ def test_the_sum_is_castagnolis() -> None:
 def test_all_entries_count_committed_or_not() -> None:
     """The last entry, what is known to be committed, and where to go on."""
     log = filled()
-    assert tail(log.file) == Tail(2, 5, State(2, 7, 1), len(log.text), log.crc, MEMBER, cluster=1 << 63)
+    assert tail(log.file) == Tail(2, 5, HardState(2, 7, 1), len(log.text), log.crc, MEMBER, cluster=1 << 63)
     assert tail(log.text) == tail(log.file), "also where nothing is reserved behind it"
 
 
@@ -58,7 +58,7 @@ def test_what_says_that_all_is_committed_are_records_like_others() -> None:
     found = tail(log.file)
     changed = log.text + found.committing + b"\xff" * 64
     assert changed.startswith(log.promoted(2, 6).state(2, 7, 6).text)
-    assert tail(changed) == replace(found, index=6, state=State(2, 7, 6), end=len(log.text), crc=log.crc)
+    assert tail(changed) == replace(found, index=6, state=HardState(2, 7, 6), end=len(log.text), crc=log.crc)
 
 
 @settings(max_examples=40, deadline=None)
@@ -90,7 +90,7 @@ def test_the_log_has_just_gone_on_to_a_new_file() -> None:
     assert (found.index, found.entries) == (0, False)
     joined = found.after(tail(before.file))
     assert (joined.term, joined.index) == (2, 5)
-    assert (joined.end, joined.crc, joined.state) == (len(last.text), last.crc, State(2, 7, 4))
+    assert (joined.end, joined.crc, joined.state) == (len(last.text), last.crc, HardState(2, 7, 4))
     own = tail(last.snapshot(3, 2).file)
     assert own.after(tail(before.file)).index == 5, "a snapshot of its own is no end"
 
@@ -134,7 +134,7 @@ def test_a_file_without_an_end(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_nothing_there() -> None:
     """An empty file, or one that is reserved only."""
-    assert tail(b"") == tail(bytes(64)) == Tail(0, 0, State(), 0, 0, 0, entries=False)
+    assert tail(b"") == tail(bytes(64)) == Tail(0, 0, HardState(), 0, 0, 0, entries=False)
 
 
 def sent(data: Path, back: int) -> list[bytes]:

@@ -14,10 +14,10 @@ from hypothesis import strategies as st
 
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.pki import archive
-from etcdctl_remote.pki.archive import Archive, pack, unpack, write
+from etcdctl_remote.pki.archive import StoreArchive, pack, unpack, write
 from etcdctl_remote.secret import Secret
 
-STORE = Archive(
+STORE = StoreArchive(
     "demo",
     {"ca/0001/ca.crt": b"crt", "generations/0003/generation.json": b"{}", "current": "generations/0003"},
 )

@@ -11,7 +11,7 @@ import pytest
 
 from etcdctl_remote.desired.inventory.model import ClusterSpec, PkiSpec
 from etcdctl_remote.errors import Refused, UsageError
-from etcdctl_remote.operations.certificates.init import Imports, Result, certs_init
+from etcdctl_remote.operations.certificates.init import Imports, InitResult, certs_init
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.importing import Use, candidate
 from etcdctl_remote.pki.keyring import Passphrase
@@ -22,7 +22,7 @@ from etcdctl_remote.secret import Secret
 from . import handshakes, openssl
 from .stores import contents
 
-Init = Callable[..., Result]
+Init = Callable[..., InitResult]
 
 
 @pytest.fixture
@@ -33,7 +33,7 @@ def shared(cluster: ClusterSpec) -> ClusterSpec:
 
 def init(
     cluster: ClusterSpec, given: str, peer: str = "", passphrase: str = "", *, dry_run: bool = False
-) -> Result:
+) -> InitResult:
     source = Passphrase("ask", (lambda what: Secret(passphrase.encode())) if passphrase else None)
     return certs_init(cluster, Store.beside(cluster), Imports(given, peer, source), dry_run=dry_run)
 

@@ -11,7 +11,7 @@ import pytest
 from etcdctl_remote.pki.authority import Authority, key_pem, new_key
 from etcdctl_remote.pki.inspect import Leaf, is_ca, key_matches, read_leaf, why_renew
 from etcdctl_remote.pki.profiles import Profile
-from etcdctl_remote.pki.reasons import Cause
+from etcdctl_remote.pki.reasons import Trigger
 from etcdctl_remote.secret import Secret
 
 NOW = datetime(2030, 5, 17, 12, tzinfo=UTC)
@@ -121,5 +121,5 @@ def test_a_reason_has_its_cause() -> None:
     """Code asks for that: what has expired is not expiring as well."""
     wish = replace(PROFILE, key="ecdsa-p384")
     soon, late = (why_renew(_leaf(), wish, CA, NOW + timedelta(days=days), None) for days in (80, 90))
-    assert [reason.cause for reason in soon] == [Cause.EXPIRING, Cause.KEY_TYPE]
-    assert [reason.cause for reason in late] == [Cause.EXPIRED, Cause.KEY_TYPE]
+    assert [reason.cause for reason in soon] == [Trigger.EXPIRING, Trigger.KEY_TYPE]
+    assert [reason.cause for reason in late] == [Trigger.EXPIRED, Trigger.KEY_TYPE]

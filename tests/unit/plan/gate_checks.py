@@ -290,8 +290,8 @@ def sees_who_may_vote(gate: Gate) -> None:
     assert [name for name, member in _told(gate, now).items() if member.votes] == ["n1", "n2", "n3"]
     told = now.hosts["n3"].endpoint
     assert told is not None
-    mute = _with(now, "n3", endpoint=None, members=None, marker=Marker("demo", CLUSTER, 3, "n3"))
-    assert (_told(gate, mute)["n3"].live, _told(gate, mute)["n3"].votes) == (False, True)
+    silent = _with(now, "n3", endpoint=None, members=None, marker=Marker("demo", CLUSTER, 3, "n3"))
+    assert (_told(gate, silent)["n3"].live, _told(gate, silent)["n3"].votes) == (False, True)
     alone = _with(now, "n3", endpoint=replace(told, leader=0), members=None)
     assert not _told(gate, alone)["n3"].votes
     gone = lost(now, "n3")
@@ -359,8 +359,8 @@ def waits(gate: Gate) -> None:
     assert gate.may(ask, _with(_with(now, "n2", booted=5.0), "n3", booted=9.0)).waits == 10.0
     both = [*ask, gate.Intent(gate.Act.MOVE_LEADER, "n1")]
     assert gate.may(both, now).risks == (gate.Risk.SPARE,)
-    sick = gate.may(both, observed([Voter(), Voter(), Voter(alive=False)]))
-    assert len(sick.refusals) == 1
+    unhealthy = gate.may(both, observed([Voter(), Voter(), Voter(alive=False)]))
+    assert len(unhealthy.refusals) == 1
     assert gate.may([gate.Intent(gate.Act.REMOVE, "n9"), *ask], now).refusals == (
         "n9 is not a member of the cluster: see `members`",
     )

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from etcdctl_remote.plan.canary import Report, Tally
+from etcdctl_remote.plan.canary import CanaryReport, Tally
 
 
 @dataclass
@@ -29,7 +29,7 @@ def tally(clock: Clock) -> Tally:
     return Tally(("n1", "n2"), clock)
 
 
-def end(tally: Tally) -> Report:
+def end(tally: Tally) -> CanaryReport:
     return tally.report(0, 1.0, "")
 
 

@@ -60,12 +60,12 @@ def test_a_removal_waits_for_links_to_count() -> None:
         units = {name: replace(host.unit, age=ages.get(name)) for name, host in now.hosts.items()}
         return replace(now, hosts={name: replace(now.hosts[name], unit=unit) for name, unit in units.items()})
 
-    assert conditions.up_long_enough(aged(n1=60.0, n2=conditions.SEASONED, n3=1.0)) is None
+    assert conditions.up_long_enough(aged(n1=60.0, n2=conditions.MIN_UPTIME, n3=1.0)) is None
     assert conditions.up_long_enough(aged(n1=60.0)) is None
     reason = conditions.up_long_enough(aged(n1=2.0, n2=4.5, n3=1.0))
     assert isinstance(reason, Transient)
     assert reason.startswith("n1 started 2 s ago, n2 started 4 s ago: ")
-    assert reason.seconds == conditions.SEASONED - 2
+    assert reason.seconds == conditions.MIN_UPTIME - 2
 
 
 # -- all_serve -------------------------------------------------------------------------------

@@ -16,7 +16,7 @@ from etcdctl_remote.plan.events import (
     StepStarted,
     Waiting,
 )
-from etcdctl_remote.plan.execute import ATTEMPTS, FRESH, LONGEST_PAUSE, PASSING, PATIENCE, Executor
+from etcdctl_remote.plan.execute import ATTEMPTS, FRESH, LONGEST_PAUSE, PATIENCE, TRANSIENT, Executor
 from etcdctl_remote.plan.permit import Permit
 from etcdctl_remote.plan.quorum_gate import Act, Intent
 from etcdctl_remote.plan.step import Gate, Plan, Progress, Stage, Transient
@@ -59,7 +59,11 @@ def test_a_stale_observation_decides_nothing(takes: float) -> None:
         scene.run(Stage("restart", (FunctionStep("n1", "restart"),), gate=OPEN))
     assert scene.of("n1") == []
     assert scene.observations >= ATTEMPTS
-    assert PASSING <= scene.time() - 1000 <= max(ATTEMPTS * takes, PASSING + takes) + ATTEMPTS * LONGEST_PAUSE
+    assert (
+        TRANSIENT
+        <= scene.time() - 1000
+        <= max(ATTEMPTS * takes, TRANSIENT + takes) + ATTEMPTS * LONGEST_PAUSE
+    )
 
 
 def test_a_host_that_is_busy_for_a_while_is_waited_for() -> None:

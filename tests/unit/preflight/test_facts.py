@@ -49,7 +49,7 @@ def test_our_own_ports_are_no_strangers() -> None:
     assert seen.serves(2380)
     assert seen.serves(2380, "10.226.82.11")
     assert not seen.serves(2380, "10.226.82.99")
-    assert seen.strangers(2379) == ()
+    assert seen.other_listeners(2379) == ()
 
 
 def test_a_listener_without_our_digest_is_a_stranger() -> None:
@@ -57,7 +57,7 @@ def test_a_listener_without_our_digest_is_a_stranger() -> None:
     unit = {key: value for key, value in deployed_facts().unit.items() if key != "digest"}
     seen = replace(deployed_facts(), unit=unit)
     assert not seen.serves(2379)
-    assert {owner.name for _, owner in seen.strangers(2379)} == {"etcd"}
+    assert {owner.name for _, owner in seen.other_listeners(2379)} == {"etcd"}
 
 
 def test_places_name_the_file_system_under_each_path() -> None:
@@ -227,7 +227,7 @@ def needed(wish: ClusterSpec) -> set[str]:
 
 def test_a_crashing_member_that_started_after_its_unit_was_read_is_no_stranger():
     crashing = replace(deployed_facts(), unit={"MainPID": "0", "ActiveState": "activating"})
-    assert replace(crashing, last_pid=deployed_facts().pid).strangers(2379) == ()
-    assert replace(crashing, last_pid=1).strangers(2379), (
+    assert replace(crashing, last_pid=deployed_facts().pid).other_listeners(2379) == ()
+    assert replace(crashing, last_pid=1).other_listeners(2379), (
         "another etcd holds the port, and that is why it crashes"
     )

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdctl_remote.preflight.firewall import End, opening, read
+from etcdctl_remote.preflight.firewall import HostRules, opening, read
 
 N2, N3 = "10.0.0.2", "10.0.0.3"
 IN = f"sudo iptables -I INPUT -s {N2} -d {N3} -p tcp --dport 2380 -j ACCEPT"
@@ -36,14 +36,17 @@ def said(*rules):
 )  # fmt: skip
 def test_the_chain_that_closes_it(there, here, found):
     """The packet is followed out of one host, into the other, and back."""
-    assert list(opening(End("n2", N2, rules=said(*here)), End("n3", N3, rules=said(*there)), 2380)) == found
+    assert (
+        list(opening(HostRules("n2", N2, rules=said(*here)), HostRules("n3", N3, rules=said(*there)), 2380))
+        == found
+    )
 
 
 def test_a_service_has_chains_of_its_own():
     """What ufw closes is opened by ufw; a rule that somebody put before its chains is not."""
-    source, chains = End("n2", N2), (":INPUT DROP [0:0]", "-A INPUT -j ufw-before-input")
-    behind = End("n3", N3, frozenset({"ufw"}), said(*chains))
-    before = End("n3", N3, frozenset({"ufw"}), said("-A INPUT -p tcp --dport 2380 -j DROP", *chains))
+    source, chains = HostRules("n2", N2), (":INPUT DROP [0:0]", "-A INPUT -j ufw-before-input")
+    behind = HostRules("n3", N3, frozenset({"ufw"}), said(*chains))
+    before = HostRules("n3", N3, frozenset({"ufw"}), said("-A INPUT -p tcp --dport 2380 -j DROP", *chains))
     assert list(opening(source, behind, 2380)) == []
     assert list(opening(source, before, 2380)) == [("n3", IN)]
 
@@ -60,10 +63,10 @@ def test_nftables_and_the_other_family():
             "ip6tables :INPUT DROP [0:0]",
         ]
     )
-    six = list(opening(End("n2", "fd00::2"), End("n3", "fd00::3", rules=rules), 2380))
+    six = list(opening(HostRules("n2", "fd00::2"), HostRules("n3", "fd00::3", rules=rules), 2380))
     accept = "ip6 saddr fd00::2 ip6 daddr fd00::3 tcp dport 2380 accept"
     assert six == [("n3", "sudo ip6tables -I INPUT -s fd00::2 -d fd00::3 -p tcp --dport 2380 -j ACCEPT")]
-    four = list(opening(End("n2", N2), End("n3", N3, rules=rules), 2380))
+    four = list(opening(HostRules("n2", N2), HostRules("n3", N3, rules=rules), 2380))
     assert four == [
         ("n3", f"sudo nft insert rule inet filter input ip saddr {N2} ip daddr {N3} tcp dport 2380 accept")
     ]

@@ -254,6 +254,6 @@ def test_a_host_that_fails_to_listen_has_a_finding() -> None:
 
 def test_a_table_that_cannot_be_read_is_said() -> None:
     """The source addresses of that node were not looked at."""
-    untold = [f for f in findings([], untold={"n2": "the table is gone"}) if f.result is Result.WARN]
-    assert [f.node for f in untold] == ["n2"]
-    assert "cannot be checked: the table is gone" in untold[0].message
+    unread = [f for f in findings([], unread={"n2": "the table is gone"}) if f.result is Result.WARN]
+    assert [f.node for f in unread] == ["n2"]
+    assert "cannot be checked: the table is gone" in unread[0].message

@@ -46,8 +46,8 @@ def test_debians_package(tmp_path: Path) -> None:
     """An update restarts, a purge deletes; its scripts go first, so that it does neither."""
     (found,) = read_packages(cluster(), said(tmp_path, server_postinst=POSTINST, server_postrm=POSTRM))
     assert found == Package("dpkg", "server", restarts=True, deletes=("the user etcd", "/var/lib/etcd"))
-    assert "`sudo rm /var/lib/dpkg/info/server.p*`" in found.cure
-    assert "`sudo apt-get purge server`" in found.cure
+    assert "`sudo rm /var/lib/dpkg/info/server.p*`" in found.fix
+    assert "`sudo apt-get purge server`" in found.fix
 
 
 def test_one_that_was_removed_and_not_purged(tmp_path: Path) -> None:
@@ -86,7 +86,7 @@ def test_an_rpm() -> None:
             cluster(), [f"rpm etcd {line}", "rpm etcd userdel etcd", "rpm etcd rm -rf /etc/etcd/*"]
         )
         assert found == Package("rpm", "etcd", restarts=True, deletes=("the user etcd", "/etc/etcd"))
-        assert found.cure.startswith("`sudo rpm -e --noscripts etcd`")
+        assert found.fix.startswith("`sudo rpm -e --noscripts etcd`")
 
 
 def test_a_name_that_is_none_is_no_command() -> None:

@@ -96,7 +96,7 @@ def test_what_an_old_systemd_does_not_know_of_our_unit_is_a_note() -> None:
 
 def test_what_systemd_complains_of_fails_with_the_way_out() -> None:
     """Its words and the inventory's key; a lint that could not be made is a warning."""
-    (found,) = linted(Linting("systemd would ignore Foo=1: Unknown key", units.MISFIT))
+    (found,) = linted(Linting("systemd would ignore Foo=1: Unknown key", units.BAD_UNIT))
     assert found.result is Result.FAIL
     assert found.message == (
         "systemd would ignore Foo=1: Unknown key → fix it under `service` in the inventory "
@@ -151,7 +151,7 @@ def test_a_program_that_is_not_there_yet_is_no_complaint(
         text=True,
         check=False,
     )
-    assert done.returncode == (units.MISFIT if refused else 0)
+    assert done.returncode == (units.BAD_UNIT if refused else 0)
     assert refused in done.stderr
     assert bool(done.stderr) == bool(refused)
     assert ("z.conf:2: Unknown key" in done.stdout) == ("z.conf" in said), "an operator's own line is told"

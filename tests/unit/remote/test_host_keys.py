@@ -20,7 +20,7 @@ from etcdctl_remote.remote.host_keys import (
     verify,
     whole,
 )
-from etcdctl_remote.remote.ssh_config import Endpoint, Route
+from etcdctl_remote.remote.ssh_config import Route, Server
 
 BLOB = b"\0\0\0\x0bssh-ed25519\0\0\0\x04abcd"
 KEY = base64.b64encode(BLOB).decode()
@@ -87,7 +87,7 @@ def test_fingerprint() -> None:
 def test_a_run_that_only_reads_notes_keys_in_memory(tmp_path: Path) -> None:
     """No file is written, and a second key in the same run is refused all the same."""
     file = tmp_path / "known_hosts"
-    plain = Endpoint("10.0.0.1", 22, "root", known_hosts=(file,), accept_new=True)
+    plain = Server("10.0.0.1", 22, "root", known_hosts=(file,), accept_new=True)
     server = Route(plain).remembering([]).target
     verify(server, OfferedKey("ssh-ed25519", BLOB), "n1")
     verify(server, OfferedKey("ssh-ed25519", BLOB), "n1")

@@ -87,9 +87,9 @@ def nodes(size: int) -> list[Node]:
     return [Node(f"n{number}") for number in range(1, size + 1)]
 
 
-def seen(them: list[Node], **sick: Exception) -> Fleet:
+def seen(them: list[Node], **unhealthy: Exception) -> Fleet:
     """What one run is connected to."""
-    return Fleet({node.name: Side(node, sick.get(node.name)) for node in them})  # type: ignore[misc]
+    return Fleet({node.name: Side(node, unhealthy.get(node.name)) for node in them})  # type: ignore[misc]
 
 
 HUNG = TimedOut("n1: take the lock: timed out after 20 s")
@@ -144,18 +144,18 @@ def test_two_nodes_on_one_host_are_a_mistake() -> None:
     assert [node.owner for node in (first, second)] == ["", ""]
 
 
-@pytest.mark.parametrize(("size", "sick"), [(2, ()), (3, ("n1",)), (4, ("n2",)), (5, ("n1", "n4"))])
-def test_less_than_a_majority_is_not_enough(size: int, sick: tuple[str, ...]) -> None:
+@pytest.mark.parametrize(("size", "unhealthy"), [(2, ()), (3, ("n1",)), (4, ("n2",)), (5, ("n1", "n4"))])
+def test_less_than_a_majority_is_not_enough(size: int, unhealthy: tuple[str, ...]) -> None:
     """The gravest error, with a line for each host that is left out; nothing stays locked."""
     *them, last = nodes(size)
     gone = {last.name: Unreachable(f"{last.name}: no route to host", "mend the route")}
-    fleet = seen(them, **{name: Failed(f"{name}: it is sick", "heal it") for name in sick})
+    fleet = seen(them, **{name: Failed(f"{name}: it is sick", "heal it") for name in unhealthy})
     with pytest.raises(Unreachable) as caught:
         hold_most(fleet, gone, "ann", "start").__enter__()
     problem = caught.value
-    if sick:
-        assert problem.message.startswith(f"{len(sick) + 1} of {size} hosts cannot be locked")
-        assert problem.hosts == {last.name: "no route to host", **dict.fromkeys(sick, "it is sick")}
+    if unhealthy:
+        assert problem.message.startswith(f"{len(unhealthy) + 1} of {size} hosts cannot be locked")
+        assert problem.hosts == {last.name: "no route to host", **dict.fromkeys(unhealthy, "it is sick")}
         assert problem.hint.startswith("mend the route; heal it; if the hosts are lost for good,")
     else:
         assert problem is gone[last.name]
@@ -176,11 +176,11 @@ def test_somebody_elses_lock_is_never_passed_over(name: str) -> None:
     them = nodes(3)
     other = next(node for node in them if node.name == name)
     other.owner = json.dumps({"who": "bob", "task": "deploy", "since": "noon"})
-    sick = "n3" if name == "n1" else "n1"
+    unhealthy = "n3" if name == "n1" else "n1"
     with pytest.raises(
         Locked, match=f"{name}: the cluster is locked: bob has been running deploy since noon"
     ):
-        hold_most(seen(them, **{sick: HUNG}), {}, "ann", "start").__enter__()
+        hold_most(seen(them, **{unhealthy: HUNG}), {}, "ann", "start").__enter__()
     assert [node.name for node in them if node.owner] == [name]
     if name == "n1":
         assert [len(node.asked) for node in them] == [1, 0, 0], "the first is asked alone"
@@ -208,21 +208,21 @@ def test_of_two_runs_one_at_most_is_at_work(size: int) -> None:
             assert len(through) == (2 * len(mine) < size), mine
 
 
-def both(them: list[Node], sick: dict[str, tuple[str, ...]]) -> list[str]:
+def both(them: list[Node], unhealthy: dict[str, tuple[str, ...]]) -> list[str]:
     """Two runs that begin together, and last until both have tried; who got through."""
-    tried = threading.Barrier(len(sick), timeout=PATIENCE)
+    tried = threading.Barrier(len(unhealthy), timeout=PATIENCE)
     through = list[str]()
 
     def attempt(who: str) -> None:
         with suppress(Refused, Failed):
-            with hold_most(seen(them, **dict.fromkeys(sick[who], HUNG)), {}, who, "start"):
+            with hold_most(seen(them, **dict.fromkeys(unhealthy[who], HUNG)), {}, who, "start"):
                 through.append(who)
                 tried.wait()
             return
         tried.wait()
 
     with ThreadPoolExecutor() as pool:
-        for _ in pool.map(attempt, sick):
+        for _ in pool.map(attempt, unhealthy):
             pass
     return through
 

@@ -11,9 +11,9 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 
 from etcdctl_remote.remote import opening
-from etcdctl_remote.remote.keys import there
-from etcdctl_remote.remote.login import Login, has_passphrase, read_key
-from etcdctl_remote.remote.ssh_config import Endpoint
+from etcdctl_remote.remote.keys import may_exist
+from etcdctl_remote.remote.login import KeyLogin, has_passphrase, read_key
+from etcdctl_remote.remote.ssh_config import Server
 
 
 class Answering:
@@ -32,7 +32,7 @@ class Answering:
 def offered(error: Exception) -> bool:
     """Offer one key; whether it was taken."""
     transport: Any = Answering(error)
-    login = Login(Endpoint("10.0.0.1", 22, "ops"), "n1", None)  # type: ignore[arg-type]
+    login = KeyLogin(Server("10.0.0.1", 22, "ops"), "n1", None)  # type: ignore[arg-type]
     return login.try_key(transport, paramiko.ECDSAKey.generate(), [])
 
 
@@ -72,7 +72,7 @@ def test_ssh_tries_again_where_it_was_only_dropped(monkeypatch: pytest.MonkeyPat
     said = ["kex_exchange_identification: Connection closed by remote host", "Permission denied (publickey)."]
     monkeypatch.setattr(opening, "logged_in", lambda *_: said.pop(0))
     monkeypatch.setattr(opening, "pause", lambda _: None)
-    server = Endpoint("10.0.0.1", 22, "ops")
+    server = Server("10.0.0.1", 22, "ops")
     assert opening._by_ssh(server, (), opening.Timeouts(), 5) == "Permission denied (publickey)."
 
 
@@ -83,4 +83,4 @@ def test_a_key_in_a_folder_that_is_closed_to_us(monkeypatch: pytest.MonkeyPatch)
         raise PermissionError(13, "Permission denied", str(path))
 
     monkeypatch.setattr(Path, "exists", closed)
-    assert there(Path("/home/other/.ssh/id"))
+    assert may_exist(Path("/home/other/.ssh/id"))

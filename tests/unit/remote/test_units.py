@@ -81,6 +81,6 @@ def test_what_systemd_would_ignore_is_refused(tmp_path: Path, said: str, status:
     words = sh(scripts.load("lib/lint") + 'ignorable=Old=1; lint_each "$1"', unit)
     env = {**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}"}
     done = subprocess.run(words, env=env, capture_output=True, text=True, check=False)
-    assert done.returncode == (units.MISFIT if refused else 0)
+    assert done.returncode == (units.BAD_UNIT if refused else 0)
     assert refused in done.stderr
     assert bool(done.stderr) == bool(refused)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from etcdctl_remote.remote.ssh_config import Endpoint
+from etcdctl_remote.remote.ssh_config import Server
 from etcdctl_remote.remote.wire import not_connected
 
 
-def server(proxy: str | None = None) -> Endpoint:
-    return Endpoint("10.0.0.1", 22, "ops", proxy_command=proxy)
+def server(proxy: str | None = None) -> Server:
+    return Server("10.0.0.1", 22, "ops", proxy_command=proxy)
 
 
 @pytest.mark.parametrize("error", [EOFError(), ConnectionResetError(104, "Connection reset by peer")])

@@ -46,7 +46,7 @@ def test_a_unit_is_linted_before_it_takes_its_place(
     unit.write_text("old")
     with pytest.raises(CommandFailed, match="systemd would ignore bad=1") as caught:
         write(host, units.replace_unit(), {unit: "bad=1\n"})
-    assert (caught.value.exit_status, unit.read_text(), of_systemctl(host)) == (units.MISFIT, "old", [])
+    assert (caught.value.exit_status, unit.read_text(), of_systemctl(host)) == (units.BAD_UNIT, "old", [])
     assert list(unit.parent.iterdir()) == [unit]
     write(host, units.replace_unit(["bad=1"]), {unit: "bad=1\n"})
     assert (unit.read_text(), of_systemctl(host)) == ("bad=1\n", ["is-enabled etcd.service", loads])

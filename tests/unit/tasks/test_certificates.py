@@ -11,14 +11,14 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from etcdctl_remote.observed.certificates.judging import judge
-from etcdctl_remote.observed.certificates.verdicts import Report, Survey
+from etcdctl_remote.observed.certificates.verdicts import CertReport, Survey
 from etcdctl_remote.tasks import certificates
 from tests.unit.observed.certificates.certificate_states import healthy_certificates, with_files
 from tests.unit.program import run
 
 
-def seen(sight: Survey) -> Report:
-    return Report("demo", sight.now, judge(sight))
+def seen(sight: Survey) -> CertReport:
+    return CertReport("demo", sight.now, judge(sight))
 
 
 FINE = seen(healthy_certificates())
@@ -41,7 +41,7 @@ LOST = replace(FINE, unreachable={"n3": "no route to host"})
     ],
 )
 def test_how_it_ends(
-    report: Report,
+    report: CertReport,
     flags: dict[str, str],
     code: int,
     monkeypatch: pytest.MonkeyPatch,

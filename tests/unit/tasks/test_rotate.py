@@ -12,7 +12,7 @@ import pytest
 from invoke.context import Context
 from invoke.exceptions import Exit
 
-from etcdctl_remote.operations.certificates.replace_ca import Task
+from etcdctl_remote.operations.certificates.replace_ca import CaRequest
 from etcdctl_remote.operations.consent import Consent
 from etcdctl_remote.pki.generation import Due
 from etcdctl_remote.pki.profiles import Kind
@@ -31,7 +31,7 @@ class Call:
     def __init__(self) -> None:
         self.plan = Plan("rotate the certificates of demo")
         self.due: Due | None = None
-        self.task: Task | None = None
+        self.task: CaRequest | None = None
         self.went_back = False
         self.noted: object = None
         self.confirm = ""
@@ -45,7 +45,7 @@ class Call:
         self.went_back, self.confirm = True, consent.confirm
         return self.plan
 
-    def cas(self, session: object, consent: object, task: Task) -> Plan:
+    def cas(self, session: object, consent: object, task: CaRequest) -> Plan:
         self.task = task
         return self.plan
 
@@ -104,14 +104,16 @@ def test_what_is_due_is_what_was_asked(call: Call, ask: Ask, flags: dict[str, ob
 @pytest.mark.parametrize(
     ("flags", "task"),
     [
-        ({"ca": True}, Task(BOTH, "")),
-        ({"ca_only": "peer"}, Task({"peer"}, "")),
-        ({"ca": True, "ca_only": "client"}, Task({"client"}, "")),
-        ({"ca": True, "pause_before_leaves": True}, Task(BOTH, "before-leaves")),
-        ({"ca": True, "pause_before_drop": True}, Task(BOTH, "before-drop")),
+        ({"ca": True}, CaRequest(BOTH, "")),
+        ({"ca_only": "peer"}, CaRequest({"peer"}, "")),
+        ({"ca": True, "ca_only": "client"}, CaRequest({"client"}, "")),
+        ({"ca": True, "pause_before_leaves": True}, CaRequest(BOTH, "before-leaves")),
+        ({"ca": True, "pause_before_drop": True}, CaRequest(BOTH, "before-drop")),
     ],
 )
-def test_a_replacement_is_what_was_asked(call: Call, ask: Ask, flags: dict[str, object], task: Task) -> None:
+def test_a_replacement_is_what_was_asked(
+    call: Call, ask: Ask, flags: dict[str, object], task: CaRequest
+) -> None:
     """Both CAs, or one; with a pause, or none."""
     ask(**flags)
     assert call.task == task

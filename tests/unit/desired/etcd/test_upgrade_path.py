@@ -76,7 +76,7 @@ def test_every_half_done_upgrade_is_gone_on_with() -> None:
 def test_why_a_way_stops_over() -> None:
     """Where nobody asked for a release, it is said what it is for."""
     running = {"n1": Version(3, 5, 30)}
-    way = upgrade_path.stop_overs(running, upgrade_path.upward(running, Version(3, 7, 5)))
+    way = upgrade_path.intermediates(running, upgrade_path.upward(running, Version(3, 7, 5)))
     assert [str(stop) for stop in way] == ["3.5.37", "3.6.18"]
     assert way[Version(3, 5, 37)].startswith(
         "every member must run 3.5.32 or newer before the next minor version: older patches"

@@ -69,7 +69,9 @@ def test_the_example_shows_every_key() -> None:
 
 def test_init_writes_what_parse_reads() -> None:
     """Names that look like numbers and IPv6 addresses are quoted; the rest reads as typed."""
-    text = init.new_inventory("demo", ["n1=10.0.0.11", "2=10.0.0.12", "on=fd00::3"], login=init.Login("ops"))
+    text = init.new_inventory(
+        "demo", ["n1=10.0.0.11", "2=10.0.0.12", "on=fd00::3"], login=init.SshFlags("ops")
+    )
     found = reader.parse(text, Path("inventory.yaml"))
     assert [(node.name, node.address) for node in found.nodes] == [
         ("n1", "10.0.0.11"),

@@ -13,10 +13,10 @@ from etcdctl_remote.observed.certificates.judging import judge
 from etcdctl_remote.observed.certificates.verdicts import (
     CLIENT_INTERMEDIATE,
     PEER_INTERMEDIATE,
-    Report,
+    CertReport,
     Row,
     Survey,
-    Verdict,
+    Validity,
 )
 from etcdctl_remote.observed.state import Served
 from etcdctl_remote.operations.certificates import metrics
@@ -70,8 +70,8 @@ def between(sight: Survey) -> list[Row]:
     return [row for row in judge(sight) if row.role in (CLIENT_INTERMEDIATE, PEER_INTERMEDIATE)]
 
 
-def report(sight: Survey) -> Report:
-    return Report("demo", sight.now, judge(sight))
+def report(sight: Survey) -> CertReport:
+    return CertReport("demo", sight.now, judge(sight))
 
 
 @pytest.mark.parametrize("outside", [False, True])
@@ -84,7 +84,7 @@ def test_every_place_has_a_row(outside: bool) -> None:
     ]
     assert {row.role for row in found} == {CLIENT_INTERMEDIATE}
     assert {row.leaf.subject.split()[0] for row in found if row.leaf} == {"inner"}
-    assert {(row.verdict, row.days) for row in found} == {(Verdict.OK, 1000)}
+    assert {(row.verdict, row.days) for row in found} == {(Validity.OK, 1000)}
     assert {row.signs for row in found} == {not outside}
     roots = [row for row in judge(seen(held(outside=outside))) if row.role == "client CA"]
     assert {row.signs for row in roots} == {outside}
@@ -106,11 +106,11 @@ def test_its_end_is_told_and_fails(outside: bool, do: str) -> None:
     """At every place, with what to do, in time: whoever watches is called."""
     sight = seen(held(outside=outside), 990 * DAY)
     found = between(sight)
-    assert {(row.verdict, row.faults[0].do) for row in found} == {(Verdict.EXPIRING, do)}
+    assert {(row.verdict, row.faults[0].do) for row in found} == {(Validity.EXPIRING, do)}
     told = report(seen(held(outside=outside), 600 * DAY))
     assert {row.role for row in told.failing(500 * DAY)} >= {CLIENT_INTERMEDIATE}
     late = between(seen(held(outside=outside), 1001 * DAY))
-    assert {row.verdict for row in late} == {Verdict.EXPIRED}
+    assert {row.verdict for row in late} == {Validity.EXPIRED}
     assert all(row.failing(timedelta()) for row in late)
 
 
@@ -150,7 +150,7 @@ def test_a_file_without_it() -> None:
     sight = with_files(sight, "n2", {"server.crt": pki_file(bare)})
     sight = with_node(sight, "n2", wire=replace(wire, client=Served(bare, True, carried=b"")))
     found = {(row.node, row.place, row.verdict): row for row in between(sight) if row.faults}
-    assert set(found) == {("n2", "disk", Verdict.MISSING), ("n2", "wire:2379", Verdict.MISSING)}
+    assert set(found) == {("n2", "disk", Validity.MISSING), ("n2", "wire:2379", Validity.MISSING)}
     disk, shown = found.values()
     assert "server.crt lacks this CA" in disk.faults[0].seen
     assert "does not send this CA on port 2379" in shown.faults[0].seen

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdctl_remote.observed.certificates.judging import judge
-from etcdctl_remote.observed.certificates.verdicts import Verdict
+from etcdctl_remote.observed.certificates.verdicts import Validity
 from etcdctl_remote.observed.state import Served, Wire
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.profiles import Kind
@@ -47,7 +47,7 @@ def test_nothing_older_is_to_be_put_beside_something_newer() -> None:
         healthy_certificates(now=BORN + 60 * DAY), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 30 * DAY)
     )
     found = judge(with_files(sight, "n2", {"peer.crt": None}))
-    told = {fault.do for row in found for fault in row.faults if fault.verdict is not Verdict.NOT_SEEN}
+    told = {fault.do for row in found for fault in row.faults if fault.verdict is not Validity.NOT_SEEN}
     assert told == {
         "another copy of certs/demo may be newer: get that copy; if there is none, "
         "`deploy` installs the files from the certificate store"

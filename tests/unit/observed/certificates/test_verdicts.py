@@ -8,7 +8,7 @@ from datetime import timedelta
 import pytest
 
 from etcdctl_remote.observed.certificates.judging import judge
-from etcdctl_remote.observed.certificates.verdicts import GRAVITY, MILD, Report, Verdict
+from etcdctl_remote.observed.certificates.verdicts import MILD, SEVERITY, CertReport, Validity
 from etcdctl_remote.observed.state import Served, Wire
 from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.inspect import read_leaf
@@ -161,7 +161,7 @@ def test_an_issuer_whom_nobody_trusts() -> None:
     """By the bundle here, and by the node's own."""
     sight = with_leaf(healthy_certificates(), Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
     row = judged_rows(sight)["n1", "server", "wire:2379"]
-    assert row.verdict is Verdict.WRONG_ISSUER
+    assert row.verdict is Validity.WRONG_ISSUER
     assert f"{OTHER_CA.common_name} is not in the certificate store or in ca.crt of n1" in fault_text(row)
 
 
@@ -194,7 +194,7 @@ def test_an_intermediate_in_the_file_leads_to_the_ca() -> None:
     bare = with_node(
         with_leaf(sight, Kind.SERVER, leaf), "n1", wire=Wire(Served(leaf.certificate_pem, True), Served())
     )
-    assert judged_rows(bare)["n1", "server", "disk"].verdict is Verdict.WRONG_ISSUER
+    assert judged_rows(bare)["n1", "server", "disk"].verdict is Validity.WRONG_ISSUER
 
 
 # -- what was not seen -----------------------------------------------------------------------
@@ -248,7 +248,7 @@ def test_no_certificates_on_the_laptop() -> None:
     assert bad_verdicts(sight) == {}
     assert "laptop" not in {place for _, _, place in judged_rows(sight)}
     strange = with_leaf(sight, Kind.SERVER, issue_leaf(Kind.SERVER, ca=OTHER_CA))
-    assert judged_rows(strange)["n1", "server", "disk"].verdict is Verdict.WRONG_ISSUER
+    assert judged_rows(strange)["n1", "server", "disk"].verdict is Validity.WRONG_ISSUER
 
 
 def test_a_leaf_that_was_never_issued() -> None:
@@ -276,7 +276,7 @@ def test_the_gravest_comes_first() -> None:
         "wrong names",
         "differs from laptop",
     ]
-    assert GRAVITY[Verdict.EXPIRED] == max(GRAVITY.values())
+    assert SEVERITY[Validity.EXPIRED] == max(SEVERITY.values())
 
 
 def test_applications() -> None:
@@ -293,7 +293,7 @@ def test_applications() -> None:
     found = judged_rows(sight)
     assert fault_text(found["billing", "application", "laptop"]).endswith("→ `certs.issue --name billing`")
     old = found["old", "application", "laptop"]
-    assert (old.verdict, old.gone, old.failing(4000 * DAY)) == (Verdict.RETIRED, True, False)
+    assert (old.verdict, old.gone, old.failing(4000 * DAY)) == (Validity.RETIRED, True, False)
     ended = judged_rows(replace(sight, now=BORN + 4000 * DAY))
     assert ("billing", "application", "laptop") in ended
     assert ("old", "application", "laptop") not in ended
@@ -302,19 +302,19 @@ def test_applications() -> None:
 def test_what_ends_within_a_span_that_was_asked_for() -> None:
     """Not due yet: the cure has the same span."""
     (fault,) = judged_rows(replace(healthy_certificates(), within=400 * DAY))["n1", "server", "disk"].faults
-    assert (fault.verdict, fault.do) == (Verdict.EXPIRING, "`rotate-certs --within 400d`")
+    assert (fault.verdict, fault.do) == (Validity.EXPIRING, "`rotate-certs --within 400d`")
 
 
 def test_what_ends_first_and_what_fails() -> None:
     """A CA before the leaves that end with it; mild verdicts fail only by their date."""
     sight = healthy_certificates(now=BORN + 300 * DAY)
-    report = Report("demo", sight.now, judge(sight))
+    report = CertReport("demo", sight.now, judge(sight))
     assert report.first
     assert (report.first.role, report.first.days) == ("server", 65)
     assert report.failing(64 * DAY) == ()
     assert len(report.failing(65 * DAY)) == 24
-    assert report.verdict is Verdict.EXPIRING
+    assert report.verdict is Validity.EXPIRING
     assert report.verdict in MILD
     broken = judge(with_files(sight, "n1", {"server.crt": None}))
-    assert len(Report("demo", sight.now, broken).failing(timedelta())) == 1
-    assert not Report("demo", sight.now, ()).deployed
+    assert len(CertReport("demo", sight.now, broken).failing(timedelta())) == 1
+    assert not CertReport("demo", sight.now, ()).deployed

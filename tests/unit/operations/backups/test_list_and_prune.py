@@ -20,7 +20,7 @@ from etcdctl_remote.console.backup_list import BackupsView, document
 from etcdctl_remote.console.style import plain
 from etcdctl_remote.desired.inventory.model import KeepSpec
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.operations.backups.list import Report, listed, write_metrics
+from etcdctl_remote.operations.backups.list import Listings, listed, write_metrics
 from etcdctl_remote.operations.backups.prune import Pruned, prune
 from etcdctl_remote.operations.consent import Declined
 from etcdctl_remote.plan.events import Event, StepDone, StepFailed
@@ -33,7 +33,7 @@ LATER = NOW + 72 * HOUR
 """When backups are pruned."""
 
 
-def look_at(*stores: Store, keep: KeepSpec = KEEP_ONE, at: datetime = NOW) -> Report:
+def look_at(*stores: Store, keep: KeepSpec = KEEP_ONE, at: datetime = NOW) -> Listings:
     return listed(retention_spec(keep), stores, at)
 
 

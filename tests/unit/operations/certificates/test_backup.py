@@ -18,7 +18,7 @@ from etcdctl_remote.desired.inventory.model import CaKeySpec, ClusterSpec, NodeS
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.operations.certificates.backup import backup, restore
 from etcdctl_remote.pki import backup_key
-from etcdctl_remote.pki.archive import Archive, pack, tree
+from etcdctl_remote.pki.archive import StoreArchive, pack, tree
 from etcdctl_remote.pki.backup_key import FILE
 from etcdctl_remote.pki.generation import Due, Formed
 from etcdctl_remote.pki.keyring import Keyring, Passphrase, encrypt
@@ -124,7 +124,7 @@ def test_a_passphrase_does_as_well(cluster: ClusterSpec, store: Store) -> None:
 
 def crafted(path: Path, identity: Path, entries: dict[str, bytes | str]) -> Path:
     """A backup of whatever it holds."""
-    path.write_bytes(encrypt(pack(Archive("demo", entries)), recipients(identity)))
+    path.write_bytes(encrypt(pack(StoreArchive("demo", entries)), recipients(identity)))
     return path
 
 

@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.console.certificates import CertificatesView
 from etcdctl_remote.desired.inventory.model import CaKeySpec
 from etcdctl_remote.errors import LoginFailed, Problem, TimedOut, Unreachable
-from etcdctl_remote.observed.certificates.verdicts import Report, Verdict
+from etcdctl_remote.observed.certificates.verdicts import CertReport, Validity
 from etcdctl_remote.operations.certificates.issue import issue
 from etcdctl_remote.operations.certificates.list import certs
 from etcdctl_remote.operations.certificates.metrics import exposition
@@ -57,7 +57,7 @@ def opened(folder: Path, answer: Answer = BLANK, unreachable: Problem | None = N
     return fake_session(*hosts, unreachable={"n3": unreachable} if unreachable else {}, spec=spec)
 
 
-def verdicts(report: Report, node: str) -> set[tuple[str, Verdict]]:
+def verdicts(report: CertReport, node: str) -> set[tuple[str, Validity]]:
     return {(row.place, row.verdict) for row in report.rows if row.node == node}
 
 
@@ -65,7 +65,7 @@ def test_nothing_anywhere(folder: Path) -> None:
     """Before the first deploy: rows, no traceback, and a note that there is nothing to compare with."""
     report = certs(opened(folder))
     assert not report.deployed
-    assert {row.verdict for row in report.rows} == {Verdict.MISSING, Verdict.NOT_SEEN}
+    assert {row.verdict for row in report.rows} == {Validity.MISSING, Validity.NOT_SEEN}
     assert report.notes == (
         "there is no certs/demo next to the inventory, so the nodes are not compared with it",
     )
@@ -79,7 +79,7 @@ def test_hosts_out_of_reach(folder: Path) -> None:
         assert set(report.unreachable) == {"n1", "n2", "n3"}
         assert report.unreachable["n3"] == "no route to host"
         assert {fault.do for row in report.rows if row.node == "n3" for fault in row.faults} == {"is it up?"}
-        assert ("disk", Verdict.NOT_SEEN) in verdicts(report, "n2")
+        assert ("disk", Validity.NOT_SEEN) in verdicts(report, "n2")
         assert sum(row.place == "laptop" for row in report.rows) == 2 + 9
         assert report.deployed
 
@@ -161,8 +161,8 @@ def test_what_applications_use_is_in_the_list(folder: Path) -> None:
     report = certs(found)
     listed = [row for row in report.rows if row.role == "application"]
     assert [(row.node, row.leaf and row.leaf.serial, row.verdict) for row in listed] == [
-        ("app", made["app"][1].serial, Verdict.OK),
-        *(("gone", leaf.serial, Verdict.REVOKED) for leaf in made["gone"]),
+        ("app", made["app"][1].serial, Validity.OK),
+        *(("gone", leaf.serial, Validity.REVOKED) for leaf in made["gone"]),
     ]
     assert not report.damaged
     ca, text = held.authorities.client.common_name, CertificatesView(report).text(lambda text, style: text)

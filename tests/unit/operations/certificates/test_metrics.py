@@ -11,7 +11,7 @@ import pytest
 
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.observed.certificates.judging import judge
-from etcdctl_remote.observed.certificates.verdicts import Fault, Report, Row, Survey, Verdict
+from etcdctl_remote.observed.certificates.verdicts import CertReport, Flaw, Row, Survey, Validity
 from etcdctl_remote.operations import prometheus
 from etcdctl_remote.operations.certificates import metrics
 from tests.unit.observed.certificates.certificate_states import BORN, healthy_certificates, with_files
@@ -19,9 +19,9 @@ from tests.unit.observed.certificates.certificate_states import BORN, healthy_ce
 LINE = re.compile(r'([a-z_]+)\{((?:[a-z_]+="(?:[^"\\\n]|\\[\\"n])*",?)*)\} (-?\d+)')
 
 
-def report(sight: Survey | None = None) -> Report:
+def report(sight: Survey | None = None) -> CertReport:
     sight = sight or healthy_certificates()
-    return Report("demo", BORN, judge(sight), unreachable={"n9": "gone"})
+    return CertReport("demo", BORN, judge(sight), unreachable={"n9": "gone"})
 
 
 def samples(text: str) -> dict[tuple[str, str], int]:
@@ -79,15 +79,15 @@ def test_what_is_wrong_is_zero() -> None:
 
 def test_two_cas_at_one_place_are_one_sample() -> None:
     """A set of labels that stands twice spoils the whole file: the worse of them counts."""
-    bad = Row("n1", "peer CA", "disk", None, None, (Fault(Verdict.MISSING, "x", "y"),))
+    bad = Row("n1", "peer CA", "disk", None, None, (Flaw(Validity.MISSING, "x", "y"),))
     rows = (Row("n1", "peer CA", "disk"), bad, Row("n1", "peer CA", "disk"))
-    found = samples(metrics.exposition(Report("demo", BORN, rows)))
+    found = samples(metrics.exposition(CertReport("demo", BORN, rows)))
     assert found["etcdctl_remote_ca_ok", 'cluster="demo",node="n1",role="peer CA",place="disk"'] == 0
 
 
 def test_labels_are_escaped() -> None:
     """Backslashes, quotes and newlines, as the format wants it."""
-    text = metrics.exposition(Report('a"b\\c\nd', BORN, ()))
+    text = metrics.exposition(CertReport('a"b\\c\nd', BORN, ()))
     assert 'cluster="a\\"b\\\\c\\nd"' in text
     assert samples(text)
 

@@ -155,7 +155,7 @@ def test_status_tells_of_a_replacement_that_waits(
     make_deployment: DeploymentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A run was cut off, a deploy brought the state to its end, and all serve: nobody else remembers."""
-    monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
+    monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
     deployment = make_deployment()
     monkeypatch.setattr(Session, "observe", lambda self, *asked: deployment.world.observe())
     looking = fake_session(*map(CannedHost, deployment.world.machines), spec=deployment.cluster)

@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import pytest
 
-from etcdctl_remote.operations.certificates.replace_ca import Task
+from etcdctl_remote.operations.certificates.replace_ca import CaRequest
 from etcdctl_remote.pki.generation import State
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from tests.simulation.cluster import Crash
@@ -15,10 +15,11 @@ from tests.simulation.deployment import DeploymentFactory, ca_state, restarts_si
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("pki", "tasks", "every"), [("", Task(), 1), ("peer_ca: same", Task(), 5), ("", Task({"peer"}), 6)]
+    ("pki", "tasks", "every"),
+    [("", CaRequest(), 1), ("peer_ca: same", CaRequest(), 5), ("", CaRequest({"peer"}), 6)],
 )
 def test_killed_at_every_step_the_next_run_finishes(
-    make_deployment: DeploymentFactory, pki: str, tasks: Task, every: int
+    make_deployment: DeploymentFactory, pki: str, tasks: CaRequest, every: int
 ) -> None:
     """It finishes the replacement that was begun and begins no other; nothing is lost, nobody refused."""
     total = make_deployment(pki=pki).replace_ca(dry_run=True, which=tasks.which).changes

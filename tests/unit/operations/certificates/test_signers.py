@@ -15,7 +15,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from etcdctl_remote.desired.inventory.model import CaKeySpec, ClusterSpec, ExternalSpec, PkiSpec
 from etcdctl_remote.errors import Failed, Refused, UsageError
 from etcdctl_remote.observed.certificates.judging import judge
-from etcdctl_remote.observed.certificates.verdicts import Survey, Verdict
+from etcdctl_remote.observed.certificates.verdicts import Survey, Validity
 from etcdctl_remote.operations.certificates.export import export
 from etcdctl_remote.operations.certificates.init import Imports, certs_init
 from etcdctl_remote.operations.certificates.issue import Issuance, issue
@@ -230,7 +230,7 @@ def test_what_an_intermediate_signed_is_fit(
     now = datetime.now(UTC)
     used = for_listing(root(spec), (), now)
     *_, row = judge(Survey(spec, held(spec), {}, {}, now, timedelta(0), used))
-    assert (row.node, row.verdict) == ("app", Verdict.OK)
+    assert (row.node, row.verdict) == ("app", Validity.OK)
 
 
 # -- a CA elsewhere ------------------------------------------------------------------------------

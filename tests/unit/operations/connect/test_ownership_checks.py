@@ -70,10 +70,10 @@ def test_one_host_of_somebody_else_beside_others(other: Answer) -> None:
 def test_in_an_emergency_nobody_is_refused() -> None:
     """No certificates here, a host that does not answer, a mark that cannot be read, a blank one."""
     torn = command_result("@@marker\n{}\n@@end\n")
-    sick = TimedOut("n2: late")
+    unhealthy = TimedOut("n2: late")
     hosts = [
         CannedHost(f"n{number}", {"observe": answer})
-        for number, answer in enumerate((member("demo"), sick, torn, BLANK), 1)
+        for number, answer in enumerate((member("demo"), unhealthy, torn, BLANK), 1)
     ]
     opened = fake_session(*hosts, spec=cluster_spec(4))
     assert refuse_others(opened, partial=False) is opened

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdctl_remote.desired.inventory.init import Login
+from etcdctl_remote.desired.inventory.init import SshFlags
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.operations.deploy import init as operation
 from tests.unit.program import run
@@ -16,7 +16,7 @@ WORDS = ("--cluster", "demo", "--node", "n1=10.0.0.11")
 
 
 def write(path: Path) -> Path:
-    return operation.init(str(path), cluster="demo", nodes=["n1=10.0.0.11"], version="", login=Login())
+    return operation.init(str(path), cluster="demo", nodes=["n1=10.0.0.11"], version="", login=SshFlags())
 
 
 def test_a_file_that_is_there_stays(tmp_path: Path) -> None:
@@ -43,7 +43,7 @@ def test_what_only_the_reader_refuses_is_not_written_either(tmp_path: Path) -> N
     nodes = [f"n{number}=10.0.0.{number}" for number in range(1, 52)]
     with pytest.raises(UsageError, match="expected at most 50") as caught:
         operation.init(
-            str(tmp_path / "inventory.yaml"), cluster="demo", nodes=nodes, version="", login=Login()
+            str(tmp_path / "inventory.yaml"), cluster="demo", nodes=nodes, version="", login=SshFlags()
         )
     assert caught.value.hint == "nothing was written: correct the flags, and run the task again"
     assert list(tmp_path.iterdir()) == []

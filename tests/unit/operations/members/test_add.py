@@ -182,7 +182,7 @@ def test_catching_up_is_told(tmp_path: Path) -> None:
         assert ahead
         hosts = {
             **now.hosts,
-            "n4": replace(now.hosts["n4"], endpoint=None, taken_in=there),
+            "n4": replace(now.hosts["n4"], endpoint=None, received=there),
             "n1": replace(now.hosts["n1"], endpoint=replace(ahead, db_size=400 << 20)),
         }
         return catching(replace(now, hosts=hosts, taken_at=at))

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from etcdctl_remote.observed.state import ClusterState, Data
-from etcdctl_remote.observed.wal import State, Tail
+from etcdctl_remote.observed.wal import HardState, Tail
 from etcdctl_remote.operations.backups.fetch import FetchedBackup
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery import restore, undo_renames
@@ -33,7 +33,7 @@ AT = datetime(2026, 11, 21, 5, 0, 0, tzinfo=UTC)
 
 
 def survivor(node: str, index: int, term: int = 2) -> Survivor:
-    return Survivor(node, Tail(term, index, State(term, 0, 1), 100, 0, 7), "0.wal", AT, 1000)
+    return Survivor(node, Tail(term, index, HardState(term, 0, 1), 100, 0, 7), "0.wal", AT, 1000)
 
 
 def log_end(world: SnapshotWorld, name: str, place: str) -> tuple[int, int]:

@@ -12,7 +12,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from etcdctl_remote.errors import Refused
-from etcdctl_remote.observed.wal import State, Tail
+from etcdctl_remote.observed.wal import HardState, Tail
 from etcdctl_remote.operations.deploy.start_stop import plan_start
 from etcdctl_remote.operations.recovery.restore import plan
 from etcdctl_remote.operations.recovery.resume import to_continue
@@ -53,7 +53,7 @@ class Ageing(SnapshotWorld):
             written = self.led_at.get((name, machine.token))
             term = RESTORED + bool(written)
             if machine.log is not None:
-                tail = Tail(term, 9, State(term, 0, 1), 100, 0, 7)
+                tail = Tail(term, 9, HardState(term, 0, 1), 100, 0, 7)
                 found[name] = Survivor(name, tail, "0.wal", written or self.at, 1)
         return found
 

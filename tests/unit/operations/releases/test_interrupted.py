@@ -306,11 +306,11 @@ def test_a_bad_patch_is_taken_back(deploy_release: DeploymentFactory) -> None:
     for said in (str(refused.value), str(older.value), looked_up(deployment.session()).way[0]):
         assert "`downgrade --to 3.6.13`" in said
     agreed = unattended_consent(deployment.shown, confirm="demo")
-    todo = up.upgrade(deployment.session(), agreed, up.Request(good, older_patch=True))
+    todo = up.upgrade(deployment.session(), agreed, up.UpgradeRequest(good, older_patch=True))
     assert todo.title == "downgrade demo: 3.6.18 → 3.6.13"
     assert_runs_release(deployment, good)
     with pytest.raises(Refused, match="is an upgrade"):
-        up.upgrade(deployment.session(), agreed, up.Request(NEW, older_patch=True))
+        up.upgrade(deployment.session(), agreed, up.UpgradeRequest(NEW, older_patch=True))
 
 
 def fails_at(deployment: Deployment, node: str, kind: type, problem: Problem) -> None:

@@ -146,7 +146,7 @@ def patch(deployment: Deployment, version: Version) -> None:
     up.upgrade(
         reload_inventory(deployment).session(),
         unattended_consent(deployment.shown, confirm="demo"),
-        up.Request(version, older_patch=True),
+        up.UpgradeRequest(version, older_patch=True),
     )
 
 

@@ -214,7 +214,7 @@ def test_only_an_early_3_7_gets_a_checkpoint(
 def back_to_early(deployment: Deployment, *, pause: bool = False) -> Plan:
     agreed = unattended_consent(deployment.shown, confirm=deployment.cluster.name)
     return up.upgrade(
-        reload_inventory(deployment).session(), agreed, up.Request(EARLY, pause, older_patch=True)
+        reload_inventory(deployment).session(), agreed, up.UpgradeRequest(EARLY, pause, older_patch=True)
     )
 
 
@@ -255,11 +255,11 @@ def test_members_are_listed_anew_before_3_6_reads_them(
     deployment = deploy_release("3.5.16")
     upgrade(deployment, Version(3, 6, 18))
     done = [step for _, step in deployment.world.done]
-    (anew,) = [number for number, step in enumerate(done) if "refresh the member list" in step]
-    assert done[:anew].count("restart etcd") == 3
+    (again,) = [number for number, step in enumerate(done) if "refresh the member list" in step]
+    assert done[:again].count("restart etcd") == 3
     assert_runs_release(deployment, Version(3, 6, 18))
     deployment = deploy_release("3.5.37")
-    monkeypatch.setattr(up, "_listing_anew", lambda now: Plan("none"))
+    monkeypatch.setattr(up, "_rewrite_members", lambda now: Plan("none"))
     with pytest.raises(Failed, match=r"was rolled back to 3\.5\.37"):
         upgrade(deployment)
     assert [end.partition(" ")[2] for end in release_world(deployment).ends] == [

@@ -34,7 +34,7 @@ def test_a_release_to_be_avoided_takes_the_name_of_the_cluster(
 ) -> None:
     """And the plan says what breaks; nothing is done for a `--yes`."""
     deployment = deploy_release("3.5.37" if target == "3.6.0" else "3.4.45")
-    wanted = up.Request(Version.parse(target))
+    wanted = up.UpgradeRequest(Version.parse(target))
     with pytest.raises(UsageError, match="nobody to ask"):
         up.upgrade(deployment.session(), unattended_consent(deployment.shown), wanted)
     assert deployment.world.done == []
@@ -162,9 +162,9 @@ def test_without_a_leader_in_sight_somebody_else_is_asked(deploy_release: Deploy
     blind["n2"] = _seen(blind["n2"], raft_applied=999)
     assert replace(now, hosts=blind).leader is None
     assert snapshot(deployment.cluster, replace(now, hosts=blind), datetime.now(UTC)).host == "n2"
-    mute = {name: replace(host, installed=None) for name, host in blind.items()}
+    silent = {name: replace(host, installed=None) for name, host in blind.items()}
     with pytest.raises(Refused, match="can provide a snapshot"):
-        snapshot(deployment.cluster, replace(now, hosts=mute), datetime.now(UTC))
+        snapshot(deployment.cluster, replace(now, hosts=silent), datetime.now(UTC))
 
 
 def _seen(host: HostState, **what: Any) -> HostState:

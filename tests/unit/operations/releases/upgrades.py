@@ -29,7 +29,7 @@ def upgrade(
     deployment: Deployment, target: Version = NEWEST, *, pause: bool = False, dry_run: bool = False
 ) -> Plan:
     agreed = unattended_consent(deployment.shown, dry_run=dry_run, confirm=deployment.cluster.name)
-    return up.upgrade(reload_inventory(deployment).session(), agreed, up.Request(target, pause))
+    return up.upgrade(reload_inventory(deployment).session(), agreed, up.UpgradeRequest(target, pause))
 
 
 def downgrade(deployment: Deployment, line: str) -> Plan:

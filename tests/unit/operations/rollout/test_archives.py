@@ -37,7 +37,7 @@ def test_all_that_the_way_needs_is_named_at_once(tmp_path: Path, dry_run: bool) 
     running = dict.fromkeys(("n1", "n2"), Version(3, 5, 30))
     stops = upgrade_path.upward(running, Version(3, 6, 18))
     now = ClusterState({"n1": HostState("n1", arch="amd64"), "n2": HostState("n2", arch="arm64")})
-    why = upgrade_path.stop_overs(running, stops)
+    why = upgrade_path.intermediates(running, stops)
     with pytest.raises(UsageError) as caught:
         all_archives(session(nowhere, []), stops, now, dry_run, why)
     message = caught.value.message

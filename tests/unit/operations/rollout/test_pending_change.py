@@ -91,7 +91,7 @@ def test_status_says_the_same_and_no_more(want: DesiredState, monkeypatch: pytes
     """Neither to add the node again, nor another one for an odd number of voters."""
     world = half_removed(want)
     monkeypatch.setattr(Session, "observe", lambda self, *asked: world.observe(*asked))
-    monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
+    monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
     monkeypatch.setattr(lost_certificates, "gone", lambda session: False)
     assert status(fake_session(*map(CannedHost, world.machines), spec=want.cluster)).advice == (REMOVAL,)
 

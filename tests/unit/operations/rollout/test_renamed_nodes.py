@@ -74,7 +74,7 @@ def test_status_names_them_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     """Its table shows each member under another one's name."""
     want, now = renamed(tmp_path, n2="n3", n3="n2")
     monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
-    monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
+    monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
     advice = status(fake_session(*map(CannedHost, now.hosts), spec=want.cluster)).advice
     assert [line.partition(":")[0] for line in advice if "swapped" in line] == [
         "n3 is member n2, not n3",

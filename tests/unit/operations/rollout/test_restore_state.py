@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.errors import Refused, Unreachable
 from etcdctl_remote.observed.state import ClusterState, PathState
-from etcdctl_remote.observed.wal import State, Tail
+from etcdctl_remote.observed.wal import HardState, Tail
 from etcdctl_remote.operations.deploy.deploy import deploy
 from etcdctl_remote.operations.deploy.start_stop import start
 from etcdctl_remote.operations.recovery.resume import to_continue
@@ -66,7 +66,11 @@ def test_who_was_used_for_weeks_was_not_cut_off(found: Deployment) -> None:
 
     def done(hours: float, term: int = 2) -> bool:
         log = Survivor(
-            "n1", Tail(term, 9, State(term, 0, 1), 100, 0, 7), "0.wal", PAST.began + timedelta(hours=hours), 1
+            "n1",
+            Tail(term, 9, HardState(term, 0, 1), 100, 0, 7),
+            "0.wal",
+            PAST.began + timedelta(hours=hours),
+            1,
         )
         return to_continue(found.cluster, now, {"n1": log}, PAST.began + timedelta(days=14)) is None
 
@@ -147,7 +151,7 @@ def test_half_of_it_beside_a_quorum(found: Deployment, monkeypatch: pytest.Monke
         "n3 is not in the running cluster: run `sudo systemctl stop etcd` on n3, then `replace-node --name n3`",
     )
     monkeypatch.setattr(Session, "observe", lambda self, *asked: now)
-    monkeypatch.setattr("etcdctl_remote.operations.status.status.GLANCE", -1.0)  # nothing will change
+    monkeypatch.setattr("etcdctl_remote.operations.status.status.SHORT_SETTLE", -1.0)  # nothing will change
     advice = status(fake_session(*map(CannedHost, now.hosts), spec=found.cluster)).advice
     assert "has not finished: run `start` to end it" in advice[0]
     assert not any("replace-node" in line for line in advice)

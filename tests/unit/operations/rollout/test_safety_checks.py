@@ -43,7 +43,7 @@ def test_only_who_is_missing_is_a_refusal() -> None:
     assert caught.value.hosts == {"n2": "no route to host"}
     barred = {"n1": "sudo asks", "n2": "sudo asks"}
     with pytest.raises(Unreachable) as caught:
-        refuse_unreachable(ClusterState({}, barred, ways_out=dict.fromkeys(barred, "allow NOPASSWD")))
+        refuse_unreachable(ClusterState({}, barred, hints=dict.fromkeys(barred, "allow NOPASSWD")))
     assert caught.value.hint == "allow NOPASSWD"
 
 

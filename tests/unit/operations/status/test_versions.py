@@ -43,7 +43,7 @@ def test_the_way_out(deploy_release: Found) -> None:
     assert document["newest"] == {"3.4": "3.4.45", "3.5": "3.5.37", "3.6": "3.6.18", "3.7": "3.7.5"}
     assert "CVE-2026-73500" in str(versions_table(found, SITE))
     agreed = unattended_consent(deployment.shown, dry_run=False, confirm=deployment.cluster.name)
-    up.upgrade(reload_inventory(deployment).session(), agreed, up.Request(Version(3, 7, 5)))
+    up.upgrade(reload_inventory(deployment).session(), agreed, up.UpgradeRequest(Version(3, 7, 5)))
     after = looked_up(reload_inventory(deployment).session())
     assert (after.hits, after.way) == ((), ())
 
@@ -82,7 +82,7 @@ def test_a_paused_upgrade_is_gone_on_with(deploy_release: Found, start: str, tar
     """Or given up, as `deploy` says; no other line advises to take it back."""
     deployment = deploy_release(start)
     agreed = unattended_consent(deployment.shown, confirm="demo")
-    up.upgrade(deployment.session(), agreed, up.Request(Version.parse(target), pause=True))
+    up.upgrade(deployment.session(), agreed, up.UpgradeRequest(Version.parse(target), pause=True))
     first, *others = looked_up(reload_inventory(deployment).session()).way
     assert first == (
         f"the inventory asks for {start}, but members run {start} and {target}: {said} brings all members to one version"
@@ -125,7 +125,7 @@ def test_what_is_no_release_is_shown_as_it_is(deploy_release: Found, all_of_them
     assert odd in str(versions_table(found, SITE))
     agreed = unattended_consent(deployment.shown, dry_run=True)
     with pytest.raises(Refused) as caught:
-        up.upgrade(reload_inventory(deployment).session(), agreed, up.Request(Version(3, 7, 5)))
+        up.upgrade(reload_inventory(deployment).session(), agreed, up.UpgradeRequest(Version(3, 7, 5)))
     assert set(caught.value.hosts) == set(names)
 
 

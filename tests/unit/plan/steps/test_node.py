@@ -440,7 +440,7 @@ def test_start_after_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> 
         asked.append(f"{address}:{port}")
         return next(answers[address])
 
-    monkeypatch.setattr(wire, "speaks", speaks)
+    monkeypatch.setattr(wire, "responds", speaks)
     monkeypatch.setattr(node, "HEAD_START", 0.2)
     StartEtcd("n3", after=(("10.0.0.1", 2380), ("10.0.0.2", 2380))).run(host(tmp_path, systemctl=""), quiet)
     assert asked[:3] == ["10.0.0.1:2380"] * 2 + ["10.0.0.2:2380"]
@@ -461,7 +461,7 @@ def test_load_unit(tmp_path: Path, state: str, then: str) -> None:
 def test_a_unit_that_systemd_complains_of_is_mended_in_the_inventory() -> None:
     """The way out is told; a full disk keeps its own."""
     unit = FileSpec("/etc/systemd/system/etcd.service", b"")
-    for status, hint in ((units.MISFIT, "fix it under `service`"), (28, "free some space")):
+    for status, hint in ((units.BAD_UNIT, "fix it under `service`"), (28, "free some space")):
         there = CannedHost("n1", {"write": command_result(stderr="what was seen", exit=status)})
         with pytest.raises(CommandFailed, match="what was seen") as caught:
             InstallUnit("n1", unit).run(cast("Host", there), quiet)

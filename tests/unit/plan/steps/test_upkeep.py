@@ -224,7 +224,7 @@ def test_a_member_is_accused() -> None:
     run(RaiseCorruptAlarm("n1", "n3", 7, lambda: member))
     body = {"action": "ACTIVATE", "memberID": "7", "alarm": "CORRUPT"}
     assert (member.asked, member.closed) == ([("/v3/maintenance/alarm", body)], True)
-    mute: Any = Member("the JSON gateway is off there")
+    silent: Any = Member("the JSON gateway is off there")
     with pytest.raises(Failed, match="the JSON gateway is off there") as caught:
-        run(RaiseCorruptAlarm("n1", "n3", 7, lambda: mute))
+        run(RaiseCorruptAlarm("n1", "n3", 7, lambda: silent))
     assert "run `sudo systemctl disable --now etcd` on n3" in caught.value.hint
