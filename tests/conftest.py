@@ -11,10 +11,10 @@ import re
 import signal
 import tarfile
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import nullcontext
 from pathlib import Path
-from typing import Protocol, TypedDict, Unpack
+from typing import Unpack
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -23,9 +23,11 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab import access, releases
 from etcdctl_remote.lab import nodes as labs
 from tests import released, shells
-from tests.cluster import matrix, secrets, stock
-from tests.cluster.pairs import PAIRS
+from tests.cluster import matrix, preinstalled, secrets
+from tests.cluster.version_pairs import PAIRS
 from tests.lab import faults, owners
+from tests.lab.fixture_types import NEWEST, LabFactory, LabOptions, Release
+from tests.reporting import SUMMARY_LINE
 
 # Failed assertions in helper modules show their values, as those in tests do.
 pytest.register_assert_rewrite("tests.simulation", "tests.unit", "tests.contract")
@@ -34,13 +36,9 @@ pytest.register_assert_rewrite("tests.simulation", "tests.unit", "tests.contract
 settings.register_profile("unhurried", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("unhurried")
 
-NEWEST = releases.FOR_TESTS[0]
 COVERED = "etcd"
 """The name under which a test's report carries the etcd versions it used."""
-TOLD = "told"
-"""The name under which it carries a line for whoever reads the run."""
 
-Release = Callable[[str], Path]
 Pool = Callable[[labs.Shape, int], labs.Lab]
 
 
@@ -71,21 +69,6 @@ def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
         metafunc.parametrize("pair", PAIRS, ids=str)
     if "cell" in metafunc.fixturenames:
         metafunc.parametrize("cell", matrix.CELLS, ids=[f"{task}-{fault}" for task, fault in matrix.CELLS])
-
-
-class Special(TypedDict, total=False):
-    """What a lab may have beside its nodes."""
-
-    os: str
-    jump: bool
-    disks: Mapping[str, int]
-    """Megabytes by mount point: file systems of their own."""
-
-
-class LabFactory(Protocol):
-    """Give a fresh lab of a shape; the containers are made once a run and reset between tests."""
-
-    def __call__(self, nodes: int = 3, *, version: str = NEWEST, **special: Unpack[Special]) -> labs.Lab: ...
 
 
 @functools.cache
@@ -178,7 +161,7 @@ def lab_for_module(
         return given[-1]
 
     yield make
-    secrets.quieten(given)
+    secrets.scan_and_stop(given)
 
 
 @pytest.fixture
@@ -187,13 +170,13 @@ def lab_factory(lab_pool: Pool, release: Release, request: pytest.FixtureRequest
     taken = itertools.count()
     given: list[labs.Lab] = []
 
-    def make(nodes: int = 3, *, version: str = NEWEST, **special: Unpack[Special]) -> labs.Lab:
+    def make(nodes: int = 3, *, version: str = NEWEST, **special: Unpack[LabOptions]) -> labs.Lab:
         release(version)
         given.append(prepared(lab_pool(labs.Shape(nodes, **special), next(taken)), version, request.node))
         return given[-1]
 
     yield make
-    secrets.quieten(given)
+    secrets.scan_and_stop(given)
 
 
 def prepared(lab: labs.Lab, version: str, user: pytest.Item | pytest.Collector) -> labs.Lab:
@@ -206,8 +189,8 @@ def prepared(lab: labs.Lab, version: str, user: pytest.Item | pytest.Collector) 
         elif path.parent != lab.state or path.name not in keep:
             path.unlink()
     access.write_inventory(lab, version)
-    if user.get_closest_marker(stock.MARK):
-        stock.stock(lab, version, archive)
+    if user.get_closest_marker(preinstalled.MARK):
+        preinstalled.preinstall(lab, version, archive)
     return lab
 
 
@@ -227,7 +210,9 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
             named = [(name, str(value)) for name, value in report.user_properties]
             used.update({value for name, value in named if name == COVERED and report.passed})
             verdicts += [json.loads(value) for name, value in named if name == matrix.CELL]
-            told += [f"{report.nodeid.rpartition('/')[2]} {value}" for name, value in named if name == TOLD]
+            told += [
+                f"{report.nodeid.rpartition('/')[2]} {value}" for name, value in named if name == SUMMARY_LINE
+            ]
     missing = {
         found[1]: found[2]
         for report in terminalreporter.getreports("skipped")

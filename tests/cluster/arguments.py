@@ -50,7 +50,7 @@ class Seen:
 @contextmanager
 def watched(node: LabNode) -> Iterator[Seen]:
     """Collect the arguments of all processes, here and on a node, while something runs."""
-    ended, obstacle = Event(), unheard(node)
+    ended, obstacle = Event(), why_no_audit(node)
     seen = Seen(by=f"looking at /proc, for {obstacle}" if obstacle else BY_AUDIT)
     with ExitStack() as stack:
         works: list[Callable[[], None]] = [
@@ -71,7 +71,7 @@ def watched(node: LabNode) -> Iterator[Seen]:
                 thread.join()
 
 
-def unheard(node: LabNode) -> str:
+def why_no_audit(node: LabNode) -> str:
     """Say why the kernel's audit cannot tell of a node's processes; empty if it can."""
     if Path(_BOOT).read_text() != execute(node, f"cat {_BOOT}"):
         return "the node runs on another machine"

@@ -44,7 +44,7 @@ def replaced(lab: Lab, which: str) -> None:
     assert after[PORTS[other]] == wire[PORTS[other]]
     assert not after[PORTS[which]] & wire[PORTS[which]]
     assert len(after[PORTS[which]]) == 1
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     drive.must(lab, "health")
 
 

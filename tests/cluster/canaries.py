@@ -16,13 +16,13 @@ SEES = 0.5
 """Seconds between a stop and when the canary's next question finds it, on a busy machine."""
 
 
-def told(lab: Lab) -> dict[str, Any]:
+def last_report(lab: Lab) -> dict[str, Any]:
     """Return what stands in the journal."""
     (entry,) = (entry for entry in last_run(lab) if entry["event"] == "canary")
     return entry
 
 
-def left_nothing(lab: Lab) -> None:
+def assert_cleaned_up(lab: Lab) -> None:
     """No key and no lease of a canary, and every member holds the same."""
     first = lab.nodes[0]
     assert execute(first, f"etcdctl.sh get {PREFIX} --prefix --keys-only").strip() == ""

@@ -14,7 +14,7 @@ from etcdctl_remote.lab.model import Lab
 from tests.lab.writer import Client, Seen, equip, trust, writing
 from tests.waiting import PATIENCE
 
-__all__ = ["accepted", "equip", "lost", "told", "trust", "writing", "writing_on"]
+__all__ = ["accepted", "equip", "lost", "summary", "trust", "writing", "writing_on"]
 
 REFUSALS = {"TLSV1_ALERT_UNKNOWN_CA", "SSLV3_ALERT_BAD_CERTIFICATE"}
 """What a member says to a certificate of a CA that it does not trust. All else is no answer."""
@@ -25,7 +25,7 @@ def writing_on(lab: Lab, folder: Path) -> AbstractContextManager[dict[str, Seen]
     return writing(lab, folder, retry=True, wait=1.0)
 
 
-def told(found: Mapping[str, Seen]) -> str:
+def summary(found: Mapping[str, Seen]) -> str:
     """Say in one line what was written, for whoever reads the run."""
     return "; ".join(
         f"{mode} {len(seen.acked)} writes, {len(seen.retried)} tried again, {len(seen.failed)} failed, "

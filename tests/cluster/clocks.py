@@ -34,5 +34,5 @@ main()
 
 
 def run(lab: Lab, ahead: timedelta, *words: str) -> drive.Done:
-    """Run one task by a clock that is so far ahead; the forge has all of the program loaded."""
+    """Run one task by a clock that is so far ahead; the fork server has all of the program loaded."""
     return drive.run(lab, *words, program=(sys.executable, "-c", _WRONG.format(ahead.total_seconds())))

@@ -36,7 +36,7 @@ def deploy_without_restart(lab: Lab, former: Installed, folder: Path) -> None:
     shutil.copy(former.source / "tasks.py", folder)
     with drive.untouched(lab, r"/var/lib/etcd|/usr/local/bin(/etcdctl\.sh)?$"):
         drive.must(lab, "deploy", "-y", program=(*drive.INVOKE, "--search-root", str(folder)))
-        drive.settle_nothing(lab)
+        drive.assert_converged(lab)
 
 
 def documents(lab: Lab, former: Installed) -> dict[str, Any]:

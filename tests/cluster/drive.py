@@ -29,7 +29,7 @@ from etcdctl_remote.tasks import namespace
 from tests.waiting import PATIENCE
 
 from . import secrets
-from .forge import Forged
+from .fork_server import ForkedProcess
 
 Seen = TypeVar("Seen")
 
@@ -37,7 +37,7 @@ ROOT = Path(__file__).parents[2]
 PROGRAM = (sys.executable, "-c", "from etcdctl_remote.program import main; main()")
 """What the installed console script does."""
 TYPED = ("env", *PROGRAM)
-"""The same with arguments that the kernel knows of, as its users start it: else it is forked (`forge`)."""
+"""The same with arguments that the kernel knows of, as its users start it: else it is forked (`fork_server`)."""
 FIRST = ("nice", "-n", "-15", *PROGRAM)
 """The same before all others on a busy machine: how long it then takes is its own doing."""
 INVOKE = (sys.executable, "-m", "invoke")
@@ -83,7 +83,7 @@ class Done:
         return f"exit {self.code} after {self.seconds:.1f} s\n--- stdout\n{self.out}\n--- stderr\n{self.err}"
 
 
-class Started(Forged):
+class Started(ForkedProcess):
     """The program while it runs, with a folder of its own for what is temporary."""
 
     inventory: Path
@@ -166,7 +166,7 @@ def finish(process: Started, timeout: float = 4 * PATIENCE) -> Done:
         out, err = process.communicate()
         raise AssertionError(f"still running after {timeout:.0f} s\n{out}\n{err}") from None
     done = Done(process.returncode, out, err, time.monotonic() - began)
-    told(process.inventory, process.temporary, done)
+    assert_no_leak(process.inventory, process.temporary, done)
     return done if process.released else without_inventory(process.inventory, done)
 
 
@@ -178,7 +178,7 @@ def without_inventory(inventory: Path, done: Done) -> Done:
     return replace(done, out=done.out.replace(flag, "`"), err=done.err.replace(flag, "`"))
 
 
-def told(inventory: Path, temporary: Path, done: Done) -> None:
+def assert_no_leak(inventory: Path, temporary: Path, done: Done) -> None:
     """Assert that a run has told nobody a private key, and cleaned up unless it was killed."""
     journal, keys = beside(inventory), secrets.Keys.below(inventory.parent / "certs")
     noted = journal.read_bytes() if journal.is_file() else b""
@@ -216,7 +216,7 @@ def document(lab: Lab, *words: str) -> Any:
     return must(lab, *words, "-o", "json").json()
 
 
-def settle_nothing(lab: Lab) -> None:
+def assert_converged(lab: Lab) -> None:
     """Assert that nothing is left to do."""
     assert document(lab, "plan")["stages"] == []
 
@@ -241,7 +241,7 @@ def edit(lab: Lab, **sections: str) -> None:
     lab.inventory.write_text("\n".join(lines) + "\n", encoding="utf-8")
 
 
-def impatient(lab: Lab) -> None:
+def shorten_connect_timeout(lab: Lab) -> None:
     """Wait six seconds for a host, not ten, where a test has switched one off: once in an inventory."""
     text = lab.inventory.read_text(encoding="utf-8")
     assert text.count("ssh: {") == 1
@@ -418,7 +418,7 @@ def fails(lab: Lab, code: int, *said: str, task: str = "deploy", inventory: Path
     return done
 
 
-def tells(done: Done, *words: str) -> None:
+def assert_line(done: Done, *words: str) -> None:
     """Assert that some one line on standard error has all these words."""
     assert list(lines_with(done.err, *words)), f"no line has all of {words}\n{done}"
 

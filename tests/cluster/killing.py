@@ -18,7 +18,7 @@ from tests.journals import runs
 
 from . import drive
 
-CUT = (sys.executable, "-m", "tests.cluster.cut")
+CUT = (sys.executable, "-m", "tests.cluster.kill_at_step")
 KILLED = -9
 When = Literal["before", "during", "after"]
 _EARLY: tuple[When, ...] = ("before", "during")
@@ -118,5 +118,5 @@ def killed_once_all_did(lab: Lab, step: str) -> None:
 def converges(lab: Lab) -> None:
     """One more run completes; after it nothing is left to do, and nothing lies about."""
     drive.deploy(lab)
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     assert drive.leftovers(lab) == []

@@ -66,7 +66,7 @@ class Task:
     """Whether just a quorum serves before it: then a further node cannot be missing."""
     disturbs: bool = True
     """Whether applications may notice it, so that it has a canary."""
-    settle: Callable[[Lab], None] = drive.settle_nothing
+    settle: Callable[[Lab], None] = drive.assert_converged
     """Asserts that nothing is left to do after it."""
 
     def typed(self, lab: Lab, *, again: bool = False) -> tuple[str, ...]:
@@ -189,14 +189,14 @@ def _second_address(lab: Lab) -> None:
 def _leave_first_address(lab: Lab) -> None:
     """Nothing is left to do; and again nothing once the old address is off the host and out of the inventory."""
     old, new = lab.node("n3").address, moved_to(lab)
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     assert f"  n3: {{address: {new}, names: [{old}]}}\n" in lab.inventory.read_text(encoding="utf-8")
     execute(lab.node("n3"), ORDER, old, new)
     drive.must(lab, "restart", "-y", "--node", "n3")
     healthy(lab)
     drive.edit_node(lab, "n3", new)
     drive.must(lab, "deploy", "-y")
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def _first_address(lab: Lab) -> None:
@@ -204,7 +204,7 @@ def _first_address(lab: Lab) -> None:
     execute(lab.node("n3"), ORDER, new, old, new)
     healthy(lab)
     drive.must(lab, "readdress", "-y", "--name", "n3", "--address", old)
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def bring(lab: Lab, version: str) -> None:

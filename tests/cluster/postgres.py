@@ -176,6 +176,6 @@ def _configuration(running: Postgres, found: Path, section: dict[str, Any]) -> d
     }
 
 
-def told(running: Postgres) -> str:
+def summary(running: Postgres) -> str:
     """Say in one line what was written, for whoever reads the run."""
     return json.dumps({"writes": len(running.writes), "longest gap": round(running.longest_gap, 2)})

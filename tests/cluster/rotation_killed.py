@@ -12,8 +12,13 @@ from etcdctl_remote.pki.store import Store
 
 from . import clients, drive
 from .killing import CUT, KILLED, last_run
-from .pairs import Pair
-from .rotated import changed_sides, survived, unnoticed, wire
+from .rotation_checks import (
+    assert_no_request_repeated,
+    assert_no_write_lost,
+    assert_only_new_ca_trusted,
+    served_serials,
+)
+from .version_pairs import Pair
 
 POINTS = ((0, "before"), (0, "0.01"), (0, "after"), (1, "after"), (2, "after"))
 """Of new leaves, a step for each node: the number of the one that is cut, and when."""
@@ -32,23 +37,23 @@ def new_leaves(lab: Lab, folder: Path, pair: Pair) -> str:
     pids, points = drive.pids(lab), pair.part(POINTS)
     with clients.writing(lab, folder) as found:
         for number, when in points:
-            before = wire(lab)
+            before = served_serials(lab)
             done = killed(lab, number, when, "rotate-certs", "--force", "-y")
             assert done.code == KILLED, done
             drive.must(lab, "rotate-certs", "-y")
-            assert not set(wire(lab).values()) & set(before.values()), (number, when)
+            assert not set(served_serials(lab).values()) & set(before.values()), (number, when)
     assert drive.pids(lab) == pids
-    unnoticed(lab, found)
-    drive.settle_nothing(lab)
+    assert_no_request_repeated(lab, found)
+    drive.assert_converged(lab)
     assert drive.leftovers(lab) == []
-    return f"{len(points)} × killed; {clients.told(found)}"
+    return f"{len(points)} × killed; {clients.summary(found)}"
 
 
 def new_ca(lab: Lab, folder: Path, old: Path, pair: Pair) -> str:
     """Every run gets some steps further, and the old CA's client is welcome until the last state."""
     for each in (folder, old):
         clients.equip(lab, each)
-    starts, before = drive.started(lab), wire(lab)
+    starts, before = drive.started(lab), served_serials(lab)
     kills: Counter[State] = Counter()
     with clients.writing(lab, folder, retry=True) as found:
         further = pair.first
@@ -63,11 +68,11 @@ def new_ca(lab: Lab, folder: Path, old: Path, pair: Pair) -> str:
         assert done.code == 0, done
     assert set(kills) == set(State)
     assert kills.total() >= STEPS // pair.every
-    assert not set(wire(lab).values()) & set(before.values())
-    survived(lab, found, starts)
-    changed_sides(lab, folder, old)
+    assert not set(served_serials(lab).values()) & set(before.values())
+    assert_no_write_lost(lab, found, starts)
+    assert_only_new_ca_trusted(lab, folder, old)
     assert drive.leftovers(lab) == []
-    return f"{kills.total()} × killed; {clients.told(found)}"
+    return f"{kills.total()} × killed; {clients.summary(found)}"
 
 
 def state(lab: Lab) -> State:

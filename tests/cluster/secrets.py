@@ -150,7 +150,7 @@ class Keys:
 
 
 @dataclass(frozen=True)
-class Sight:
+class NodeScan:
     """What a node has where no key belongs, and of what kind all below etcd's directory is."""
 
     modes: dict[str, str]
@@ -159,7 +159,7 @@ class Sight:
     journal: bytes
 
     @classmethod
-    def read(cls, told: str) -> Sight:
+    def read(cls, told: str) -> NodeScan:
         """Read what LOOK says; one of BROKEN if that is not all of it."""
         *lines, end = told.splitlines() or [""]
         modes, packed, journal = (base64.b64decode(line, validate=True) for line in lines)
@@ -174,12 +174,12 @@ class Sight:
         return cls(listed, files, journal)
 
 
-def look(node: LabNode, then: str = "") -> Sight:
+def look(node: LabNode, then: str = "") -> NodeScan:
     """Look at a node, all at once."""
-    return Sight.read(execute(node, LOOK + then, CONFIG, *FOLDERS))
+    return NodeScan.read(execute(node, LOOK + then, CONFIG, *FOLDERS))
 
 
-def complaints(seen: Sight, keys: Keys) -> Iterator[str]:
+def complaints(seen: NodeScan, keys: Keys) -> Iterator[str]:
     """Say what is wrong on a node: a key where none belongs, a file with wrong rights."""
     root, signing = next(iter(seen.modes), CONFIG), Keys.of(keys.signing, keys.signing)
     for path, content in seen.files.items():
@@ -247,7 +247,7 @@ def stores(lab: Lab) -> Path:
     return lab.inventory.parent / "certs"
 
 
-def at_home(lab: Lab, keys: Keys) -> Iterator[str]:
+def laptop_complaints(lab: Lab, keys: Keys) -> Iterator[str]:
     """Say what is wrong on the laptop: a key in a temporary folder, a store others can read."""
     for path in files_with(keys, scratch(lab.inventory)):
         yield f"{path} has a private key"
@@ -269,7 +269,7 @@ def open_to_others(folder: Path) -> list[str]:
 # -- after each test -----------------------------------------------------------------------
 
 
-def quieten(given: Sequence[Lab]) -> None:
+def scan_and_stop(given: Sequence[Lab]) -> None:
     """Search labs that a test is done with, and stop etcd on them: a pool of idle clusters would cost a core."""
     places = [(lab, node) for lab in given for node in lab.hosts]
     keys = {lab.name: Keys.below(stores(lab)) for lab in given}
@@ -280,13 +280,13 @@ def quieten(given: Sequence[Lab]) -> None:
         if sight
         for what in complaints(sight, keys[lab.name])
     ]
-    wrong += [what for lab in given for what in at_home(lab, keys[lab.name])]
+    wrong += [what for lab in given for what in laptop_complaints(lab, keys[lab.name])]
     assert not wrong, "\n".join(wrong)
     for lab in given:
         shutil.rmtree(scratch(lab.inventory), ignore_errors=True)
 
 
-def last_look(node: LabNode) -> Sight | None:
+def last_look(node: LabNode) -> NodeScan | None:
     """Look, and stop etcd; a node that a test has switched off is quiet, and not asked."""
     if node.handle().status != "running":
         return None

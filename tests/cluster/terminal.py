@@ -85,7 +85,7 @@ def on(
         if process.poll() is None and time.monotonic() > began + timeout:
             process.kill()
     done = drive.Done(process.wait(PATIENCE), shown, "", time.monotonic() - began)
-    drive.told(inventory, temporary, done)
+    drive.assert_no_leak(inventory, temporary, done)
     return drive.without_inventory(inventory, done)
 
 

@@ -22,13 +22,13 @@ from etcdctl_remote.plan.events import Event, Watched
 from etcdctl_remote.plan.step import Plan, Stage
 from etcdctl_remote.plan.steps.node import RestartEtcd
 from etcdctl_remote.remote.fleet import Fleet
-from tests.conftest import Release
 from tests.contract.tls_member import (
     NODES,
     LoopbackHost,
     TlsMember,
     running_member,
 )
+from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 

@@ -19,9 +19,9 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.plan.steps.snapshot import members
 from etcdctl_remote.secret import Secret
-from tests.conftest import NEWEST, Release
 from tests.contract.node_certificates import issue_node_files
 from tests.contract.plain_member import running_etcd, wait_for_leader
+from tests.lab.fixture_types import NEWEST, Release
 from tests.waiting import PATIENCE, until
 
 pytestmark = pytest.mark.contract

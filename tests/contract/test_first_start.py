@@ -15,8 +15,8 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.data_directory import read_contents
 from etcdctl_remote.observed.state import Data
 from etcdctl_remote.plan.steps.node import SetAside
-from tests.conftest import Release
 from tests.contract.plain_member import SECONDS, SEGMENT, running_etcd, wait_for_leader
+from tests.lab.fixture_types import Release
 from tests.shells import sh
 from tests.simulation.fake_hosts import LocalHost
 from tests.unit.observed.bolt import database

@@ -13,7 +13,7 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.foreign import Foreign
 from etcdctl_remote.observed.host_answer import parse
 from etcdctl_remote.observed.observe import Question, command
-from tests.conftest import Release
+from tests.lab.fixture_types import Release
 from tests.simulation.fake_hosts import LocalHost, cluster_spec
 
 from .plain_member import running_etcd

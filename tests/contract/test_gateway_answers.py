@@ -14,8 +14,8 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed import etcdctl
 from etcdctl_remote.observed.answers import SECONDS, Answers, MemberConnections
 from etcdctl_remote.remote.tunnels import SshTunnel
-from tests.conftest import Release
 from tests.contract.tls_member import LoopbackHost, TlsMember, running_member
+from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.waiting import PATIENCE, until
 

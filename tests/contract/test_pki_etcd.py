@@ -28,8 +28,8 @@ from etcdctl_remote.pki.profiles import Kind
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.plan.steps.release import SaveSnapshot
 from etcdctl_remote.secret import Secret
-from tests.conftest import Release
 from tests.contract.tls_member import ETCDCTL_TIMEOUTS, tls_flags
+from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.simulation.fake_hosts import LocalHost
 from tests.waiting import PATIENCE

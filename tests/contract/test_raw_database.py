@@ -15,9 +15,9 @@ from etcdctl_remote.backups.folder import Folder
 from etcdctl_remote.errors import UsageError
 from etcdctl_remote.operations.backups.fetch import FetchedBackup, Fetcher, located
 from etcdctl_remote.plan.steps.snapshot import Damaged
-from tests.conftest import NEWEST, Release
 from tests.contract.node_certificates import issue_node_files
 from tests.contract.plain_member import running_etcd, wait_for_leader
+from tests.lab.fixture_types import NEWEST, Release
 from tests.simulation.fake_hosts import cluster_spec
 from tests.waiting import PATIENCE
 

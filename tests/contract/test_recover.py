@@ -25,9 +25,9 @@ from etcdctl_remote.lab.releases import FOR_TESTS
 from etcdctl_remote.observed.wal import Reading, Tail
 from etcdctl_remote.plan.steps.recover import SnapshotFromData, Unreadable
 from etcdctl_remote.secret import Secret
-from tests.conftest import NEWEST, Release
 from tests.contract.node_certificates import issue_node_files
 from tests.contract.plain_member import SEGMENT, running_etcd, wait_for_leader
+from tests.lab.fixture_types import NEWEST, Release
 from tests.ports import free_port
 from tests.shells import runs
 from tests.simulation.fake_hosts import LocalHost

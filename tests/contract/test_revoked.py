@@ -28,7 +28,7 @@ from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind, Profile, node_profiles
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.secret import Secret
-from tests.conftest import Release
+from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.waiting import PATIENCE
 

@@ -25,7 +25,7 @@ from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.pki.generation import begin, renewed
 from etcdctl_remote.plan.steps.snapshot import said
 from etcdctl_remote.plan.steps.trial_start import CLIENTS, MEMBERS, OTHERS
-from tests.conftest import Release
+from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.shells import runs, sh
 from tests.waiting import PATIENCE

@@ -20,7 +20,7 @@ from etcdctl_remote.operations.rollout.data_checks import refuse_hash_mismatch
 from etcdctl_remote.operations.session import Session, UserInterface
 from etcdctl_remote.plan.steps.release import CheckV2Store
 from etcdctl_remote.remote.fleet import Fleet
-from tests.conftest import Release
+from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.simulation.fake_hosts import LocalHost, cluster_spec
 from tests.waiting import PATIENCE, until

@@ -8,9 +8,9 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
-from tests.cluster import clients, drive, proof
+from tests.cluster import clients, drive, invariants
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def test_back_forth_and_onto_blank_hosts(lab3: Lab, tmp_path: Path) -> None:
@@ -43,5 +43,5 @@ def restored(lab: Lab) -> None:
 def holds(lab: Lab, *, before: str, after: str) -> None:
     """Every member has this, and nothing is left to do."""
     assert {(drive.get(node, "before"), drive.get(node, "after")) for node in lab.nodes} == {(before, after)}
-    proof.alike(lab.nodes)
-    drive.settle_nothing(lab)
+    invariants.assert_consistent(lab.nodes)
+    drive.assert_converged(lab)

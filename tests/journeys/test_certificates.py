@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.model import Lab
-from tests.cluster import clients, drive, proof
-from tests.cluster.rotated import new_ca, wire
+from tests.cluster import clients, drive, invariants
+from tests.cluster.rotation_checks import new_ca, served_serials
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def test_new_leaves_and_new_cas(lab3: Lab, tmp_path: Path) -> None:
@@ -23,10 +23,10 @@ def test_new_leaves_and_new_cas(lab3: Lab, tmp_path: Path) -> None:
 def new_leaves(lab: Lab, folder: Path) -> None:
     """Every port shows a new certificate, and no member restarts."""
     clients.equip(lab, folder)
-    pids, shown = drive.pids(lab), wire(lab)
+    pids, shown = drive.pids(lab), served_serials(lab)
     with clients.writing_on(lab, folder) as seen:
         drive.must(lab, "rotate-certs", "--force", "-y")
-    proof.nothing_lost(lab, seen)
+    invariants.nothing_lost(lab, seen)
     assert drive.pids(lab) == pids
-    assert not set(wire(lab).values()) & set(shown.values())
-    drive.settle_nothing(lab)
+    assert not set(served_serials(lab).values()) & set(shown.values())
+    drive.assert_converged(lab)

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.model import Lab
-from tests.cluster import clients, drive, proof
+from tests.cluster import clients, drive, invariants
 from tests.cluster.killing import last_plan, restarts_in
 
 pytestmark = pytest.mark.cluster
@@ -51,12 +51,12 @@ def another_setting(lab: Lab, folder: Path) -> None:
     since = time.time()
     with clients.writing_on(lab, folder) as seen:
         drive.deploy(lab)
-    proof.nothing_lost(lab, seen)
-    stops = proof.stops(lab, since)
+    invariants.nothing_lost(lab, seen)
+    stops = invariants.stops(lab, since)
     assert [stop.node for stop in stops] == restarts_in(last_plan(lab))
     assert sorted(stop.node for stop in stops) == ["n1", "n2", "n3"]
     assert all(one.began + one.seconds <= other.began for one, other in pairwise(stops))
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def refused_setting(lab: Lab) -> None:

@@ -10,7 +10,7 @@ from etcdctl_remote.lab.model import Lab
 from tests.cluster import drive
 from tests.cluster.killing import CUT, KILLED, converges, killed_once_all_did, last_plan, restarts_in
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def test_the_next_run_goes_on(lab3: Lab) -> None:

@@ -9,10 +9,10 @@ import pytest
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from tests.cluster import clients, drive, proof
+from tests.cluster import clients, drive, invariants
 from tests.lab import faults
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 WIPE = "systemctl stop etcd && rm -rf /var/lib/etcd/*"
 
@@ -20,7 +20,7 @@ WIPE = "systemctl stop etcd && rm -rf /var/lib/etcd/*"
 def test_one_becomes_three_and_two_are_replaced(lab_factory: drive.Factory, tmp_path: Path) -> None:
     """No acknowledged write is lost from the first member to the last."""
     lab = lab_factory(4)
-    drive.impatient(lab)
+    drive.shorten_connect_timeout(lab)
     drive.name_only(lab, "n1")
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
@@ -28,14 +28,14 @@ def test_one_becomes_three_and_two_are_replaced(lab_factory: drive.Factory, tmp_
         two_more(lab)
         a_lost_disk(lab)
         a_dead_host(lab)
-    assert proof.kept(lab.node("n4"), seen) > 100
+    assert invariants.assert_writes_kept(lab.node("n4"), seen) > 100
     one_less(lab)
 
 
 def two_more(lab: Lab) -> None:
     """`deploy` makes nobody a member: it names the task that does."""
     drive.name_only(lab, "n1", "n2", "n3")
-    drive.tells(drive.fails(lab, 4), "n2:", "`add-node --name n2`")
+    drive.assert_line(drive.fails(lab, 4), "n2:", "`add-node --name n2`")
     drive.must(lab, "add-node", "-y")
     are(lab, "n1", "n2", "n3")
 
@@ -45,7 +45,7 @@ def a_lost_disk(lab: Lab) -> None:
     execute(lab.node("n3"), WIPE)
     with pytest.raises(Failed, match="Assertion failed"):
         execute(lab.node("n3"), "systemctl start etcd")
-    drive.tells(drive.fails(lab, 4), "n3:", "`replace-node --name n3`")
+    drive.assert_line(drive.fails(lab, 4), "n3:", "`replace-node --name n3`")
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     are(lab, "n1", "n2", "n3")
 
@@ -72,6 +72,6 @@ def one_less(lab: Lab) -> None:
 def are(lab: Lab, *names: str) -> None:
     """Assert that these are the members, that they hold the same, and that nothing is left to do."""
     nodes = [lab.node(name) for name in names]
-    assert proof.listed(nodes[0]) == {node.name: f"https://{node.address}:2380" for node in nodes}
-    proof.alike(nodes)
-    drive.settle_nothing(lab)
+    assert invariants.member_list(nodes[0]) == {node.name: f"https://{node.address}:2380" for node in nodes}
+    invariants.assert_consistent(nodes)
+    drive.assert_converged(lab)

@@ -10,7 +10,7 @@ from tests.cluster import drive
 from tests.cluster.matrix_tasks import healthy
 from tests.lab import faults
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def test_a_bad_day(lab3: Lab) -> None:
@@ -67,4 +67,4 @@ def serves(lab: Lab) -> None:
     """Every member has the key, and nothing is left to do."""
     healthy(lab)
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)

@@ -8,10 +8,10 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
-from tests.cluster import clients, drive, proof
+from tests.cluster import clients, drive, invariants
 from tests.lab import faults
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 LOGGED = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | sort -u | cut -d/ -f2"
 """Which writes are in a member's log, by its bytes."""
@@ -33,5 +33,5 @@ def test_from_one_survivor(lab3: Lab, tmp_path: Path) -> None:
     drive.must(lab3, "recover", "--confirm", lab3.name)
     found = execute(others[0], "etcdctl.sh get --prefix fresh/ --keys-only | grep . | cut -d/ -f2")
     assert set(map(int, found.split())) >= logged
-    proof.alike(lab3.nodes)
-    drive.settle_nothing(lab3)
+    invariants.assert_consistent(lab3.nodes)
+    drive.assert_converged(lab3)

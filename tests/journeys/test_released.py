@@ -49,7 +49,7 @@ def test_every_task_flag_and_key_is_still_offered(former: released.Installed) ->
     assert before - now == set()
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 @pytest.mark.parametrize("former", released.COMMITS, indirect=True)
 def test_its_cluster_needs_no_restart(
     lab_factory: drive.Factory, former: released.Installed, tmp_path: Path

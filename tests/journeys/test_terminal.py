@@ -10,7 +10,7 @@ from etcdctl_remote.lab.model import Lab, each
 from tests.cluster import drive, terminal
 from tests.cluster.terminal import PASSPHRASE
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 JOURNAL = "journalctl --sync; journalctl -q -o cat"
 """All that was logged by now, as it was told."""

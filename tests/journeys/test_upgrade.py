@@ -6,10 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster import clients, drive, proof
-from tests.conftest import Release
+from tests.cluster import clients, drive, invariants
+from tests.lab.fixture_types import Release
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def test_to_3_6_and_back(lab_factory: drive.Factory, release: Release, tmp_path: Path) -> None:
@@ -21,8 +21,8 @@ def test_to_3_6_and_back(lab_factory: drive.Factory, release: Release, tmp_path:
     with clients.writing_on(lab, tmp_path) as seen:
         for task, to, version in (("upgrade", "3.6.18", "3.6.18"), ("downgrade", "3.5", "3.5.37")):
             drive.must(lab, task, "--to", to, "-y")
-            assert set(proof.running(lab).values()) == {version}
+            assert set(invariants.running_releases(lab).values()) == {version}
             assert f'version: "{version}"' in lab.inventory.read_text(encoding="utf-8")
-            drive.settle_nothing(lab)
-    proof.nothing_lost(lab, seen)
-    proof.alike(lab.nodes)
+            drive.assert_converged(lab)
+    invariants.nothing_lost(lab, seen)
+    invariants.assert_consistent(lab.nodes)

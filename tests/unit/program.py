@@ -8,7 +8,7 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from tests.cluster.forge import Forged
+from tests.cluster.fork_server import ForkedProcess
 from tests.waiting import PATIENCE
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -19,7 +19,7 @@ LOADED = (
     "-c",
     f"import pyrage; from tests.unit.pki import age; pyrage.passphrase.encrypt = age.encrypt; {PROGRAM[-1]}",
 )
-"""The same, a fork of one that is loaded (`forge`), which seals in milliseconds."""
+"""The same, a fork of one that is loaded (`fork_server`), which seals in milliseconds."""
 CHECKOUT = (sys.executable, "-m", "invoke", "--search-root", str(ROOT))
 
 Done = subprocess.CompletedProcess[str]
@@ -39,7 +39,7 @@ def start(
     *words: str, folder: Path, env: Mapping[str, str] | None = None, program: Sequence[str] = PROGRAM
 ) -> subprocess.Popen[str]:
     """Start the program in a folder."""
-    begin = Forged if program == LOADED else subprocess.Popen
+    begin = ForkedProcess if program == LOADED else subprocess.Popen
     return begin(
         [*program, *words], cwd=folder, env=environment(env), text=True,
         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,

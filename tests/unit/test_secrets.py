@@ -120,11 +120,11 @@ def test_what_lies_about_is_found(made: Path, tmp_path: Path) -> None:
         (tmp_path / path).write_bytes(content)
 
     def wrong(journal: bytes = b"nothing") -> list[str]:
-        found = secrets.complaints(secrets.Sight.read(told(tmp_path, journal)), keys)
+        found = secrets.complaints(secrets.NodeScan.read(told(tmp_path, journal)), keys)
         return [line.removeprefix(f"{tmp_path}/") for line in found if "private key" in line]
 
     assert wrong() == []
-    assert f"{tmp_path}/config/odd\nname.crt" in secrets.Sight.read(told(tmp_path)).modes
+    assert f"{tmp_path}/config/odd\nname.crt" in secrets.NodeScan.read(told(tmp_path)).modes
     assert wrong(forbidden["one line"]) == ["the systemd journal has a private key"]
     for path, content in (
         ("tmp/home/.ssh/known", forbidden["der"]),
@@ -146,7 +146,7 @@ def test_a_node_has_no_key_of_a_ca(made: Path, tmp_path: Path) -> None:
     own = "/etc/etcd/pki/0123456789abcdef/peer.key"
     for kind, wrong in (("ec384", []), ("ec", [f"{own} has the key of a CA"])):
         content = (made / "ec384.key").read_bytes() + (made / f"{kind}.key").read_bytes()
-        sight = secrets.Sight({"/etc/etcd": ""}, {own: content}, b"")
+        sight = secrets.NodeScan({"/etc/etcd": ""}, {own: content}, b"")
         keys = secrets.Keys.below(tmp_path) | secrets.Keys.below(tmp_path / "leaf")
         assert list(secrets.complaints(sight, keys)) == wrong
 
@@ -156,7 +156,7 @@ def test_a_cut_answer_is_no_answer(tmp_path: Path) -> None:
     (tmp_path / "tmp").mkdir()
     (tmp_path / "tmp" / "file").write_bytes(b"x" * 3000)
     whole = told(tmp_path).removesuffix("\n")
-    found = secrets.Sight.read(whole)
+    found = secrets.NodeScan.read(whole)
     assert (list(found.files.values()), found.journal) == ([b"x" * 3000], b"nothing")
     cuts = [whole[:size] for size in (*range(200), *range(200, len(whole) - 200, 97))]
     cuts += [whole[:-size] for size in range(1, 200)]
@@ -167,7 +167,7 @@ def test_a_cut_answer_is_no_answer(tmp_path: Path) -> None:
     cuts.append("\n".join([modes, packed, f"*{journal}", end]))
     for cut in cuts:
         with pytest.raises(secrets.BROKEN):
-            secrets.Sight.read(cut)
+            secrets.NodeScan.read(cut)
 
 
 @pytest.mark.parametrize("broken", ["", "bW9kZXM=\nend", None])
@@ -181,7 +181,7 @@ def test_a_broken_answer_fails_the_test_of_a_node_that_is_up(
             raise Failed("the engine did not run it")
         return broken
 
-    def last_look(*states: str) -> secrets.Sight | None:
+    def last_look(*states: str) -> secrets.NodeScan | None:
         found = iter(states)
         monkeypatch.setattr(LabNode, "handle", lambda _: SimpleNamespace(status=next(found)))
         return secrets.last_look(LabNode("n1", "n1", "192.0.2.1", None))
@@ -312,12 +312,12 @@ def test_who_looks_at_proc_says_why(
         pass
     assert seen.by == f"looking at /proc, for {why}"
     monkeypatch.setattr(arguments, "execute", lambda *_: "another boot")
-    assert arguments.unheard(here) == "the node runs on another machine"
+    assert arguments.why_no_audit(here) == "the node runs on another machine"
 
 
 def test_an_audit_that_nobody_uses_has_to_tell(monkeypatch: pytest.MonkeyPatch, here: LabNode) -> None:
     """It answers, so it is used, and what fails then fails the test."""
     speaks(monkeypatch, Audit())
-    assert arguments.unheard(here) == ""
+    assert arguments.why_no_audit(here) == ""
     with pytest.raises(PermissionError, match="no rules today"), arguments.watched(here):
         pytest.fail("nobody was listening")

@@ -6,10 +6,10 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
-from tests.cluster import drive, kept, obedient
+from tests.cluster import drive, follow_advice, saved_cluster
 from tests.waiting import until
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DROP_IN = "/etc/systemd/system/etcd.service.d/mine.conf"
 UNIT = "/etc/systemd/system/etcd.service"
@@ -24,7 +24,7 @@ def drop_in(line):
 @pytest.fixture
 def lab(lab3):
     """A running cluster with a key that every member must have in the end."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.node("n1"), "precious", "kept")
     yield lab3
     each(lab3.nodes, lambda node: execute(node, "umount -l /var/lib/etcd 2>/dev/null; chmod 755 /opt"))
@@ -39,7 +39,7 @@ def says(lab, state, *words, task="status"):
 
 
 def ends_well(lab, *first):
-    commands = obedient.obey(lab, *first)
+    commands = follow_advice.follow(lab, *first)
     assert {drive.get(node, "precious") for node in lab.nodes} == {"kept"}
     says(lab, "healthy")
     return commands
@@ -208,5 +208,5 @@ def test_a_cloned_host_is_called_a_copy_and_joins_once_blanked(lab_factory):
         said = says(lab, "healthy", "n4", "is a copy of n1", task=task)
         assert "put the old" not in said
     with pytest.raises(AssertionError, match="add another node"):  # four voters: the only advice that is left
-        obedient.obey(lab, limit=2)
+        follow_advice.follow(lab, limit=2)
     assert drive.get(lab.node("n4"), "precious") == "kept"

@@ -8,9 +8,9 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
-from tests.cluster import drive, kept, obedient
+from tests.cluster import drive, follow_advice, saved_cluster
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DATA, SSD = "/var/lib/etcd", "/mnt/ssd/etcd"
 
@@ -18,7 +18,7 @@ DATA, SSD = "/var/lib/etcd", "/mnt/ssd/etcd"
 @pytest.fixture
 def lab(lab3: Lab) -> Lab:
     """A running cluster with a key."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.node("n1"), "precious", "kept")
     return lab3
 
@@ -37,7 +37,7 @@ def do(lab: Lab, *words: str) -> drive.Done:
 
 def assert_well(lab: Lab, *moved: LabNode, value: str = "kept") -> None:
     """No advice, nothing to do, the key everywhere; and these members have their database open on the new disk."""
-    assert obedient.obey(lab) == []
+    assert follow_advice.follow(lab) == []
     assert {drive.get(node, "precious") for node in lab.nodes} == {value}
     for node in moved:
         assert execute(node, f"flock -n {SSD}/member/snap/db echo free || echo used").strip() == "used"
@@ -57,7 +57,7 @@ def survives_every_task(lab: Lab, *moved: LabNode) -> None:
     assert_well(lab, *moved, value="later")
     for name in ("n1", "n3"):
         execute(lab.node(name), f"systemctl stop etcd; rm -r {DATA}/member")
-    assert obedient.obey(lab)[0].startswith("recover")
+    assert follow_advice.follow(lab)[0].startswith("recover")
     assert_well(lab, *moved, value="later")
 
 
@@ -102,11 +102,11 @@ def test_a_link_to_a_missing_disk_never_gets_an_empty_member(lab: Lab) -> None:
     for task in (("deploy",), ("restore", "--from", "latest"), ("replace-node", "--name", "n2")):
         done = drive.run(lab, *task, "-y", "--confirm", lab.name)
         assert done.code == 4, done
-        drive.tells(done, "n2", f"{DATA} is a symbolic link to {SSD}", "mount")
+        drive.assert_line(done, "n2", f"{DATA} is a symbolic link to {SSD}", "mount")
     drive.run(lab, "start", "-y")
     execute(two, "systemctl start etcd || true")
     assert (drive.pids(lab)["n2"], execute(two, "ls -A /mnt/ssd")) == (0, "")
-    assert f"sudo rm {DATA}" in obedient.obey(lab)
+    assert f"sudo rm {DATA}" in follow_advice.follow(lab)
     assert_well(lab)
 
 
@@ -117,7 +117,7 @@ def test_the_inventory_may_name_the_real_directory_once_all_have_moved(lab: Lab)
     drive.must(lab, "backup")
     drive.edit(lab, paths=f"{{data: {SSD}}}")
     do(lab, "replace-node", "--name", "n2")
-    assert obedient.obey(lab) == ["deploy"]
+    assert follow_advice.follow(lab) == ["deploy"]
     assert_well(lab, *lab.nodes)
     drive.edit(lab, paths=f"{{data: {DATA}}}")
     do(lab, "replace-node", "--name", "n3")
@@ -141,9 +141,9 @@ def test_a_directory_without_the_data_or_with_a_copy_is_refused(lab: Lab) -> Non
     before = drive.pids(lab)
     done = drive.fails(lab, 4)
     for name in ("n1", "n3"):
-        drive.tells(done, name, "change the inventory back", "Move the data to another disk")
+        drive.assert_line(done, name, "change the inventory back", "Move the data to another disk")
     assert drive.pids(lab) == before
-    obedient.obey(lab)
+    follow_advice.follow(lab)
     assert_well(lab, *lab.nodes, value="later")
 
 
@@ -157,7 +157,7 @@ def test_a_bind_mount_is_accepted_under_both_names(lab: Lab) -> None:
         do(lab, "replace-node", "--name", "n2")
         assert_well(lab, *lab.nodes)
         drive.edit(lab, paths=f"{{data: {SSD}}}")
-        assert obedient.obey(lab) == ["deploy"]
+        assert follow_advice.follow(lab) == ["deploy"]
         assert_well(lab, *lab.nodes)
         drive.edit(lab, paths=f"{{data: {DATA}}}")
         do(lab, "destroy")
@@ -172,7 +172,7 @@ def test_data_that_all_hosts_moved_without_a_link_is_found_by_the_inventory(lab:
     for node in lab.nodes:
         execute(node, f"systemctl stop etcd; mkdir /mnt/ssd; mv {DATA} {SSD}")
     drive.edit(lab, paths=f"{{data: {SSD}}}")
-    assert obedient.obey(lab) == ["deploy"]
+    assert follow_advice.follow(lab) == ["deploy"]
     assert_well(lab, *lab.nodes)
 
 
@@ -188,7 +188,7 @@ def test_an_unmounted_disk_behind_a_link_is_mounted_and_not_replaced(lab: Lab) -
     try:
         move(lab, two)
         execute(two, "systemctl stop etcd; systemctl stop mnt-ssd.mount")
-        assert obedient.obey(lab)[0] == "sudo systemctl start mnt-ssd.mount"
+        assert follow_advice.follow(lab)[0] == "sudo systemctl start mnt-ssd.mount"
         assert_well(lab, two)
     finally:
         execute(two, "systemctl stop etcd; systemctl stop mnt-ssd.mount")

@@ -10,9 +10,9 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
-from tests.cluster import drive, obedient
+from tests.cluster import drive, follow_advice
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 HAS = "ip -o -4 addr show dev eth0 | while read -r _ _ _ address _; do echo $address; break; done; ip route show default"
 GIVE = 'ip -4 addr flush dev eth0; ip addr add "$1" dev eth0; shift; [ $# = 0 ] || ip route replace "$@"'
@@ -72,7 +72,7 @@ def test_a_member_that_cannot_bind_its_old_address_comes_back(named: Lab, first:
     if first == "readdress":
         assert "move n2 to n2.etcd.test" in drive.must(named, "readdress", "-y").err
     else:
-        obedient.obey(named, *(() if first == "status" else (first,)))
+        follow_advice.follow(named, *(() if first == "status" else (first,)))
     assert {name for name, pid in drive.pids(named).items() if pid != before[name]} == {"n2"}
     assert_well(named)
 
@@ -83,7 +83,7 @@ def test_a_member_that_still_runs_at_its_old_address_is_restarted(named: Lab) ->
     drive.edit_node(named, "n2", f"{{host: {new['n2']}, address: {two.address}, advertise: {name_of(two)}}}")
     drive.fails(named, 4, f"n2: does not have the address {two.address}", task="readdress")
     publish(named, new)
-    assert obedient.obey(named) == ["readdress"]
+    assert follow_advice.follow(named) == ["readdress"]
     drive.must(named, "check")  # the connections from the old address are still listed
     assert_well(named)
 
@@ -93,7 +93,7 @@ def test_all_members_keep_their_ids_at_new_addresses(named: Lab, first: str) -> 
     """The member list has names, so it is still right, and nothing is rebuilt."""
     ids = {row["id"] for row in drive.document(named, "members")["members"]}
     renumber(named, "n1", "n2", "n3", then=REBOOTED)
-    obedient.obey(named, *(() if first == "status" else (first,)))
+    follow_advice.follow(named, *(() if first == "status" else (first,)))
     assert {row["id"] for row in drive.document(named, "members")["members"]} == ids
     assert_well(named)
 
@@ -110,7 +110,7 @@ def test_a_node_with_only_a_name_follows_it(
     config.write_text(f"Host {name_of(two)}\n  HostName {new['n2']}\n")
     drive.edit_node(named, "n2", name_of(two))
     before = named.inventory.read_text("utf-8")
-    assert obedient.obey(named, "readdress") == []
+    assert follow_advice.follow(named, "readdress") == []
     assert named.inventory.read_text("utf-8") == before
     assert_well(named)
 
@@ -121,9 +121,9 @@ def test_a_name_in_another_case_is_the_same_member(named: Lab) -> None:
     text = named.inventory.read_text("utf-8")
     named.inventory.write_text(text.replace("N1.Etcd", "n1.etcd").replace("n2.etcd", "N2.ETCD"), "utf-8")
     assert_well(named)
-    assert set(obedient.obey(named)) <= {"deploy"}
+    assert set(follow_advice.follow(named)) <= {"deploy"}
     drive.must(named, "replace-node", "--name", "n3", "-y", "--confirm", named.name)
     drive.must(named, "replace-node", "--name", "n2", "-y", "--confirm", named.name)
-    assert set(obedient.obey(named)) <= {"deploy"}
+    assert set(follow_advice.follow(named)) <= {"deploy"}
     assert not [row for row in drive.document(named, "members")["members"] if row["fix"]]
     assert_well(named)

@@ -26,15 +26,15 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.operations.backups.fetch import Fetcher
 from etcdctl_remote.plan.journal import beside, read
-from tests.cluster import clients, drive, kept, proof, secrets
+from tests.cluster import clients, drive, invariants, saved_cluster, secrets
 from tests.cluster.killing import CUT, KILLED, Cut, at_each, cuts, last_run
 from tests.cluster.matrix import PACE, STOPPED
-from tests.conftest import TOLD
 from tests.contract.object_stores import KEYS, moto
 from tests.journals import runs
 from tests.lab import faults
+from tests.reporting import SUMMARY_LINE
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DATABASE = "/var/lib/etcd/member/snap/db"
 FILL = """for n in $(seq 75); do
@@ -45,7 +45,7 @@ WATCH = "etcdctl.sh watch --prefix '' --rev=\"$1\" 2>&1 | head -n 1"
 
 def revision(lab: Lab) -> int:
     """Return the greatest revision that any member tells of."""
-    found = each(lab.nodes, lambda node: proof.asked(node, "endpoint", "status"))
+    found = each(lab.nodes, lambda node: invariants.ask_member(node, "endpoint", "status"))
     return max(int(told[0]["Status"]["header"]["revision"]) for told in found)
 
 
@@ -62,7 +62,7 @@ def spools(tmp: Path) -> Iterator[Path]:
 
 def test_a_cluster_goes_back_to_a_backup_and_forth(lab3: Lab, tmp_path: Path) -> None:
     """Under load: what the backup has is there, what came later is not; watchers have to list anew; all can be undone."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     drive.put(first, "before", "kept")
     clients.equip(lab3, tmp_path)
@@ -84,12 +84,12 @@ def test_a_cluster_goes_back_to_a_backup_and_forth(lab3: Lab, tmp_path: Path) ->
         assert "moved-aside" in planned
         assert "passed a test restore" in planned
     done = drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
-    drive.tells(done, f"{saved['content']['keys']} keys")
+    drive.assert_line(done, f"{saved['content']['keys']} keys")
     assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")
     assert revision(lab3) > before + 1_000_000
     assert "compacted" in execute(first, WATCH, str(before))
-    proof.alike(lab3.nodes)
-    drive.settle_nothing(lab3)
+    invariants.assert_consistent(lab3.nodes)
+    drive.assert_converged(lab3)
     count = execute(first, "etcdctl.sh get --prefix '' --keys-only | grep -c .").strip()
     assert int(count) == saved["content"]["keys"]
 
@@ -97,8 +97,8 @@ def test_a_cluster_goes_back_to_a_backup_and_forth(lab3: Lab, tmp_path: Path) ->
     drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "the backup")
     assert not clients.lost(lab3, seen)
-    proof.alike(lab3.nodes)
-    drive.settle_nothing(lab3)
+    invariants.assert_consistent(lab3.nodes)
+    drive.assert_converged(lab3)
 
 
 LOGGED = "grep -aoh 'fresh/[0-9]*' /var/lib/etcd/member/wal/*.wal | sort -u | cut -d/ -f2"
@@ -109,7 +109,7 @@ def test_two_of_three_are_destroyed_then_all(
     lab3: Lab, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:
     """What the survivor's log has is all there, acknowledged or not; then a backup brings back what nobody has any more."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     survivor, *others = lab3.nodes
     execute(survivor, FILL)
     drive.fails(lab3, 4, "has a quorum", "replace-node", task="recover")
@@ -123,14 +123,14 @@ def test_two_of_three_are_destroyed_then_all(
 
     done = drive.must(lab3, "recover", "--confirm", lab3.name)
     record_property(
-        TOLD, f"two of three destroyed: serves again {done.seconds:.1f} s after `recover` was typed"
+        SUMMARY_LINE, f"two of three destroyed: serves again {done.seconds:.1f} s after `recover` was typed"
     )
-    drive.tells(done, f"{survivor.name}: term", "chosen")
-    drive.tells(done, others[0].name, "no data")
+    drive.assert_line(done, f"{survivor.name}: term", "chosen")
+    drive.assert_line(done, others[0].name, "no data")
     found = execute(others[0], "etcdctl.sh get --prefix fresh/ --keys-only | grep . | cut -d/ -f2")
     assert set(map(int, found.split())) >= logged
-    proof.alike(lab3.nodes)
-    drive.settle_nothing(lab3)
+    invariants.assert_consistent(lab3.nodes)
+    drive.assert_converged(lab3)
     _back_to_one_member(lab3, survivor)
 
     saved = _drilled_on_a_node(lab3, tmp_path)
@@ -138,9 +138,11 @@ def test_two_of_three_are_destroyed_then_all(
         each(lab3.nodes, lambda node: execute(node, drive.BLANK))
     drive.fails(lab3, 4, "no host has any data", "restore --from latest", task="recover")
     done = drive.must(lab3, "restore", "--from", saved["name"], "--confirm", lab3.name)
-    record_property(TOLD, f"all three destroyed: serves again {done.seconds:.1f} s after `restore` was typed")
-    proof.alike(lab3.nodes)
-    drive.settle_nothing(lab3)
+    record_property(
+        SUMMARY_LINE, f"all three destroyed: serves again {done.seconds:.1f} s after `restore` was typed"
+    )
+    invariants.assert_consistent(lab3.nodes)
+    drive.assert_converged(lab3)
     assert drive.document(lab3, "backup")["content"]["keys"] == saved["content"]["keys"]
     with drive.untouched(lab3, "/var/lib/etcd/member"):
         undone(lab3, 4, "no host had data of")
@@ -164,7 +166,7 @@ def _back_to_one_member(lab: Lab, survivor: LabNode) -> None:
         "`recover`",
     )
     drive.must(lab, "recover", "--confirm", lab.name)
-    proof.alike(lab.nodes)
+    invariants.assert_consistent(lab.nodes)
 
 
 def _drilled_on_a_node(lab: Lab, folder: Path) -> dict[str, Any]:
@@ -242,7 +244,7 @@ def _never_taken_in(lab: Lab) -> None:
         done
         systemctl stop etcd; mv member moved-aside.*/; mv new member; systemctl start etcd""",
     )
-    proof.alike(lab.nodes)
+    invariants.assert_consistent(lab.nodes)
 
 
 def killed(lab: Lab, cut: Cut, *words: str) -> None:
@@ -254,7 +256,7 @@ def killed(lab: Lab, cut: Cut, *words: str) -> None:
 @pytest.mark.timeout(900)
 def test_killed_after_any_step(lab3: Lab) -> None:
     """A backup, a restore, a recovery: the next run completes, and what was there before can still be put back."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first, second, third = lab3.nodes
     drive.put(first, "before", "kept")
     saved = drive.document(lab3, "backup")["name"]
@@ -280,10 +282,10 @@ def test_killed_after_any_step(lab3: Lab) -> None:
         if "that the task has finished" not in cut.step:  # another one would keep what this one has brought
             drive.must(lab3, *words)
         assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")
-        proof.alike(lab3.nodes)
+        invariants.assert_consistent(lab3.nodes)
         drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
         assert (drive.get(second, "before"), drive.get(second, "after")) == ("kept", "the backup")
-        drive.settle_nothing(lab3)
+        drive.assert_converged(lab3)
 
     at_each(list(each_one.values()), check)
     _undo_killed(lab3, words)
@@ -293,14 +295,14 @@ def test_killed_after_any_step(lab3: Lab) -> None:
 
 def test_half_a_restore_and_a_reboot(lab3: Lab) -> None:
     """Two have the backup, the third has not, and all reboot: the advice loses no write, and all can go back."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     saved = drive.document(lab3, "backup")["name"]
     drive.put(first, "after", "the backup")
     execute(third, f"setsid flock {DATABASE} sleep 300 >/dev/null 2>&1 & echo $! >/run/held")
     done = drive.run(lab3, "restore", "--from", saved, "--confirm", lab3.name)
     assert done.code == 1, done
-    drive.tells(done, "n3", f"{DATABASE} is locked", "its data was not touched")
+    drive.assert_line(done, "n3", f"{DATABASE} is locked", "its data was not touched")
     execute(third, "pkill -g $(cat /run/held); systemctl start --no-block etcd")
     each(lab3.nodes[:2], lambda node: execute(node, "systemctl start etcd"))
     status = drive.document(lab3, "status")
@@ -308,7 +310,7 @@ def test_half_a_restore_and_a_reboot(lab3: Lab) -> None:
     for task in ("deploy", "restart", "defrag"):
         drive.fails(lab3, 4, "has not finished", "nothing was changed", task=task)
     drive.put(first, "since", "the reboot")
-    drive.tells(
+    drive.assert_line(
         drive.run(lab3, "start", "-y"), "`sudo systemctl stop etcd` on n3, then `replace-node --name n3`"
     )
     execute(third, "systemctl stop etcd")
@@ -316,8 +318,8 @@ def test_half_a_restore_and_a_reboot(lab3: Lab) -> None:
     assert {drive.get(node, "since") for node in lab3.nodes} == {"the reboot"}
     drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert {drive.get(node, "after") for node in lab3.nodes} == {"the backup"}
-    proof.alike(lab3.nodes)
-    drive.settle_nothing(lab3)
+    invariants.assert_consistent(lab3.nodes)
+    drive.assert_converged(lab3)
 
 
 def _ended_by_a_start(lab: Lab, restore: tuple[str, ...]) -> None:
@@ -354,7 +356,7 @@ def _undo_killed(lab: Lab, restore: tuple[str, ...]) -> None:
         ended = cut.step.startswith("remove") and "is in use again: see `status`" in again.err
         assert ended or again.code == 0, again
         assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}
-        drive.settle_nothing(lab)
+        drive.assert_converged(lab)
 
     at_each(list(last.values()), check)
 
@@ -378,7 +380,7 @@ def _recovery_killed(lab: Lab) -> None:
         )
         assert ended or again.code == 0, (cut, again)
         assert {drive.get(node, "after") for node in lab.nodes} == {"the backup"}, cut
-        proof.alike(lab.nodes)
+        invariants.assert_consistent(lab.nodes)
 
 
 @pytest.mark.parametrize(("version", "members"), [("3.4.23", 1), ("3.5.37", 5), ("3.7.5", 3)])
@@ -407,19 +409,19 @@ def test_other_releases_and_sizes(
     assert all(one.acked for one in early.values())
     assert not clients.lost(lab, early), "what was acknowledged before the backup began is in it"
     assert drive.get(last, "after") == ""
-    proof.alike(lab.nodes)
+    invariants.assert_consistent(lab.nodes)
     if members > 1:
         each(lab.nodes[2 * members // 5 or 1 :], lambda node: execute(node, drive.BLANK))
         drive.must(lab, "recover", "--confirm", lab.name)
         assert not clients.lost(lab, early)
-        proof.alike(lab.nodes)
-    drive.settle_nothing(lab)
+        invariants.assert_consistent(lab.nodes)
+    drive.assert_converged(lab)
 
 
 def test_a_node_lost_in_mid_restore(lab3: Lab) -> None:
     """The run says how one goes on and how one goes back; both work once it is there again."""
-    kept.serve(lab3)
-    drive.impatient(lab3)
+    saved_cluster.restore(lab3)
+    drive.shorten_connect_timeout(lab3)
     first, second, third = lab3.nodes
     drive.put(first, "before", "kept")
     saved = drive.document(lab3, "backup")["name"]
@@ -431,15 +433,15 @@ def test_a_node_lost_in_mid_restore(lab3: Lab) -> None:
     faults.power_off(third)
     done = drive.finish(process)
     assert done.code in STOPPED, done
-    drive.tells(done, "it continues from here", f"`restore --undo --confirm {lab3.name}`")
+    drive.assert_line(done, "it continues from here", f"`restore --undo --confirm {lab3.name}`")
     third.handle().start()
     execute_once_up(third, "systemctl is-active ssh")  # it is not up as a whole before there is a quorum
     drive.must(lab3, *words)
     assert (drive.get(third, "before"), drive.get(third, "after")) == ("kept", "")
-    proof.alike(lab3.nodes)
+    invariants.assert_consistent(lab3.nodes)
     drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert drive.get(second, "after") == "the backup"
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
 
 def execute_once_up(node: LabNode, command: str) -> None:
@@ -463,11 +465,11 @@ def test_full_disks(lab_factory: drive.Factory, tmp_path: Path) -> None:
     pids = drive.pids(lab)
     done = drive.run(lab, "restore", "--from", "latest", "--confirm", lab.name)
     assert (done.code, drive.pids(lab)) == (4, pids), done
-    drive.tells(done, "n2", "KiB free", "the existing data is unchanged")
+    drive.assert_line(done, "n2", "KiB free", "the existing data is unchanged")
     faults.free(second, "/var/lib/etcd")
     drive.must(lab, "restore", "--from", "latest", "--confirm", lab.name)
     assert drive.get(second, "before") == "kept"
-    proof.alike(lab.nodes)
+    invariants.assert_consistent(lab.nodes)
 
     small = tmp_path / "small"
     small.mkdir()
@@ -477,13 +479,13 @@ def test_full_disks(lab_factory: drive.Factory, tmp_path: Path) -> None:
     finally:
         subprocess.run(["umount", str(small)], check=True)
     assert done.code == 1, done
-    drive.tells(done, "are free", "are needed")
+    drive.assert_line(done, "are free", "are needed")
     assert {name for name in stored(lab) if not name.startswith(saved["name"])} == set()
 
 
 def test_the_laptop_and_all_hosts_are_lost(lab3: Lab, tmp_path: Path) -> None:
     """What lies in the store is enough: certificates and data, opened by the one key that was kept elsewhere."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     own = pyrage.x25519.Identity.generate()
     secrets.opened_by(own)
     identity = tmp_path / "identity.txt"
@@ -499,17 +501,17 @@ def test_the_laptop_and_all_hosts_are_lost(lab3: Lab, tmp_path: Path) -> None:
     each(lab3.nodes, lambda node: execute(node, drive.BLANK))
     shutil.rmtree(lab3.inventory.parent / "certs")
 
-    drive.tells(drive.run(lab3, "restore", "--from", "latest", "-n"), "a dry run writes nothing")
+    drive.assert_line(drive.run(lab3, "restore", "--from", "latest", "-n"), "a dry run writes nothing")
     done = drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
-    drive.tells(done, f"certs/{lab3.name}", "restored")
+    drive.assert_line(done, f"certs/{lab3.name}", "restored")
     assert drive.get(lab3.nodes[2], "before") == "kept"
-    proof.alike(lab3.nodes)
-    drive.settle_nothing(lab3)
+    invariants.assert_consistent(lab3.nodes)
+    drive.assert_converged(lab3)
 
 
 def test_several_stores_at_once(lab3: Lab, tmp_path: Path) -> None:
     """A folder, an SFTP server, an object store: each has it, and it is restored by its address, onto other hosts."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first, nas = lab3.nodes[0], lab3.nodes[2]
     ssh = tmp_path / "ssh"
     ssh.write_text(f'#!/bin/sh\nexec {shutil.which("ssh")} -F {tmp_path}/config "$@"\n')
@@ -534,7 +536,7 @@ def test_several_stores_at_once(lab3: Lab, tmp_path: Path) -> None:
     assert (drive.get(nas, "before"), drive.get(nas, "after")) == ("kept", "")
     done = drive.run(lab3, "backup", env=env)
     assert done.code == 1, "the object store has died"
-    drive.tells(done, "could not be stored in s3://backups/etcd")
+    drive.assert_line(done, "could not be stored in s3://backups/etcd")
     assert done.out.count("stored in") == 2
 
 
@@ -557,7 +559,7 @@ def test_restored_onto_other_hosts(lab_factory: drive.Factory) -> None:
     execute(old.nodes[0], drive.BLANK)
     names(new)
     done = drive.must(new, "restore", "--from", "latest", "--confirm", lab.name)
-    drive.tells(done, "none of these hosts", "two live clusters")
+    drive.assert_line(done, "none of these hosts", "two live clusters")
     assert [drive.get(node, "before") for node in new.nodes] == ["kept"] * 3
-    proof.alike(new.nodes)
-    drive.settle_nothing(new)
+    invariants.assert_consistent(new.nodes)
+    drive.assert_converged(new)

@@ -13,9 +13,9 @@ import pytest
 
 from etcdctl_remote.backups.manifest import Manifest, name_of
 from etcdctl_remote.lab.model import Lab
-from tests.cluster import drive, kept, proof, secrets, terminal
+from tests.cluster import drive, invariants, saved_cluster, secrets, terminal
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def forged(lab: Lab, folder: Path) -> str:
@@ -35,7 +35,7 @@ def forged(lab: Lab, folder: Path) -> str:
 
 def test_a_forged_backup_in_the_store(lab3: Lab, tmp_path: Path) -> None:
     """`latest` asks which; the forged one is taken by its name, and only by who gives the cluster's."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     own = pyrage.x25519.Identity.generate()
     secrets.opened_by(own)
@@ -56,8 +56,10 @@ def test_a_forged_backup_in_the_store(lab3: Lab, tmp_path: Path) -> None:
     with drive.untouched(lab3, "/var/lib/etcd/member"):
         done = drive.run(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
         assert done.code == 4, done
-        drive.tells(done, f"the origin of {other} is not verified, and it is newer than {saved['name']}")
-        drive.tells(done, f"`restore --from {saved['name']}`", f"`restore --from {other}`")
+        drive.assert_line(
+            done, f"the origin of {other} is not verified, and it is newer than {saved['name']}"
+        )
+        drive.assert_line(done, f"`restore --from {saved['name']}`", f"`restore --from {other}`")
     drive.must(lab3, "restore", "--from", saved["name"], "--confirm", lab3.name)
     assert drive.get(third, "whose") == "ours"
 
@@ -65,13 +67,13 @@ def test_a_forged_backup_in_the_store(lab3: Lab, tmp_path: Path) -> None:
     with drive.untouched(lab3, "/var/lib/etcd/member"):
         done = drive.run(lab3, "restore", "--from", other, "-y")
         assert done.code == 2, done
-        drive.tells(done, unproven, "there is no terminal")
-        drive.tells(done, f"to confirm, give --confirm {lab3.name}")
+        drive.assert_line(done, unproven, "there is no terminal")
+        drive.assert_line(done, f"to confirm, give --confirm {lab3.name}")
         done = terminal.run(lab3, "restore", "--from", other, answers=[("Type the name", "no")])
         assert done.code == 4, done
         assert done.out.count(unproven) == 2, "in the plan, and in the question"
     done = drive.must(lab3, "restore", "--from", other, "--confirm", lab3.name)
-    drive.tells(done, unproven)
+    drive.assert_line(done, unproven)
     assert drive.get(third, "whose") == "theirs"
-    proof.alike(lab3.nodes)
-    drive.settle_nothing(lab3)
+    invariants.assert_consistent(lab3.nodes)
+    drive.assert_converged(lab3)

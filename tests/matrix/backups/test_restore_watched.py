@@ -12,11 +12,11 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
-from tests.cluster import clients, drive, kept, proof
+from tests.cluster import clients, drive, invariants, saved_cluster
 from tests.cluster.matrix import PACE
-from tests.conftest import TOLD
+from tests.reporting import SUMMARY_LINE
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 WATCHERS = 2
 WATCH = """rm -rf /run/watch; mkdir /run/watch; cd /run/watch; n=0; while [ $((n += 1)) -le "$1" ]; do
@@ -38,26 +38,26 @@ def watched(lab: Lab, *words: str) -> None:
     for node, since in zip(lab.nodes, began, strict=True):
         assert execute(node, KILLED, since).strip() == "1", f"{node.name} was given its seven seconds"
         execute(node, HEARD, str(WATCHERS))
-    proof.alike(lab.nodes)
+    invariants.assert_consistent(lab.nodes)
     assert "restart" not in done.err
 
 
 def test_who_watches(lab3: Lab, tmp_path: Path, record_property: Callable[[str, object], None]) -> None:
     """Revisions only go up, also when a restore is undone; what that took away comes back from a member's file."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     clients.equip(lab3, tmp_path)
     drive.document(lab3, "backup")
     drive.put(first, "after", "the backup")
     with clients.writing(lab3, tmp_path, retry=True, pause=PACE, wait=1.0) as seen:
         watched(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
-    record_property(TOLD, f"restore under watchers: {clients.told(seen)}")
+    record_property(SUMMARY_LINE, f"restore under watchers: {clients.summary(seen)}")
     assert drive.get(third, "after") == ""
 
     drive.put(first, "since", "the restore")
     watched(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert (drive.get(third, "after"), drive.get(third, "since")) == ("the backup", "")
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
     again = drive.run(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert again.code == 4, again
@@ -65,14 +65,14 @@ def test_who_watches(lab3: Lab, tmp_path: Path, record_property: Callable[[str, 
     packed = execute(first, f"gzip -1 <$(ls {place}) | base64 -w0")
     (tmp_path / "db").write_bytes(gzip.decompress(base64.b64decode(packed)))
     done = drive.must(lab3, "restore", "--from", str(tmp_path / "db"), "--confirm", lab3.name)
-    drive.tells(done, "db is a member's database file, not a snapshot")
+    drive.assert_line(done, "db is a member's database file, not a snapshot")
     assert drive.get(third, "since") == "the restore"
-    proof.alike(lab3.nodes)
+    invariants.assert_consistent(lab3.nodes)
 
 
 def test_an_undo_that_gets_no_snapshot(lab3: Lab) -> None:
     """etcd's auth was on before the restore, and we are no root user of it: the directories come back as they were."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     drive.document(lab3, "backup")
     drive.put(first, "after", "the backup")
@@ -82,11 +82,11 @@ def test_an_undo_that_gets_no_snapshot(lab3: Lab) -> None:
     assert drive.get(third, "after") == ""
 
     done = drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
-    drive.tells(
+    drive.assert_line(
         done,
         "note: the previous data could not be rebuilt, so it is moved back as it is",
         "permission denied",
     )
-    drive.tells(done, "note: revisions go back: restart every client that watches keys")
+    drive.assert_line(done, "note: revisions go back: restart every client that watches keys")
     told = execute(third, "etcdctl.sh --user root:secret get --print-value-only after")
     assert told.strip() == "the backup"

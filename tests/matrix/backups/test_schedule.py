@@ -11,11 +11,11 @@ import pytest
 from etcdctl_remote.backups.manifest import Manifest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Shape, each
-from tests.cluster import drive, kept
-from tests.conftest import NEWEST, Release
+from tests.cluster import drive, saved_cluster
 from tests.lab import faults
+from tests.lab.fixture_types import NEWEST, Release
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 FIRE = "systemctl start etcd-backup.service || true; systemctl show -p Result --value etcd-backup.service"
 """What the timer does at its time."""
@@ -39,7 +39,7 @@ systemctl list-units --all --plain --no-legend 'etcd-backup*'"""
 def served(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
     """One cluster for all tests here, in their order."""
     lab = lab_for_module(Shape(3), NEWEST)
-    kept.serve(lab)
+    saved_cluster.restore(lab)
     return lab
 
 

@@ -9,9 +9,9 @@ import pytest
 
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.plan.journal import beside
-from tests.cluster import clocks, drive, kept
+from tests.cluster import clocks, drive, saved_cluster
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 HOUR, YEAR = timedelta(hours=1), timedelta(days=365)
 DAMAGED = (
@@ -24,14 +24,14 @@ def saved(lab: Lab, ahead: timedelta, value: str, told: str) -> str:
     drive.put(lab.nodes[0], "last", value)
     done = clocks.run(lab, ahead, "backup")
     assert done.code == 0, done
-    drive.tells(done, told)
+    drive.assert_line(done, told)
     return done.out.partition(":")[0]
 
 
 def test_the_last_data_is_found(lab3: Lab, tmp_path: Path) -> None:
     """Whatever clocks say, and said: nothing older is restored, kept instead, or given to members."""
     lab = lab3
-    kept.serve(lab)
+    saved_cluster.restore(lab)
     store, other = tmp_path / "store", tmp_path / "other"
     keep = "{last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0}"
     drive.edit(lab, backup=f"{{to: [{store}, {other}], keep: {keep}}}")
@@ -42,28 +42,28 @@ def test_the_last_data_is_found(lab3: Lab, tmp_path: Path) -> None:
     damage(lab, store, last)
 
     pruned = drive.must(lab, "backup.prune", "-y")
-    drive.tells(pruned, f"keeping {last}: {last}.json is not a backup manifest: it is empty")
+    drive.assert_line(pruned, f"keeping {last}: {last}.json is not a backup manifest: it is empty")
     assert {path.name for path in other.glob("*.db")} == {last}
     for ahead in (-2 * HOUR, 3 * YEAR):
         refused = clocks.run(lab, ahead, "rotate-certs", "-y")
         assert refused.code == 4, refused
-        drive.tells(refused, "this computer's clock (", "disagrees with n1, n2, n3")
+        drive.assert_line(refused, "this computer's clock (", "disagrees with n1, n2, n3")
 
     drive.put(lab.nodes[0], "last", "lost")
     done = clocks.run(lab, -2 * HOUR, "restore", "--from", "latest", "--confirm", lab.name)
     assert done.code == 0, done
-    drive.tells(done, f"{store}: its copy of {last} was skipped")
+    drive.assert_line(done, f"{store}: its copy of {last} was skipped")
     assert drive.get(lab.nodes[1], "last") == "last"
 
     running, disk = drive.pids(lab), (lab.state / "certs" / lab.name / "current").readlink()
     refused = clocks.run(lab, 3 * YEAR, "restore", "--undo", "--confirm", lab.name)
     assert refused.code == 4, refused
-    drive.tells(refused, "this computer's clock (", "nothing was issued, nothing was changed")
+    drive.assert_line(refused, "this computer's clock (", "nothing was issued, nothing was changed")
     assert (drive.pids(lab), (lab.state / "certs" / lab.name / "current").readlink()) == (running, disk)
     drive.must(lab, "restore", "--undo", "--confirm", lab.name)
     assert drive.get(lab.nodes[1], "last") == "lost"
     assert "restore --undo  done" in drive.must(lab, "audit").out
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def damage(lab: Lab, store: Path, name: str) -> None:
@@ -73,6 +73,6 @@ def damage(lab: Lab, store: Path, name: str) -> None:
         journal.write(DAMAGED)
     drive.must(lab, "members")
     for words in (("defrag", "-n"), ("audit",)):
-        drive.tells(drive.must(lab, *words), "skipped a damaged line of the journal")
+        drive.assert_line(drive.must(lab, *words), "skipped a damaged line of the journal")
     told = f"not a backup: {name}: {name}.json is not a backup manifest: it is empty"
     assert told in drive.must(lab, "backup.list").out

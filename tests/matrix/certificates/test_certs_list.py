@@ -18,9 +18,9 @@ from etcdctl_remote.pki.authority import Credential
 from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.profiles import Kind, node_profiles
 from etcdctl_remote.pki.store import Store
-from tests.cluster import drive, kept
+from tests.cluster import drive, saved_cluster
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 PORTS = {"server": 2379, "peer": 2380}
 
@@ -29,7 +29,7 @@ def test_every_certificate_is_accounted_for(lab3: Lab) -> None:
     """Before a deploy, after it, and with a wrong key, wrong names, an expired one, a lost one, a lost host."""
     done = drive.must(lab3, "certs")
     assert "is not deployed yet" in done.out
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     with drive.untouched(lab3, "/var/lib/etcd"):
         fine(lab3)
         monitored(lab3)

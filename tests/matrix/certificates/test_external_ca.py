@@ -13,7 +13,7 @@ from cryptography import x509
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import authorities, drive, secrets
-from tests.conftest import NEWEST, Release
+from tests.lab.fixture_types import NEWEST, Release
 from tests.unit.pki import openssl
 
 pytestmark = pytest.mark.cluster
@@ -44,7 +44,7 @@ def issuers(lab: Lab) -> list[str]:
     return [one.issuer.rfc4514_string() for one in shown(lab)]
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_a_command_signs(lab1: Lab, authority: openssl.Made, peers: openssl.Made, tmp_path: Path) -> None:
     """A plan runs nothing; all else has everything signed, and the cluster lives on it."""
     lab = lab1
@@ -69,7 +69,7 @@ def test_a_command_signs(lab1: Lab, authority: openssl.Made, peers: openssl.Made
         f"n1 peer serverAuth,clientAuth {address},n1",
         f"n1 server serverAuth,clientAuth {names}",
     ]
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     before, running = shown(lab), drive.pids(lab)
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
     assert not {one.serial_number for one in shown(lab)} & {one.serial_number for one in before}
@@ -96,12 +96,12 @@ def their_list_is_taken(lab: Lab, authority: openssl.Made, folder: Path) -> None
     """Revoke by the list of the intermediate that issues; without one nothing is begun."""
     refused = drive.run(lab, "certs.revoke", "--name", "app", "-y", "--confirm", lab.name)
     assert refused.code == 4, refused
-    drive.tells(refused, "no revocation list can be signed", "nothing was changed")
-    drive.tells(refused, "give the new list with --crl FILE")
+    drive.assert_line(refused, "no revocation list can be signed", "nothing was changed")
+    drive.assert_line(refused, "give the new list with --crl FILE")
     made = openssl.revoke(authority, folder / "app" / "app.crt", folder)
     done = drive.must(lab, "certs.revoke", "--name", "app", "--crl", str(made), "-y", "--confirm", lab.name)
     assert "every member rejects the revoked certificate" in done.out
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def answer(lab: Lab, authority: openssl.Made, peers: openssl.Made) -> None:
@@ -121,12 +121,12 @@ def test_through_a_folder(lab1: Lab, authority: openssl.Made, peers: openssl.Mad
     answer(lab, authority, peers)
     drive.deploy(lab)
     assert issuers(lab) == ["CN=signer,O=Example", "CN=peer-root,O=Example"]
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
     before, running = shown(lab), drive.pids(lab)
     again = drive.run(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
     assert again.code == 4, again
-    drive.tells(again, "not signed yet: the existing n1-server.crt answers an earlier request")
+    drive.assert_line(again, "not signed yet: the existing n1-server.crt answers an earlier request")
     assert shown(lab) == before
     answer(lab, authority, peers)
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
@@ -144,7 +144,7 @@ def to_own_cas_and_back(lab: Lab, authority: openssl.Made, peers: openssl.Made) 
     drive.edit(lab, pki="{}")
     drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
     assert not set(issuers(lab)) & set(theirs)
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     drive.edit(lab, pki=external(authority, peers))
     planned = drive.must(lab, "rotate-certs", "--ca", "-n").out
     assert "to be signed externally, from requests in" in planned
@@ -152,14 +152,14 @@ def to_own_cas_and_back(lab: Lab, authority: openssl.Made, peers: openssl.Made) 
     assert "stand-in" not in planned
     stopped = drive.run(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
     assert stopped.code == 4, stopped
-    drive.tells(
+    drive.assert_line(
         stopped, "3 of 3 certificates must be signed by the external CA", "before the task can continue"
     )
     assert "state 1 of 3" in drive.must(lab, "certs").out
     answer(lab, authority, peers)
     drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
     assert issuers(lab) == theirs
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def an_application_through_it(lab: Lab, authority: openssl.Made, peers: openssl.Made, programs: Path) -> None:
@@ -168,8 +168,8 @@ def an_application_through_it(lab: Lab, authority: openssl.Made, peers: openssl.
     wanted = ("certs.issue", "--name", "app", "--out", str(out))
     asked = drive.run(lab, *wanted)
     assert asked.code == 4, asked
-    drive.tells(asked, "app-application.csr: CN app", "usages clientAuth")
-    drive.tells(asked, "its chain in the same folder as app-application.crt", "run the task again")
+    drive.assert_line(asked, "app-application.csr: CN app", "usages clientAuth")
+    drive.assert_line(asked, "its chain in the same folder as app-application.crt", "run the task again")
     assert not out.exists()
     csr = lab.state / "certs" / lab.name / "requests" / "app-application.csr"
     assert openssl.openssl("req", "-verify", "-noout", "-subject", "-in", csr).strip().endswith(b"CN = app")
@@ -179,7 +179,7 @@ def an_application_through_it(lab: Lab, authority: openssl.Made, peers: openssl.
     assert authorities.etcdctl(programs, lab, out, "app", "put", "app", "1").strip() == "OK"
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_sealed_keys_and_a_backup(lab1: Lab, tmp_path: Path) -> None:
     """The key is opened to sign and for nothing else; from the backup everything comes back; one CA is replaced."""
     lab, identity, away = lab1, tmp_path / "identity.txt", tmp_path / "away.txt"
@@ -195,7 +195,7 @@ def test_sealed_keys_and_a_backup(lab1: Lab, tmp_path: Path) -> None:
     drive.must(lab, "certs.issue", "--name", "app", "--out", str(tmp_path / "app"))
     identity.rename(away)
     drive.must(lab, "health")
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     before = shown(lab)
     assert "the CA key is encrypted" in drive.must(lab, "rotate-certs", "--force", "-n").out
     for agreed, *words in (
@@ -214,7 +214,7 @@ def test_sealed_keys_and_a_backup(lab1: Lab, tmp_path: Path) -> None:
 
     store.rename(tmp_path / "lost")
     drive.must(lab, "certs.restore", "--from", str(backup), "--identity", str(away))
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     away.rename(identity)
     drive.must(lab, "rotate-certs", "--force", "-y", "--confirm", lab.name)
     assert not {one.serial_number for one in shown(lab)} & {one.serial_number for one in before}

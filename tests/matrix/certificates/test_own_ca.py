@@ -11,10 +11,10 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import authorities, drive, secrets
-from tests.conftest import NEWEST, Release
+from tests.lab.fixture_types import NEWEST, Release
 from tests.unit.pki import openssl
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 PKI = "{ca_key: {protect: passphrase, passphrase: 'env:CA_PHRASE'}}"
 PORTS = "{metrics: 2381}"
@@ -120,7 +120,7 @@ def a_former_peer(lab: Lab, folder: Path) -> None:
     former = authorities.saved(lab, two, folder / "former")
     before, running = authorities.in_force(lab), drive.pids(lab)
     done = drive.must(lab, "rotate-certs", "--node", "n2", "--only", "peer", "--within", "400d", "-y")
-    drive.tells(done, "peer certificate for n2 (expires in 364 days")
+    drive.assert_line(done, "peer certificate for n2 (expires in 364 days")
     assert authorities.changed(before, authorities.in_force(lab)) == {"n2": {"peer.crt", "peer.key"}}
     assert drive.pids(lab) == running
     quiet = drive.run(lab, "rotate-certs", "--if-needed", "-y")
@@ -136,7 +136,7 @@ def a_former_peer(lab: Lab, folder: Path) -> None:
         assert authorities.from_node(lab, two, member, former) == 0
         assert {authorities.from_node(lab, node, member, own) for node, own in present.items()} == {200}
     drive.must(lab, "health")
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def an_older_store(lab: Lab, backup: Path) -> None:
@@ -148,8 +148,8 @@ def an_older_store(lab: Lab, backup: Path) -> None:
         for words in (("plan",), ("deploy", "-y"), ("rotate-certs", "--force", "-y")):
             done = drive.run(lab, *words)
             assert done.code == 4, done
-            drive.tells(done, "older than a revocation", "nothing was changed")
+            drive.assert_line(done, "older than a revocation", "nothing was changed")
             assert "n3: runs with peer-ca.crl" in done.err
     shutil.rmtree(certs / lab.name)
     (certs / "newer").rename(certs / lab.name)
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)

@@ -13,10 +13,10 @@ import pytest
 import yaml
 
 from etcdctl_remote.lab.model import Lab
-from tests.cluster import drive, kept, postgres
-from tests.conftest import TOLD
+from tests.cluster import drive, postgres, saved_cluster
+from tests.reporting import SUMMARY_LINE
 
-pytestmark = [pytest.mark.alone, pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.alone, pytest.mark.cluster, pytest.mark.preinstalled]
 
 REPLACE = ("rotate-certs", "--ca", "--yes")
 
@@ -48,7 +48,7 @@ def test_a_new_ca_leaves_the_primary_alone(
     lab3: Lab, base: Path, record_property: Callable[[str, object], None]
 ) -> None:
     """It stops before Patroni would be cut off, twice, however often it is run; what it names brings Patroni along."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     out = base / "given"
     out.mkdir(mode=0o755)
     issued = drive.document(lab3, "certs.issue", "--kind", "patroni", "--out", str(out))
@@ -69,6 +69,6 @@ def test_a_new_ca_leaves_the_primary_alone(
         assert running.ask("select pg_is_in_recovery()") == "False"
         assert running.ask("select pg_postmaster_start_time()") == since
         assert "demot" not in running.log, running.log
-        assert running.longest_gap < 2, postgres.told(running)
-        record_property(TOLD, f"PostgreSQL: {postgres.told(running)}")
-    drive.settle_nothing(lab3)
+        assert running.longest_gap < 2, postgres.summary(running)
+        record_property(SUMMARY_LINE, f"PostgreSQL: {postgres.summary(running)}")
+    drive.assert_converged(lab3)

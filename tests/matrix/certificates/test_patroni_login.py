@@ -10,9 +10,9 @@ import yaml
 from etcdctl_remote.lab import releases
 from etcdctl_remote.lab.hosts import execute
 from tests.cluster import drive
-from tests.conftest import LabFactory
+from tests.lab.fixture_types import LabFactory
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 @pytest.mark.parametrize("version", releases.FOR_TESTS)

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from etcdctl_remote.lab.model import Lab
-from tests.cluster import authorities, drive, kept
+from tests.cluster import authorities, drive, saved_cluster
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 Files = tuple[Path, Path]
 
@@ -17,7 +17,7 @@ Files = tuple[Path, Path]
 def test_the_peers_ca_alone(lab3: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Only what is its own changes; nobody gets an older store; one state back, the cluster serves."""
     monkeypatch.setenv("BACKUP_PHRASE", "a secret of the test")
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "before", "1")
     older, own = tmp_path / "older.age", authorities.saved(lab3, lab3.nodes[1], tmp_path / "old")
     drive.must(lab3, "certs.backup", "--out", str(older), "--passphrase", "env:BACKUP_PHRASE")
@@ -43,22 +43,22 @@ def an_older_store(lab: Lab, backup: Path) -> None:
         for words in (("deploy", "-y"), ("rotate-certs", "--force", "-y"), ("rotate-certs", "--ca", "-y")):
             done = drive.run(lab, *words)
             assert done.code == 4, done
-            drive.tells(done, "old copy", "replace it with the newer one")
+            drive.assert_line(done, "old copy", "replace it with the newer one")
     (certs / lab.name).rename(certs / "older")
     (certs / "newer").rename(certs / lab.name)
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def back(lab: Lab, own: Files) -> None:
     """One state back, one restart each: the dropped CA is trusted again, which is said; the cluster serves."""
     starts = drive.started(lab)
     done = drive.must(lab, "rotate-certs", "--back", "-y")
-    drive.tells(
+    drive.assert_line(
         done, "the removed CA", "will be trusted again", "Do not roll back if its key may have leaked"
     )
     assert authorities.restarts(lab, starts) == {1}
     assert taken(lab, own) == {200}
     drive.must(lab, "health")
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     state = "a CA is being replaced (state 2 of 3, use new certificates)"
     assert any(note.startswith(state) for note in drive.document(lab, "certs")["notes"])

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import base64
-import shlex
 import shutil
 import ssl
-import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http.client import HTTPSConnection
@@ -20,30 +18,16 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 from etcdctl_remote.lab.hosts import execute
-from etcdctl_remote.lab.model import Lab, LabNode, each
-from tests.cluster import drive, kept
+from etcdctl_remote.lab.model import Lab, LabNode
+from tests.cluster import drive, saved_cluster
+from tests.cluster.client_access import members_accept, run_printed_etcdctl
 from tests.cluster.traffic import traffic
-from tests.conftest import NEWEST, Release
+from tests.lab.fixture_types import NEWEST, Release
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 UNHEARD = "7F935E19AABBCCDDEEFF0011"
 """A serial of no certificate."""
-
-
-def etcdctl(programs: Path, line: str, node: LabNode | None = None) -> subprocess.CompletedProcess[str]:
-    """Run a printed line with a release's etcdctl, on this machine; against one node if one is named."""
-    words = shlex.split(line)
-    assert words[0] == "etcdctl"
-    if node:
-        words[1] = f"--endpoints=https://{node.address}:2379"
-    command = [str(programs / "etcdctl"), "--command-timeout=3s", *words[1:]]
-    return subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
-
-
-def members(lab: Lab, programs: Path, line: str) -> set[bool]:
-    """Tell whether each member, asked by itself, let a printed line in."""
-    return set(each(lab.nodes, lambda node: etcdctl(programs, line, node).returncode == 0))
 
 
 @contextmanager
@@ -81,28 +65,28 @@ def request(folder: Path, name: str) -> Path:
 def test_an_application_is_shut_out_and_nobody_else(lab3: Lab, programs: Release, tmp_path: Path) -> None:
     """Issued, used, revoked, refused by every member; the second time no member restarts."""
     release, out = programs(NEWEST), tmp_path / "client"
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     exported = drive.document(lab3, "certs.export", "--out", str(out))
     operator = exported["etcdctl"]
     snippet = yaml.safe_load(exported["kubeadm"])["etcd"]["external"]
     assert snippet["endpoints"] == [f"https://{node.address}:2379" for node in lab3.nodes]
-    found = etcdctl(release, operator)
+    found = run_printed_etcdctl(release, operator)
     assert (found.returncode, len(found.stdout.splitlines())) == (0, 3), found
 
     drive.must(lab3, "certs.issue", "--name", "app", "--out", str(out))
     app = operator.replace("operator.", "app.")
-    assert members(lab3, release, app) == {True}
+    assert members_accept(lab3, release, app) == {True}
     older, before = shutil.copytree(store(lab3), tmp_path / "older", symlinks=True), drive.pids(lab3)
     with traffic(lab3, lab3.nodes[0]) as seen:
         done = drive.must(lab3, "certs.revoke", "--name", "app", "-y")
-    drive.tells(done, "restarts every member once")
+    drive.assert_line(done, "restarts every member once")
     assert "verified on n1, n2, n3" in done.err
     assert "every member rejects the revoked certificate" in done.out
     assert seen.acknowledged > 10
     after = drive.pids(lab3)
     assert all(after[name] not in (0, before[name]) for name in before)
-    assert members(lab3, release, app) == {False}
-    assert members(lab3, release, operator) == {True}
+    assert members_accept(lab3, release, app) == {False}
+    assert members_accept(lab3, release, operator) == {True}
 
     by_serial(lab3, release, out, operator)
     an_older_store(lab3, older)
@@ -110,7 +94,7 @@ def test_an_application_is_shut_out_and_nobody_else(lab3: Lab, programs: Release
     keys = [line for key in out.glob("*.key") for line in key.read_text().splitlines()[1:-1]]
     journal = lab3.inventory.with_suffix(".journal.jsonl").read_text("utf-8")
     assert not [line for line in keys if line in journal]
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
 
 def by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None:
@@ -121,22 +105,22 @@ def by_serial(lab3: Lab, release: Path, out: Path, operator: str) -> None:
     serial = x509.load_pem_x509_certificate(signed.out.encode()).serial_number
     other = operator.replace("operator.", "other.")
     with connection(lab3.nodes[1], out, "other") as opened:
-        assert members(lab3, release, other) == {True}
+        assert members_accept(lab3, release, other) == {True}
         done = drive.must(lab3, "certs.revoke", "--serial", f"{serial:X}", "-y")
-        drive.tells(done, "temporary certificate with the same serial")
-        drive.tells(done, "connections that are already open keep working")
+        drive.assert_line(done, "temporary certificate with the same serial")
+        drive.assert_line(done, "connections that are already open keep working")
         assert asked(opened) == 200
     assert drive.pids(lab3) == before
-    assert members(lab3, release, other) == {False}
-    assert members(lab3, release, operator) == {True}
+    assert members_accept(lab3, release, other) == {False}
+    assert members_accept(lab3, release, operator) == {True}
     unheard = ("certs.revoke", "--serial", f"serial={UNHEARD}", "-y")
     refused = drive.run(lab3, *unheard)
     assert refused.code == 2, refused
-    drive.tells(refused, "error: ", "no certificate with this serial is known")
-    drive.tells(refused, f"to confirm, give --confirm {lab3.name}")
+    drive.assert_line(refused, "error: ", "no certificate with this serial is known")
+    drive.assert_line(refused, f"to confirm, give --confirm {lab3.name}")
     before = drive.pids(lab3)
     done = drive.must(lab3, *unheard, "--confirm", lab3.name)
-    drive.tells(done, "temporary certificate with the same serial")
+    drive.assert_line(done, "temporary certificate with the same serial")
     assert "verified on n1, n2, n3" in done.err
     assert "also includes the changes of `deploy`" not in done.out + done.err
     after = drive.pids(lab3)
@@ -157,16 +141,16 @@ def an_older_store(lab3: Lab, older: Path) -> None:
     older.rename(store(lab3))
     refused = drive.run(lab3, "plan")
     assert refused.code == 4, refused
-    drive.tells(refused, "copy ca.crl and peer-ca.crl from a node", "--crl ca.crl,peer-ca.crl")
+    drive.assert_line(refused, "copy ca.crl and peer-ca.crl from a node", "--crl ca.crl,peer-ca.crl")
     lists = [lab3.state / name for name in ("ca.crl", "peer-ca.crl")]
     for path in lists:
         path.write_bytes(base64.b64decode(execute(lab3.nodes[0], 'base64 "$1"', f"{drive.PKI}/{path.name}")))
     given = ",".join(map(str, lists))
     with drive.untouched(lab3, "/var/lib/etcd"):
         done = drive.must(lab3, "certs.revoke", "--serial", UNHEARD, "--crl", given, "-y")
-    drive.tells(done, "only imported into the certificate store")
-    drive.tells(done, "verified on n1, n2, n3")
-    drive.settle_nothing(lab3)
+    drive.assert_line(done, "only imported into the certificate store")
+    drive.assert_line(done, "verified on n1, n2, n3")
+    drive.assert_converged(lab3)
 
 
 def again_and_refused(lab3: Lab) -> None:
@@ -188,7 +172,7 @@ def test_the_oldest_release_refuses_it_too(
     drive.must(lab, "certs.issue", "--name", "app", "--out", str(tmp_path))
     line = f"etcdctl --endpoints= --cacert={tmp_path}/ca.crt --cert={tmp_path}/app.crt --key={tmp_path}/app.key get x"
     release = programs(NEWEST)
-    assert members(lab, release, line) == {True}
+    assert members_accept(lab, release, line) == {True}
     drive.must(lab, "certs.revoke", "--name", "app", "--confirm", lab.name)
-    assert members(lab, release, line) == {False}
-    drive.settle_nothing(lab)
+    assert members_accept(lab, release, line) == {False}
+    drive.assert_converged(lab)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
@@ -12,24 +11,19 @@ from cryptography import x509
 from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import clients, drive, rotation_killed
 from tests.cluster.drive import Factory
-from tests.cluster.pairs import Pair
-from tests.cluster.rotated import new_ca, unnoticed, wire
-from tests.conftest import TOLD
+from tests.cluster.load_settings import DATA_IN_MEMORY
+from tests.cluster.rotation_checks import assert_no_request_repeated, new_ca, served_serials
+from tests.cluster.version_pairs import Pair
+from tests.reporting import SUMMARY_LINE, RecordProperty
 
-pytestmark = [pytest.mark.alone, pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.alone, pytest.mark.cluster, pytest.mark.preinstalled]
 
-MEMORY = {"/var/lib/etcd": 400}
-"""What is measured is TLS: data in memory does not wait for a disk that other tests keep busy."""
-SHARE = 20480
-"""Of the CPU, twenty times what any other container gets: for etcd, not for its neighbours."""
 TURNS = Path("/sys/fs/cgroup/cpu")
 """Where a machine with control groups v1 has the groups that take turns."""
-Tell = Callable[[str, object], None]
-"""The fixture `record_property`."""
 
 
 def deployed(lab_factory: Factory, pair: Pair) -> Lab:
-    lab = lab_factory(3, version=pair.version, os=pair.os, disks=MEMORY)
+    lab = lab_factory(3, version=pair.version, os=pair.os, disks=DATA_IN_MEMORY)
     drive.deploy(lab)
     for node in lab.nodes:
         apart(node)
@@ -51,30 +45,30 @@ def apart(node: LabNode) -> None:
 
 @pytest.mark.timeout(900)
 def test_applications_write_on(
-    lab_factory: Factory, tmp_path: Path, record_property: Tell, pair: Pair
+    lab_factory: Factory, tmp_path: Path, record_property: RecordProperty, pair: Pair
 ) -> None:
     """New leaves cost nobody a thing; a new CA costs whoever holds the bundle no request. Killed anywhere, too."""
     lab = deployed(lab_factory, pair)
-    record_property(TOLD, f"leaves: {new_leaves(lab, tmp_path / 'leaves')}")
-    record_property(TOLD, f"leaves, {rotation_killed.new_leaves(lab, tmp_path / 'leaves', pair)}")
-    record_property(TOLD, f"CA: {new_ca(lab, tmp_path / 'ca', tmp_path / 'old')}")
+    record_property(SUMMARY_LINE, f"leaves: {new_leaves(lab, tmp_path / 'leaves')}")
+    record_property(SUMMARY_LINE, f"leaves, {rotation_killed.new_leaves(lab, tmp_path / 'leaves', pair)}")
+    record_property(SUMMARY_LINE, f"CA: {new_ca(lab, tmp_path / 'ca', tmp_path / 'old')}")
     killed = rotation_killed.new_ca(lab, tmp_path / "ca-killed", tmp_path / "old-killed", pair)
-    record_property(TOLD, f"CA, {killed}")
+    record_property(SUMMARY_LINE, f"CA, {killed}")
 
 
 def new_leaves(lab: Lab, folder: Path) -> str:
     """No request fails, none is repeated, no process ends, and every port shows a new certificate."""
     clients.equip(lab, folder)
-    before = drive.pids(lab), drive.certificates(lab), wire(lab)
+    before = drive.pids(lab), drive.certificates(lab), served_serials(lab)
     with clients.writing(lab, folder) as found:
         drive.must(lab, "rotate-certs", "--force", "-y")
-    after = drive.pids(lab), drive.certificates(lab), wire(lab)
+    after = drive.pids(lab), drive.certificates(lab), served_serials(lab)
     assert after[0] == before[0], "no process was restarted"
     assert not set(after[1].values()) & set(before[1].values()), "every leaf on every disk is new"
     assert not set(after[2].values()) & set(before[2].values()), "every port shows a new one"
-    unnoticed(lab, found)
-    drive.settle_nothing(lab)
-    return clients.told(found)
+    assert_no_request_repeated(lab, found)
+    drive.assert_converged(lab)
+    return clients.summary(found)
 
 
 def test_new_names_renew_the_leaves_concerned_and_no_other(lab3: Lab) -> None:
@@ -99,10 +93,10 @@ def test_new_names_renew_the_leaves_concerned_and_no_other(lab3: Lab) -> None:
             x509.SubjectAlternativeName
         )
         assert "etcd.example.org" in names.value.get_values_for_type(x509.DNSName)
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
     refused = drive.run(lab3, "rotate-certs", "--back", "-y")
     assert refused.code == 4, refused
-    drive.tells(refused, "n2", "the certificate is not valid for etcd.example.org")
+    drive.assert_line(refused, "n2", "the certificate is not valid for etcd.example.org")
     drive.edit_node(lab3, "n2", lab3.nodes[1].address)
     drive.must(lab3, "rotate-certs", "--back", "-y")
     assert drive.certificates(lab3) == before

@@ -13,10 +13,10 @@ from cryptography.hazmat.primitives import serialization as ser
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab
 from tests.cluster import drive, secrets
-from tests.cluster.arguments import BY_AUDIT, unheard, watched
-from tests.conftest import TOLD
+from tests.cluster.arguments import BY_AUDIT, watched, why_no_audit
+from tests.reporting import SUMMARY_LINE
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 PHRASE = "a secret of this test"
 
@@ -44,7 +44,7 @@ def test_no_key_is_an_argument_or_left_somewhere(
     lab: Lab, identity: Path, tmp_path: Path, record_property: Callable[[str, object], None]
 ) -> None:
     """By the arguments of every process here and on the node, of which the kernel's audit tells where it can."""
-    can_tell = not unheard(lab.nodes[0])
+    can_tell = not why_no_audit(lab.nodes[0])
     node, out, copy = lab.nodes[0], tmp_path / "app", str(tmp_path / "copy.age")
     by = ("--passphrase", "env:PHRASE")
     agreed = ("-y", "--confirm", lab.name)
@@ -65,7 +65,7 @@ def test_no_key_is_an_argument_or_left_somewhere(
             assert done.code == 0, done
             keys |= secrets.Keys.below(secrets.stores(lab), tmp_path)
             said += [done.out.encode(), done.err.encode()]
-    record_property(TOLD, f"arguments of processes: {len(seen.texts)} records, by {seen.by}")
+    record_property(SUMMARY_LINE, f"arguments of processes: {len(seen.texts)} records, by {seen.by}")
     assert (seen.by == BY_AUDIT) == can_tell
     assert len(keys.secrets) >= 3 * 3 + 2 + 4, "three times three leaves, two handed out, four of CAs"
     found = secrets.look(node)

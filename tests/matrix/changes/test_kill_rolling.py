@@ -13,7 +13,7 @@ from tests.cluster import drive
 from tests.cluster.killing import Cut, at_each, converges, cuts, killed_at, last_run
 from tests.cluster.traffic import traffic
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 SLOW = """
 mkdir -p /etc/systemd/system/etcd.service.d

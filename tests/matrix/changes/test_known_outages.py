@@ -2,7 +2,7 @@
 
 `tests/unit/operations/rollout/test_known_outages.py` simulates the same ten incidents. Here, too, each is
 tried twice: as it is, where it is refused and applications go on writing; and with the gate taken out of the
-program, where the same command does the harm. Where the mistake was the tool's own, `careless.py` makes it.
+program, where the same command does the harm. Where the mistake was the tool's own, `injected_bugs.py` makes it.
 
 | row | incident | what stands in the way | the harm without it |
 |--|--|--|--|
@@ -29,16 +29,16 @@ from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, Shape, each
 from etcdctl_remote.plan.journal import beside, read
-from tests.cluster import clients, drive, proof
+from tests.cluster import clients, drive, invariants
 from tests.cluster.killing import KILLED
 from tests.cluster.matrix import SERVES
 from tests.cluster.matrix_tasks import healthy, learner
-from tests.conftest import NEWEST, TOLD, Release
 from tests.journals import runs
 from tests.lab import faults
-from tests.matrix.certificates.test_rotation import Tell
+from tests.lab.fixture_types import NEWEST, Release
+from tests.reporting import SUMMARY_LINE, RecordProperty
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 RESTART = ("restart", "--again", "--no-canary", "-y")
 STOPPED = 4.0
@@ -77,7 +77,7 @@ def one_is_a_ghost(lab: Lab) -> Iterator[None]:
     try:
         yield
     finally:
-        (ghost,) = (m for m in proof.asked(node, "member", "list")["members"] if "name" not in m)
+        (ghost,) = (m for m in invariants.ask_member(node, "member", "list")["members"] if "name" not in m)
         execute(node, 'etcdctl.sh member remove "$1"', f"{ghost['ID']:x}")
 
 
@@ -110,7 +110,7 @@ class Story:
     said: str
     meanwhile: Callable[[Lab], None] = lambda lab: None
     mistake: str = "nothing"
-    """What the tool itself does wrong: see `careless.py`."""
+    """What the tool itself does wrong: see `injected_bugs.py`."""
     nodes: tuple[str, ...] = ("--node", "n1")
 
     def __str__(self) -> str:
@@ -144,28 +144,32 @@ def lab(deployed: Lab, release: Release, tmp_path: Path) -> Iterator[Lab]:
     healthy(deployed)
 
 
-def careless(gate: str, mistake: str = "nothing") -> tuple[str, ...]:
+def with_bug(gate: str, mistake: str = "nothing") -> tuple[str, ...]:
     """The program as one that makes a mistake, `gated` or `ungated`; before all others on a busy machine."""
-    return *drive.FIRST[:-2], "-m", "tests.cluster.careless", gate, mistake
+    return *drive.FIRST[:-2], "-m", "tests.cluster.injected_bugs", gate, mistake
 
 
 @pytest.mark.parametrize("story", STORIES, ids=str)
-def test_the_gate_stands_between(lab: Lab, tmp_path: Path, story: Story, record_property: Tell) -> None:
+def test_the_gate_stands_between(
+    lab: Lab, tmp_path: Path, story: Story, record_property: RecordProperty
+) -> None:
     """With it the restart is refused, and writes go on; without it they stop. Nothing acknowledged is lost."""
     before = drive.started(lab)
     with story.wrong(lab):
         with clients.writing(lab, tmp_path, retry=True) as found:
-            done = drive.run(lab, *RESTART, *story.nodes, program=careless("gated", story.mistake))
+            done = drive.run(lab, *RESTART, *story.nodes, program=with_bug("gated", story.mistake))
         assert done.code == 4, done
         assert story.said in done.err, done
-        assert max(seen.longest_gap for seen in found.values()) < STOPPED, clients.told(found)
+        assert max(seen.longest_gap for seen in found.values()) < STOPPED, clients.summary(found)
         assert drive.started(lab)["n1"] == before["n1"]
 
         with clients.writing(lab, tmp_path, retry=True) as lost:
             done = ungated(lab, story)
             execute(lab.node("n2"), SERVES)
-        assert min(seen.longest_gap for seen in lost.values()) > STOPPED, f"{clients.told(lost)}\n{done}"
-    record_property(TOLD, f"with the gate: {clients.told(found)}; without: {clients.told(lost)}")
+        assert min(seen.longest_gap for seen in lost.values()) > STOPPED, f"{clients.summary(lost)}\n{done}"
+    record_property(
+        SUMMARY_LINE, f"with the gate: {clients.summary(found)}; without: {clients.summary(lost)}"
+    )
     healthy(lab)
     assert clients.lost(lab, lost) == []
 
@@ -173,7 +177,7 @@ def test_the_gate_stands_between(lab: Lab, tmp_path: Path, story: Story, record_
 def ungated(lab: Lab, story: Story) -> drive.Done:
     """Run the same command without the gate; what was about to happen does once the member is stopped."""
     before = len(runs(read(beside(lab.inventory))))
-    begun = drive.start(lab, *RESTART, *story.nodes, program=careless("ungated", story.mistake))
+    begun = drive.start(lab, *RESTART, *story.nodes, program=with_bug("ungated", story.mistake))
     drive.await_event(lab, begun, "step", "restart etcd", runs=before)
     story.meanwhile(lab)
     return drive.finish(begun)
@@ -183,14 +187,14 @@ def test_no_host_is_cleared_whose_member_is_listed(lab: Lab) -> None:
     """Rows 8 to 10: the removal came to nothing. With the gate the host stays as it is; without, a voter has no data."""
     words = ("remove-node", "--name", "n3", "--no-canary", "-y", "--confirm", lab.name)
     host, before = lab.node("n3"), drive.pids(lab)
-    done = drive.run(lab, *words, program=careless("gated", "missed_removal"))
+    done = drive.run(lab, *words, program=with_bug("gated", "missed_removal"))
     assert done.code == 4, done
-    drive.tells(done, "Stop n3", "is still in the member list")
+    drive.assert_line(done, "Stop n3", "is still in the member list")
     assert drive.pids(lab) == before
 
-    done = drive.run(lab, *words, program=careless("ungated", "missed_removal"))
+    done = drive.run(lab, *words, program=with_bug("ungated", "missed_removal"))
     assert done.code == 1, done
-    assert "n3" in proof.listed(lab.node("n1"))
+    assert "n3" in invariants.member_list(lab.node("n1"))
     assert execute(host, "ls -d /var/lib/etcd 2>/dev/null; true") == ""
     drive.must(lab, "replace-node", "-y", "--name", "n3")
 
@@ -210,12 +214,12 @@ def test_who_does_not_run_is_not_promoted(
     execute(pair.node("n2"), CAUGHT_UP)
     words = ("promote", "--name", "n2", "--no-canary", "-y", "--confirm", pair.name)
 
-    done = drive.run(pair, *words, program=careless("gated"))
+    done = drive.run(pair, *words, program=with_bug("gated"))
     assert done.code == 4, done
-    drive.tells(done, "n2 does not respond: start it first")
+    drive.assert_line(done, "n2 does not respond: start it first")
     drive.put(alone.nodes[0], "meanwhile", "it")
 
-    begun = drive.start(pair, *words, program=careless("ungated"))
+    begun = drive.start(pair, *words, program=with_bug("ungated"))
     drive.await_event(pair, begun, "done", "promote n2")
     begun.kill()  # it would wait for n2
     assert drive.finish(begun).code == KILLED

@@ -18,10 +18,10 @@ from etcdctl_remote.lab.model import Lab, LabNode, Shape, each
 from etcdctl_remote.pki.store import Store
 from tests.cluster import drive
 from tests.cluster.killing import last_plan, restarts_in
-from tests.conftest import NEWEST, Release
 from tests.lab import faults
+from tests.lab.fixture_types import NEWEST, Release
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DATA = "/var/lib/etcd/"
 
@@ -30,7 +30,7 @@ DATA = "/var/lib/etcd/"
 def deployed(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
     """One cluster for all tests here: each leaves it healthy, or the next one fails at its start."""
     lab = lab_for_module(Shape(3), NEWEST)
-    drive.impatient(lab)
+    drive.shorten_connect_timeout(lab)
     drive.deploy(lab)
     drive.put(lab.nodes[0], "precious", "kept")
     return lab
@@ -54,8 +54,8 @@ def test_without_the_certificates_it_was_deployed_with(lab: Lab, tmp_path: Path)
     shutil.copy(lab.inventory, copy)
     with drive.untouched(lab, DATA):
         done = drive.fails(lab, 4, "nothing was changed", inventory=copy)
-        drive.tells(done, "n1, n2, n3 are members", "no CA on this computer")
-        drive.tells(
+        drive.assert_line(done, "n1, n2, n3 are members", "no CA on this computer")
+        drive.assert_line(
             done, "`certs.restore --from-hosts`", f"certs/{lab.name}", "put it back. Only if there is no copy"
         )
         assert not (tmp_path / "certs").exists()
@@ -63,8 +63,8 @@ def test_without_the_certificates_it_was_deployed_with(lab: Lab, tmp_path: Path)
         store = Store.beside(cluster)
         store.save(store.prepare(cluster, datetime.now(UTC)))
         done = drive.fails(lab, 4, "nothing was changed", inventory=copy)
-        drive.tells(done, f"{lab.name} was not deployed with the certificates in certs/{lab.name}")
-        drive.tells(done, "`certs.restore --from-hosts`")
+        drive.assert_line(done, f"{lab.name} was not deployed with the certificates in certs/{lab.name}")
+        drive.assert_line(done, "`certs.restore --from-hosts`")
 
 
 def test_who_is_not_in_the_inventory_and_serves_on(lab: Lab, tmp_path: Path) -> None:
@@ -77,8 +77,8 @@ def test_who_is_not_in_the_inventory_and_serves_on(lab: Lab, tmp_path: Path) -> 
         with drive.untouched(lab, DATA):
             done = drive.run(lab, "recover", "--confirm", lab.name, inventory=alone)
         assert done.code == 4, done
-        drive.tells(done, f"would keep running as a second {lab.name}: n2, n3;")
-        drive.tells(done, "n3: ", "responds to n1, and has n1 in its member list")
+        drive.assert_line(done, f"would keep running as a second {lab.name}: n2, n3;")
+        drive.assert_line(done, "n3: ", "responds to n1, and has n1 in its member list")
     finally:
         execute(lab.nodes[0], "systemctl start etcd")
 
@@ -92,7 +92,7 @@ def test_an_inventory_of_another_cluster(lab: Lab, tmp_path: Path) -> None:
     with drive.untouched(lab, DATA):
         done = drive.fails(lab, 4, "nothing was changed", inventory=other)
     for node in lab.nodes:
-        drive.tells(done, f"{node.name}:", f"member of the cluster {lab.name}", "not of other")
+        drive.assert_line(done, f"{node.name}:", f"member of the cluster {lab.name}", "not of other")
     assert drive.folder(tmp_path / "certs") == certs
 
 
@@ -110,7 +110,7 @@ def test_a_changed_host_key(lab: Lab) -> None:
     execute(node, "ssh-keygen -q -A && systemctl restart ssh")
     try:
         done = drive.fails(lab, 3, "has changed", "ssh-keygen -R")
-        drive.tells(done, "n2", before, _fingerprint(node, "ecdsa"), f"{lab.known_hosts}:")
+        drive.assert_line(done, "n2", before, _fingerprint(node, "ecdsa"), f"{lab.known_hosts}:")
         (command,) = re.findall(r"`(ssh-keygen -lf \S+)` on the host's console", done.err)
         assert _fingerprint(node, "ecdsa") in execute(node, command)
         assert lab.known_hosts.read_text() == known
@@ -126,7 +126,7 @@ def test_an_unknown_host_key(lab: Lab, tmp_path: Path) -> None:
     other.write_text(text.replace(f"known_hosts: {lab.known_hosts}", f"known_hosts: {known}"))
     done = drive.fails(lab, 3, "is unknown", "accept-new", inventory=other)
     for node in lab.nodes:
-        drive.tells(done, f"{node.name}:", _fingerprint(node, "ed25519"))
+        drive.assert_line(done, f"{node.name}:", _fingerprint(node, "ed25519"))
     assert not known.exists()
     accepting = f"known_hosts: {known}, host_keys: accept-new"
     other.write_text(text.replace(f"known_hosts: {lab.known_hosts}", accepting))
@@ -158,7 +158,7 @@ def test_a_lost_quorum(lab: Lab) -> None:
     with drive.untouched(lab, DATA):
         done = drive.fails(lab, 4, "lost its quorum", "→ run `start`")
         for node in down:
-            drive.tells(done, f"{node.name}:", "inactive")
+            drive.assert_line(done, f"{node.name}:", "inactive")
         assert "there is no quorum" in drive.must(lab, "status").out
     assert _healthy(lab) == {"n1": False, "n2": False, "n3": False}
     unhealthy, sudo = lab.nodes[0], "/usr/local/sbin/sudo"
@@ -167,7 +167,9 @@ def test_a_lost_quorum(lab: Lab) -> None:
         assert (
             "the state of n1 is unknown: sudo does not let ops run commands" in drive.must(lab, "status").out
         )
-        drive.tells(drive.must(lab, "start", "-y"), "n1 is not started: sudo does not let ops run commands")
+        drive.assert_line(
+            drive.must(lab, "start", "-y"), "n1 is not started: sudo does not let ops run commands"
+        )
     finally:
         execute(unhealthy, f"rm {sudo}")
 
@@ -201,7 +203,7 @@ def test_a_reboot_of_all_hosts_at_once(lab: Lab) -> None:
     each(lab.nodes, faults.reboot)
     _await_members(lab.nodes)
     assert {row["node"]: row["id"] for row in _members(lab)} == before
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def test_a_member_that_hangs(lab: Lab) -> None:
@@ -212,14 +214,14 @@ def test_a_member_that_hangs(lab: Lab) -> None:
     execute(hung, f"kill -STOP {pid}")
     try:
         done = drive.fails(lab, 1)
-        drive.tells(done, f"{hung.name} ", "is frozen", "systemctl kill -s CONT etcd")
+        drive.assert_line(done, f"{hung.name} ", "is frozen", "systemctl kill -s CONT etcd")
         assert drive.pids(lab)[hung.name] == pid
         drive.edit(lab, settings='{snapshot-count: "40000"}')
         assert "every member is healthy" in drive.deploy(lab).out
         assert restarts_in(last_plan(lab))[0] == hung.name
     finally:
         execute(hung, f"kill -CONT {pid} 2>/dev/null || true")
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def test_a_member_cut_off_from_the_others(lab: Lab) -> None:
@@ -237,7 +239,7 @@ def test_a_member_cut_off_from_the_others(lab: Lab) -> None:
         drive.edit(lab, settings='{snapshot-count: "20000"}')
         with drive.untouched(lab, DATA):
             done = drive.fails(lab, 4, f"{alone.name} is running but disconnected from its peers")
-        drive.tells(
+        drive.assert_line(
             done, f"{peer.name}:", f"port 2380 of {peer.name}", f"from {alone.name}", "a firewall drops"
         )
         assert done.seconds < 30, str(done)
@@ -247,7 +249,7 @@ def test_a_member_cut_off_from_the_others(lab: Lab) -> None:
     drive.deploy(lab)
     for node in lab.nodes:
         assert "--snapshot-count=20000" in execute(node, "cat /etc/systemd/system/etcd.service")
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 # -- etcd's own auth -------------------------------------------------------------------------
@@ -266,7 +268,7 @@ def test_with_etcds_own_auth(lab: Lab) -> None:
         assert "nothing to do" in drive.deploy(lab).out
         drive.edit(lab, settings='{snapshot-count: "30000"}')
         assert "every member is healthy" in drive.deploy(lab).out
-        drive.settle_nothing(lab)
+        drive.assert_converged(lab)
         for words in ("user add etcdctl-n1 --no-password", "user grant-role etcdctl-n1 root"):
             execute(root, f"etcdctl.sh --user=root:secret {words}")
         assert drive.get(root, "precious") == "kept"

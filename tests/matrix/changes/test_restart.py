@@ -6,10 +6,10 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
-from tests.cluster import drive, kept
+from tests.cluster import drive, saved_cluster
 from tests.cluster.killing import CUT, KILLED, last_run
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 FRESH = "-p tcp --dport 2380 --syn -j REJECT --reject-with tcp-reset"
 """Whoever connects anew to a peer port."""
@@ -25,13 +25,13 @@ def test_restarts_that_nobody_notices(lab3: Lab) -> None:
 
     Killed after its first member, the next run restarts all three; `--again` is still accepted.
     """
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     before = drive.pids(lab3)
     told = drive.document(lab3, "restart", "-y")
     assert sorted(changed(before, drive.pids(lab3))) == ["n1", "n2", "n3"]
     assert told["canary"]["lost"] == 0
     steps = [entry["step"] for entry in last_run(lab3) if entry["event"] == "done"]
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
     before = drive.pids(lab3)
     first = str(steps.index("restart etcd"))
@@ -44,7 +44,7 @@ def test_restarts_that_nobody_notices(lab3: Lab) -> None:
 
 def test_the_gate_is_asked_and_obeyed(lab3: Lab) -> None:
     """While one of three is away nobody else may go: `may` says so, and `restart` does not."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     two = lab3.nodes[1]
     free = drive.document(lab3, "may", "--act", "restart", "--node", "n1")
     assert (free["answer"], [member["counts"] for member in free["members"]]) == ("yes", [True] * 3)
@@ -57,8 +57,8 @@ def test_the_gate_is_asked_and_obeyed(lab3: Lab) -> None:
     before = drive.pids(lab3)
     refused = drive.run(lab3, "restart", "-y", "--node", "n1")
     assert refused.code == 4
-    drive.tells(refused, "a quorum needs 2", "n2 does not respond")
-    drive.tells(refused, "→ fix that first")
+    drive.assert_line(refused, "a quorum needs 2", "n2 does not respond")
+    drive.assert_line(refused, "→ fix that first")
     assert drive.pids(lab3) == before
     drive.fails(lab3, 4, "n2: etcd is not running: run `start`", task="restart")
     drive.must(lab3, "start", "-y")

@@ -12,14 +12,14 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
 from etcdctl_remote.plan.journal import beside, read
-from tests.cluster import canaries, drive, kept, proof
+from tests.cluster import canaries, drive, invariants, saved_cluster
 from tests.cluster.elections import elections
 from tests.cluster.killing import last_plan, restarts_in
 from tests.cluster.traffic import traffic
 from tests.journals import runs
 from tests.lab import faults
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DROPIN = "/etc/systemd/system/etcd.service.d/10-op.conf"
 
@@ -85,7 +85,7 @@ def refuses_what_systemd_would_ignore(lab: Lab) -> None:
     with drive.untouched(lab, "/var/lib/etcd"):
         done = drive.fails(lab, 4, "fix it under `service`", "nothing was changed")
     for node in lab.nodes:
-        drive.tells(
+        drive.assert_line(
             done,
             f"{node.name}: unit: systemd would ignore",
             "Invalid memory limit 'lots'",
@@ -98,7 +98,7 @@ def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
 
     The cluster's settings, those of one node over them, and an option of the unit.
     """
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     two = lab3.nodes[1]
     drive.edit(lab3, settings="{heartbeat-interval: 150}", service="{LimitCORE: 4096}")
     drive.edit_node(lab3, "n2", f"{{address: {two.address}, settings: {{snapshot-count: 7777}}}}")
@@ -121,8 +121,8 @@ def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
     went_one_by_one(lab3, since)
     assert seen.acknowledged > 10
     assert seen.longest_gap < 10
-    assert canaries.told(lab3)["lost"] == 0
-    canaries.left_nothing(lab3)
+    assert canaries.last_report(lab3)["lost"] == 0
+    canaries.assert_cleaned_up(lab3)
     for node in lab3.nodes:
         line = execute(node, 'tr "\\0" "\\n" </proc/$(systemctl show -P MainPID etcd)/cmdline')
         assert "--heartbeat-interval=150" in line.splitlines()
@@ -148,7 +148,7 @@ def refuses_what_etcd_would_not_take(lab: Lab) -> None:
 
 def test_flags_that_were_edited_by_hand_are_undone_one_member_at_a_time(lab3: Lab) -> None:
     """The old process has our digest too, and must not pass for the restarted one."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     for node in lab3.nodes:
         execute(node, "sed -i s/--pre-vote=true/--pre-vote=false/ /etc/systemd/system/etcd.service")
         execute(node, "systemctl daemon-reload; systemctl restart etcd")
@@ -163,7 +163,7 @@ def test_flags_that_were_edited_by_hand_are_undone_one_member_at_a_time(lab3: La
 
 def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
     """Byte for byte; it leads to one restart of the member it is for, and to no further change."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     content = "# mine, with  odd\tblanks\n[Service]\nEnvironment=FOO=1\nLimitCORE=4096\n\n"
     script = 'mkdir -p "${1%/*}" && printf %s "$2" >"$1" && chmod 0604 "$1" && systemctl daemon-reload'
     for node in lab3.nodes[:2]:
@@ -175,7 +175,7 @@ def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
     with traffic(lab3, lab3.nodes[2]):
         done = drive.deploy(lab3)
     for name in ("n1", "n2"):
-        drive.tells(done, f"{name} has drop-ins, and restarts whenever they change", DROPIN)
+        drive.assert_line(done, f"{name} has drop-ins, and restarts whenever they change", DROPIN)
     after = drive.pids(lab3)
     assert (after["n1"] != before["n1"], after["n2"] != before["n2"]) == (True, True)
     assert after["n3"] == before["n3"], "a member without the drop-in was restarted"
@@ -188,7 +188,7 @@ def test_an_operators_drop_in_is_left_alone_and_takes_effect(lab3: Lab) -> None:
     drive.deploy(lab3)
     assert drive.pids(lab3)["n1"] != after["n1"], "a drop-in that was taken away still works"
     assert drive.pids(lab3)["n2"] == after["n2"]
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
     execute(lab3.nodes[0], script, DROPIN, "[Service]\nExecStartPost=\n")
     assert execute(lab3.nodes[0], "systemctl show -P ExecStartPost etcd").strip() == ""
@@ -206,7 +206,7 @@ def test_the_first_member_alone_warns_before_it_restarts(lab_factory: drive.Fact
     drive.deploy(lab)
     assert drive.pids(lab) != before
     assert drive.get(lab.nodes[0], "a") == "b"
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def test_what_applications_see(lab3: Lab) -> None:
@@ -216,11 +216,11 @@ def test_what_applications_see(lab3: Lab) -> None:
     The gap is that of a hand-over; who stopped, and for how long, is what systemd's journal says; how often
     the leader changed is what etcd's says.
     """
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     since = time.time()
     done = drive.must(lab3, "restart", "-y", "-o", "json")
     seen, outage = (
-        canaries.told(lab3),
+        canaries.last_report(lab3),
         {gone.node: (gone.back - gone.gone) / 1e6 for gone in outages(lab3, since)},
     )
     assert (seen["lost"], seen["stale"], seen["why"]) == (0, 0, "")
@@ -232,12 +232,12 @@ def test_what_applications_see(lab3: Lab) -> None:
     for name, seconds in outage.items():
         assert seconds - canaries.SEES < seen["stops"][name] < seconds + 2, (seen, outage)
     assert done.json()["canary"]["longest_gap"] == seen["longest_gap"]
-    canaries.left_nothing(lab3)
+    canaries.assert_cleaned_up(lab3)
     gaps = [seen["longest_gap"]]
     while gaps[-1] > 2 * seen["election_timeout"]:
         assert len(gaps) < 3, gaps
         drive.must(lab3, "restart", "-y")
-        gaps.append(canaries.told(lab3)["longest_gap"])
+        gaps.append(canaries.last_report(lab3)["longest_gap"])
 
     leader = drive.document(lab3, "status")["leader"]
     follower = next(node for node in lab3.nodes if node.name != leader)
@@ -250,17 +250,17 @@ def test_what_applications_see(lab3: Lab) -> None:
     )
     ended = drive.finish(process)
     assert ended.code == 0, ended
-    frozen = canaries.told(lab3)
+    frozen = canaries.last_report(lab3)
     assert frozen["lost"] == 0
     assert frozen["longest_gap"] > 1
     assert frozen["stops"][leader] > 2
     assert f"longest gap {frozen['longest_gap']:.2f} s" in ended.out
-    canaries.left_nothing(lab3)
+    canaries.assert_cleaned_up(lab3)
 
 
 def test_ports_and_the_place_of_the_log_are_changed_one_member_at_a_time(lab3: Lab) -> None:
     """Not before the peers' new port is open; then clients find theirs, and the log gets its directory and lines."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "a", "b")
     drive.edit(
         lab3,
@@ -274,9 +274,9 @@ def test_ports_and_the_place_of_the_log_are_changed_one_member_at_a_time(lab3: L
     since = time.time()
     drive.deploy(lab3)
     went_one_by_one(lab3, since)
-    assert (canaries.told(lab3)["lost"], canaries.told(lab3)["why"]) == (0, "")
+    assert (canaries.last_report(lab3)["lost"], canaries.last_report(lab3)["why"]) == (0, "")
     assert drive.must(lab3, "health").out.count(":12379 is healthy") == 3
-    assert {url.rpartition(":")[2] for url in proof.listed(lab3.nodes[0]).values()} == {"12380"}
+    assert {url.rpartition(":")[2] for url in invariants.member_list(lab3.nodes[0]).values()} == {"12380"}
     for node in lab3.nodes:
         assert drive.get(node, "a") == "b"
         assert drive.served(node, 12379) == drive.served(node, 12381)

@@ -11,8 +11,8 @@ from etcdctl_remote.lab import machine, releases
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from tests.cluster import drive
-from tests.conftest import NEWEST
 from tests.lab import emulation, variants
+from tests.lab.fixture_types import NEWEST
 
 pytestmark = [pytest.mark.alone, pytest.mark.cluster]
 
@@ -43,10 +43,10 @@ def test_a_mixed_cluster(lab3: Lab) -> None:
     assert each(lab3.nodes, lambda node: execute(node, elf)) == [
         KINDS[there if node is odd else here][1] for node in lab3.nodes
     ]
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
     assert drive.document(lab3, "health")["healthy"] is True
     drive.put(odd, "written", "by emulation")
     assert drive.get(lab3.nodes[1], "written") == "by emulation"
     drive.edit(lab3, settings="{heartbeat-interval: 120}")
     drive.must(lab3, "deploy", "-y", "--no-canary", program=PATIENT)
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)

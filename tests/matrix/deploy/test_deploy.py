@@ -290,7 +290,7 @@ def test_a_second_deploy_has_nothing_to_do(cluster: Cluster) -> None:
     done = drive.deploy(cluster.lab)
     assert "nothing to do" in done.out
     assert (drive.pids(cluster.lab), drive.certificates(cluster.lab)) == before
-    drive.settle_nothing(cluster.lab)
+    drive.assert_converged(cluster.lab)
 
 
 def test_nothing_temporary_is_left(largest: Cluster) -> None:

@@ -6,9 +6,9 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
-from tests.cluster import drive, kept
+from tests.cluster import drive, saved_cluster
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DROPIN = "/etc/systemd/system/etcd.service.d/mine.conf"
 
@@ -21,7 +21,7 @@ def clear(node: LabNode, key: str) -> None:
 @pytest.mark.parametrize("key", ["Environment", "EnvironmentFile"])
 def test_a_founding_member_starts_again_without_our_variables(lab3: Lab, key: str) -> None:
     """As after a reboot: `existing` stands in the command line itself."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     third = lab3.nodes[2]
     drive.put(third, "precious", "kept")
     clear(third, key)

@@ -14,8 +14,8 @@ import pytest
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.cluster import drive
-from tests.conftest import NEWEST, LabFactory, Release
 from tests.lab import faults
+from tests.lab.fixture_types import NEWEST, LabFactory, Release
 
 pytestmark = pytest.mark.cluster
 
@@ -39,15 +39,15 @@ def test_what_is_somebody_elses_is_refused_and_left_alone(lab3: Lab, release: Re
     execute(theirs, "systemctl enable --now etcd && /srv/etcd/etcdctl put theirs kept")
     with drive.untouched(lab3, but=f"n3:{DATA}/"):
         done = drive.fails(lab3, 4, "nothing was changed")
-    drive.tells(done, "n2:", DATA, "not etcd's")
-    drive.tells(
+    drive.assert_line(done, "n2:", DATA, "not etcd's")
+    drive.assert_line(
         done, "n3:", f"etcd {NEWEST} from another installation is running here and has data", "/srv/etcd/etcd"
     )
     assert "kept" in execute(theirs, "/srv/etcd/etcdctl get theirs")
     execute(theirs, "systemctl disable --now etcd 2>/dev/null")
     with drive.untouched(lab3):
         done = drive.fails(lab3, 4, "nothing was changed")
-    drive.tells(done, "n3:", DATA, "from another installation is stopped here and has data")
+    drive.assert_line(done, "n3:", DATA, "from another installation is stopped here and has data")
     assert list(drive.lines_with(drive.run(lab3, "check").out, " owner ", " fail ", "n3", DATA)), (
         "check tells the same"
     )
@@ -99,7 +99,7 @@ def test_an_archive_that_holds_no_etcd_is_told_and_mended(
         (tmp_path / "SHA256SUMS").write_text(f"{hashlib.sha256(content).hexdigest()}  {good.name}\n")
         done = drive.fails(lab3, 1, "unpack", good.name, told)
         for node in lab3.nodes:
-            drive.tells(done, f"{node.name}:")
+            drive.assert_line(done, f"{node.name}:")
             assert execute(node, "find /opt/etcd -mindepth 1 -type d") == ""
     wrong.write_bytes(good.read_bytes())
     (tmp_path / "SHA256SUMS").write_bytes(good.with_name("SHA256SUMS").read_bytes())
@@ -128,8 +128,10 @@ def test_a_taken_port_is_refused_before_the_first_change(lab3: Lab) -> None:
         pid = execute(node, "systemctl show -P MainPID thief").strip()
         with drive.untouched(lab3):
             done = drive.fails(lab3, 4, "nothing was changed")
-    drive.tells(done, "port 2380", f"pid {pid}", "systemd-socket")
-    drive.tells(done, "unit", "MemoryMax=lots", "Invalid memory limit", "Foo=1", "→ fix it under `service`")
+    drive.assert_line(done, "port 2380", f"pid {pid}", "systemd-socket")
+    drive.assert_line(
+        done, "unit", "MemoryMax=lots", "Invalid memory limit", "Foo=1", "→ fix it under `service`"
+    )
     assert drive.leftovers(lab3) == []
     assert "n2:" in done.err
     assert not (lab3.state / "certs").exists()
@@ -141,8 +143,8 @@ def test_a_port_taken_after_the_preflight_fails_the_start(lab3: Lab) -> None:
     with _holding(node, 2380, when="[ -e /opt/etcd/v* ]"):
         done = drive.fails(lab3, 1, "Start all members together", "ss -ltnp")
         address = f"{node.address}:2380"
-        drive.tells(done, f"listen tcp {address}: bind: address already in use")
-        drive.tells(done, "n2:", f"another process listens on {address}")
+        drive.assert_line(done, f"listen tcp {address}: bind: address already in use")
+        drive.assert_line(done, "n2:", f"another process listens on {address}")
     _deploy_in_the_end(lab3)
     assert drive.leftovers(lab3) == []
 
@@ -152,9 +154,9 @@ def test_a_start_that_systemd_cuts_short_is_explained(lab_factory: LabFactory) -
     lab = lab_factory(1)
     drive.edit(lab, service="{TimeoutStartSec: 30ms}")
     done = drive.fails(lab, 1, "Start all members together")
-    drive.tells(done, "n1:", "systemd stopped etcd before it was ready")
-    drive.tells(done, "start operation timed out")
-    drive.tells(done, "remove TimeoutStartSec from `service`")
+    drive.assert_line(done, "n1:", "systemd stopped etcd before it was ready")
+    drive.assert_line(done, "start operation timed out")
+    drive.assert_line(done, "remove TimeoutStartSec from `service`")
     drive.edit(lab, service="{}")
     _deploy_in_the_end(lab)
 
@@ -191,8 +193,8 @@ def test_a_full_disk_is_refused_before_the_first_change(small: Lab) -> None:
     with drive.untouched(small):
         done = drive.fails(small, 4, "nothing was changed")
     opt, data = "only 40 MiB free on /opt", "only 40 MiB free on /mnt/disk"
-    drive.tells(done, "n2:", opt, "256 MiB are needed to install etcd")
-    drive.tells(done, "n3:", data, "256 MiB are needed")
+    drive.assert_line(done, "n2:", opt, "256 MiB are needed to install etcd")
+    drive.assert_line(done, "n3:", data, "256 MiB are needed")
     assert not (small.state / "certs").exists()
 
 
@@ -242,13 +244,13 @@ def test_a_failed_first_start_is_explained_node_by_node(lab3: Lab) -> None:
     drop_in(user, "[Service]\nUser=nobody\n")
     drop_in(pair, f"[Service]\nBindReadOnlyPaths={drive.PKI}/etcdctl.key:{drive.PKI}/peer.key\n")
     done = drive.fails(lab3, 4, "Install on all hosts failed on 2 hosts")  # tried before any start
-    drive.tells(done, "n2:", "the user nobody cannot write to /var/lib/etcd", "nothing was started")
-    drive.tells(done, "n3:", "private key does not match public key", "nothing was started")
+    drive.assert_line(done, "n2:", "the user nobody cannot write to /var/lib/etcd", "nothing was started")
+    drive.assert_line(done, "n3:", "private key does not match public key", "nothing was started")
     each([user, pair], lambda node: execute(node, "rm /etc/systemd/system/etcd.service.d/odd.conf"))
     done = drive.fails(lab3, 1, "Start all members together")
-    drive.tells(done, "n1:", "does not support the flag --no-such-flag")
-    drive.tells(done, "flag provided but not defined: -no-such-flag")
-    drive.tells(done, "→", "remove `no-such-flag` from")
+    drive.assert_line(done, "n1:", "does not support the flag --no-such-flag")
+    drive.assert_line(done, "flag provided but not defined: -no-such-flag")
+    drive.assert_line(done, "→", "remove `no-such-flag` from")
     each(lab3.nodes, lambda node: execute(node, "rm -f /etc/systemd/system/etcd.service.d/odd.conf"))
     _deploy_in_the_end(lab3)
     assert drive.leftovers(lab3) == []
@@ -265,7 +267,7 @@ def test_two_nodes_that_do_not_reach_each_other(lab3: Lab) -> None:
         done = drive.fails(lab3, 4, "nothing was changed")
     for one, other in ((first, second), (second, first)):
         words = (f"port 2380 of {one.name} ({one.address})", f"from {other.name} ({other.address})")
-        drive.tells(done, *words)
+        drive.assert_line(done, *words)
     assert f"of {third.name} " not in done.err
     faults.heal(first, second)
     assert drive.run(lab3, "check").code == 0
@@ -277,6 +279,6 @@ def test_two_nodes_that_do_not_reach_each_other(lab3: Lab) -> None:
 def _deploy_in_the_end(lab: Lab) -> None:
     """Deploy; then nothing is left to do, and every member reads what one was given."""
     drive.deploy(lab)
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     drive.put(lab.nodes[0], "deployed", "in the end")
     assert [drive.get(node, "deployed") for node in lab.nodes] == ["in the end"] * len(lab.nodes)

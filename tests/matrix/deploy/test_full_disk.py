@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
-from tests.cluster import drive, kept
-from tests.cluster.obedient import obey
-from tests.conftest import LabFactory
+from tests.cluster import drive, saved_cluster
+from tests.cluster.follow_advice import follow
+from tests.cluster.status_queries import DATA, member_ids, status_advice, wait_until
 from tests.lab import faults
-from tests.matrix.deploy.test_lost_sight import DATA, advice, ids, until
+from tests.lab.fixture_types import LabFactory
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 GROW = "for i in 1 2 3 4 5 6 7 8; do head -c 900000 /dev/urandom | base64 -w0 | etcdctl.sh put big$i || true; done"
@@ -20,13 +20,13 @@ GROW = "for i in 1 2 3 4 5 6 7 8; do head -c 900000 /dev/urandom | base64 -w0 | 
 def test_a_full_disk(lab_factory: LabFactory) -> None:
     """It is named with its host; nobody's data is damaged, and `start` brings the member back once there is room."""
     lab = lab_factory(3, disks={DATA: 600})
-    kept.serve(lab)
+    saved_cluster.restore(lab)
     first, _, third = lab.nodes
-    before = ids(lab)
+    before = member_ids(lab)
     faults.fill(third, DATA)
     execute(first, GROW)
-    until(lambda: f"the disk {DATA} on n3 is full (100 %" in advice(lab))
+    wait_until(lambda: f"the disk {DATA} on n3 is full (100 %" in status_advice(lab))
     faults.free(third, DATA)
     drive.must(lab, "start", "-y")
-    assert obey(lab) == []
-    assert ids(lab) == before
+    assert follow(lab) == []
+    assert member_ids(lab) == before

@@ -13,10 +13,9 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import each
 from etcdctl_remote.observed.findings import Finding, Result
 from etcdctl_remote.preflight import checks
-from tests.cluster.far import far
-from tests.cluster.walls import WALLS
-
-from .test_preflight import connected
+from tests.cluster.connections import connected
+from tests.cluster.latency import delayed
+from tests.cluster.sandbox_cases import SANDBOX_CASES
 
 pytestmark = pytest.mark.cluster
 
@@ -43,7 +42,7 @@ def test_the_sandbox_is_as_we_have_it(lab3: labs.Lab) -> None:
         lines = [word for key, value in options.items() for word in ("-p", f"{key}={value}")]
         return execute(lab3.nodes[0], TRY, path, *lines, *words).strip() == "yes"
 
-    for path, options, sees, writes in WALLS:
+    for path, options, sees, writes in SANDBOX_CASES:
         seen = tried(path, options, "cat", f"{path}/here")
         written = tried(path, options, "-p", f"ReadWritePaths={path}", "touch", f"{path}/here")
         assert (path, options, seen, written) == (path, options, sees, writes)
@@ -99,7 +98,7 @@ def test_a_hosts_own_name_at_127_0_1_1_is_named_with_its_line(lab3: labs.Lab, na
 
 def test_members_that_are_far_apart_get_their_settings(lab3: labs.Lab) -> None:
     """n1 is 150 ms from the others: the lines suit the distance, and nothing more is said once they are in place."""
-    with far(lab3.nodes[0], 150):
+    with delayed(lab3.nodes[0], 150):
         (one,) = bad(lab3, network=True)
         assert (one.check, one.result) == ("latency", Result.WARN)
         assert "n1" in (one.node, one.message.partition("round trip to ")[2].split()[0])

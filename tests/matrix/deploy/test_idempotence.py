@@ -8,7 +8,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
-from tests.cluster import drive, kept
+from tests.cluster import drive, saved_cluster
 
 pytestmark = pytest.mark.cluster
 
@@ -38,10 +38,10 @@ def test_planning_a_first_deploy_touches_nothing(lab3: Lab) -> None:
         assert word in in_checkout.out
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_looking_at_a_running_cluster_touches_nothing(lab3: Lab) -> None:
     """Every task that only looks leaves the nodes as they are, to the time of change of each file."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "a", "b")
     term = drive.document(lab3, "status")["members"][0]["raft_term"]
     nodes, here, running = at_rest(lab3), drive.folder(lab3.state), drive.pids(lab3)
@@ -107,10 +107,10 @@ def test_deploying_twice_is_deploying_once(lab3: Lab) -> None:
     assert drive.document(lab3, "plan")["changes"] == 0
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_what_was_spoiled_is_mended_without_a_restart(lab3: Lab) -> None:
     """A wrong mode, a missing file, a changed script, a disabled unit: planned, mended, nothing else."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     before, running = drive.all_files(lab3), drive.pids(lab3)
     one, two, three = lab3.nodes
     # Not the owner of the data directory: etcd, which lists its log every 30 s, would end by itself.
@@ -126,7 +126,7 @@ def test_what_was_spoiled_is_mended_without_a_restart(lab3: Lab) -> None:
     drive.deploy(lab3)
     assert _without_times(drive.all_files(lab3)) == _without_times(before)
     assert drive.pids(lab3) == running
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
 
 def _without_times(listing: dict[str, str]) -> dict[str, str]:

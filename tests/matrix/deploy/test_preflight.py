@@ -5,23 +5,19 @@ from __future__ import annotations
 import json
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
 
-from etcdctl_remote.desired.inventory import reader
-from etcdctl_remote.desired.inventory.model import ClusterSpec
 from etcdctl_remote.errors import Refused
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.observed.findings import Finding, Result
-from etcdctl_remote.pki.generation import Generation
 from etcdctl_remote.pki.store import Store
 from etcdctl_remote.preflight import checks, connections
-from etcdctl_remote.remote.fleet import Fleet
-from tests.cluster import kept
+from tests.cluster import saved_cluster
+from tests.cluster.connections import connected
 from tests.cluster.drive import run
 from tests.lab import faults
 
@@ -30,17 +26,6 @@ pytestmark = pytest.mark.cluster
 NO_FORWARDING = "echo 'AllowTcpForwarding no' >/etc/ssh/sshd_config.d/zz.conf; systemctl restart ssh"
 EVERYTHING = """find /etc /home /root /opt /usr/local /var/lib /var/tmp /tmp /srv /mnt -xdev ! -path '*systemd*' \
     ! -path '/home/ops/.cache*' -type f -printf '%p %s %T@\\n' | sort"""
-
-
-@contextmanager
-def connected(lab: labs.Lab, *, read_only: bool = False) -> Iterator[tuple[ClusterSpec, Generation, Fleet]]:
-    """Connect to a lab, with certificates that are only in memory if they do not exist."""
-    cluster = reader.load(lab.inventory)
-    fleet, _ = Fleet.connect(cluster, read_only=read_only)
-    try:
-        yield cluster, Store.beside(cluster).prepare(cluster, datetime.now(UTC)), fleet
-    finally:
-        fleet.close()
 
 
 def check(lab: labs.Lab) -> tuple[Finding, ...]:
@@ -213,10 +198,10 @@ def test_a_deploy_behind_a_firewall_is_refused_untouched(lab3: labs.Lab) -> None
     assert [execute(node, EVERYTHING) for node in lab3.nodes] == before
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_a_running_cluster_passes_its_own_check(lab3: labs.Lab) -> None:
     """Ports in use by this member are probed as they are; one that waits for its quorum only warns."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     done = run(lab3, "check", "--output", "json")
     assert done.code == 0
     rows = json.loads(done.out)["result"]
@@ -262,13 +247,13 @@ def test_a_failed_start_is_explained(lab3: labs.Lab, what: str) -> None:
     assert fix in done.err
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_members_cut_off_from_each_other_are_explained(lab3: labs.Lab) -> None:
     """A cluster that loses its network later: the dials that fail are named with their addresses."""
     from etcdctl_remote.observed.examine import read_failure
     from etcdctl_remote.observed.state import HostState
 
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     faults.isolate(lab3, lab3.nodes[0])
     faults.kill(lab3.nodes[0])
     deadline, why = time.monotonic() + 90, ""

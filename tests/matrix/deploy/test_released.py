@@ -30,4 +30,4 @@ def test_json_exit_codes_and_backups_of_a_released_version_still_work(
     drive.put(lab3.nodes[0], "before", "overwritten")
     drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
     assert {drive.get(node, "before") for node in lab3.nodes} == {"kept"}
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)

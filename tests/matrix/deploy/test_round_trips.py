@@ -14,7 +14,7 @@ from tests.cluster import drive
 
 pytestmark = pytest.mark.cluster
 
-COUNTED = (sys.executable, "-m", "tests.cluster.counted")
+COUNTED = (sys.executable, "-m", "tests.cluster.count_round_trips")
 COMMANDS = 16
 """Lock 1, note of a restore 1, preflight 4, whether keys may be sent 3, user 1, release 2, files 1, unit 1, start 2."""
 OBSERVATIONS = 4
@@ -32,4 +32,4 @@ def test_a_first_deploy_does_nothing_twice(lab3: Lab, tmp_path: Path) -> None:
     assert found["observations"] == OBSERVATIONS
     said = execute(first, 'journalctl -q -o cat --no-pager _PID=1 --since "$1"', since).splitlines()
     assert said.count("Reloading.") == 1, said
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)

@@ -8,7 +8,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from tests.cluster import drive
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 RSA = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
 LEFT = r"""
@@ -78,7 +78,7 @@ def beside_members(lab: Lab) -> None:
     execute(first, DROPIN, "ExecStartPre=+/bin/sh -c 'echo started >>/hook'")
     drive.deploy(lab)
     assert execute(first, "cat /hook") == "started\n"
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     with drive.untouched(lab, "/var/lib/etcd"):
         drive.edit(lab, settings="{tls-min-version: TLS1.3}")
         drive.fails(lab, 4, "could not talk to the running members", "protocol version", "deploy twice")

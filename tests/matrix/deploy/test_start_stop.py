@@ -10,7 +10,7 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
-from tests.cluster import drive, kept
+from tests.cluster import drive, saved_cluster
 
 pytestmark = pytest.mark.cluster
 
@@ -33,10 +33,10 @@ def checking(node: LabNode) -> float:
     return (ended - began).total_seconds()
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_stop_and_start(lab3: Lab) -> None:
     """Stop says what stops working and insists on the cluster's name; nothing is lost, and start brings it back."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "kept", "yes")
     refused = drive.run(lab3, "stop")
     assert refused.code == 2
@@ -57,7 +57,7 @@ def test_stop_and_start(lab3: Lab) -> None:
     assert (down["tolerates"], down["leader"]) == (-1, None)
     done = drive.fails(lab3, 4, "has lost its quorum; nothing was changed", "→ run `start`")
     for node in lab3.nodes:
-        drive.tells(done, f"{node.name}:", "inactive")
+        drive.assert_line(done, f"{node.name}:", "inactive")
     assert active(lab3) == ["inactive"] * 3
 
     drive.must(lab3, "start", "-y")
@@ -65,13 +65,13 @@ def test_stop_and_start(lab3: Lab) -> None:
     assert max(each(lab3.nodes, checking)) < GIVES_UP, "they waited for each other's hashes"
     assert drive.get(lab3.nodes[2], "kept") == "yes"
     assert "nothing to do" in drive.must(lab3, "start", "-y").out
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_one_member_down_is_told_and_started_again(lab3: Lab) -> None:
     """Health ends with 1 and names it, status counts what may still be lost, deploy starts it."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     execute(lab3.nodes[1], "systemctl stop etcd")
     unhealthy = drive.run(lab3, "health")
     assert unhealthy.code == 1
@@ -89,10 +89,10 @@ def test_one_member_down_is_told_and_started_again(lab3: Lab) -> None:
     assert drive.document(lab3, "status")["tolerates"] == 1
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_destroy_needs_the_clusters_name(lab3: Lab) -> None:
     """--yes is not enough, another name is not, no terminal is not: nothing is touched."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     with drive.untouched(lab3, "/var/lib/etcd/"):
         for words in (["destroy"], ["destroy", "-y"], ["destroy", "-y", "--confirm", "other"]):
             done = drive.run(lab3, *words)

@@ -6,9 +6,9 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
-from tests.cluster import drive, kept
+from tests.cluster import drive, saved_cluster
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 UNDO = r"""
 mv -T /var/lib/etcd.2* /var/lib/etcd
@@ -20,7 +20,7 @@ ln -sT identity /etc/etcd/member
 
 def test_a_destroy_is_undone_without_one_member(lab3: Lab) -> None:
     """Two of three come back with their keys; the third is named until it is replaced."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "kept", "yes")
     drive.must(lab3, "destroy", "--confirm", lab3.name, "-y")
     store = lab3.state / "certs" / lab3.name

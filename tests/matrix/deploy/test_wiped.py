@@ -10,10 +10,10 @@ import pytest
 from etcdctl_remote.errors import Failed
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
-from tests.cluster import drive, kept
+from tests.cluster import drive, saved_cluster
 from tests.cluster.killing import killed_once_all_did, last_run
-from tests.conftest import LabFactory
 from tests.lab import faults
+from tests.lab.fixture_types import LabFactory
 
 pytestmark = pytest.mark.cluster
 
@@ -27,27 +27,27 @@ def test_a_newer_systemd_starts_no_member_without_its_data(lab_factory: LabFacto
     """It heeds no assertion when it starts a service again by itself, and such a member would have forgotten its votes."""
     lab = lab_factory(os="debian13")
     drive.deploy(lab)
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     node = lab.nodes[2]
     execute(node, f"rm -r {DATA}/member; kill -9 $(systemctl show -p MainPID --value etcd)")
     time.sleep(12)  # systemd tries every 5 s
     assert int(execute(node, "systemctl show -p NRestarts --value etcd")) > 0
     assert execute(node, f"ls {DATA}") == ""
     drive.must(lab, "replace-node", "--name", "n3", "-y")
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
     """Not by hand, at boot, by `start` or by `deploy`, nor stopped while one serves on without; no key is lost."""
     first, second, third = lab3.nodes
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(first, "precious", "kept")
     execute(second, f"rm {DATA}/member/wal/*.wal")
     with drive.untouched(lab3, f"n[123]:{DATA}/"):
         done = drive.fails(lab3, 4, "n2 would not start again after a stop; nothing was changed", task="stop")
-        drive.tells(done, "n2: is running, but", DATA)
-        drive.tells(drive.fails(lab3, 4), "n2: is running, but", "Do not restart it", "replace it now")
+        drive.assert_line(done, "n2: is running, but", DATA)
+        drive.assert_line(drive.fails(lab3, 4), "n2: is running, but", "Do not restart it", "replace it now")
     _wipe(second)
     _refused_by_hand(second)
     execute(second, "rm /etc/etcd/identity")
@@ -56,20 +56,20 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
     assert _state(second) in ("inactive", "failed")
     with drive.untouched(lab3, f"n[13]:{DATA}/"):
         done = drive.fails(lab3, 4, "nothing was changed")
-        drive.tells(done, "n2:", DATA, "empty", "replace-node")
+        drive.assert_line(done, "n2:", DATA, "empty", "replace-node")
         done = drive.fails(lab3, 1, task="start")
         assert "nothing was started; left out: n2" in done.out
-        drive.tells(done, "n2 is not started:", f"{DATA} is empty", "replaced, never started")
+        drive.assert_line(done, "n2 is not started:", f"{DATA} is empty", "replaced, never started")
     assert [drive.get(node, "precious") for node in (first, third)] == ["kept", "kept"]
     drive.put(third, "precious", "written without n2")
 
     _wipe(third)
     with drive.untouched(lab3, f"n1:{DATA}/"):
         done = drive.fails(lab3, 4, "nothing was changed")
-        drive.tells(done, "n3:", "was member", DATA, "`recover --confirm")
+        drive.assert_line(done, "n3:", "was member", DATA, "`recover --confirm")
         done = drive.fails(lab3, 4, "only 1 of 3 members", "which is not a quorum", task="start")
         for name in ("n2", "n3"):
-            drive.tells(done, f"{name}:", f"{DATA} is empty", "replaced, never started")
+            drive.assert_line(done, f"{name}:", f"{DATA} is empty", "replaced, never started")
     for node in (second, third):
         _refused_by_hand(node)
 
@@ -80,20 +80,20 @@ def test_members_that_lost_their_data_are_never_started(lab3: Lab) -> None:
     assert "member" in execute(first, 'ls "$1"', DATA)
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_a_reinstalled_host_does_not_come_back_as_the_member_it_was(lab3: Lab) -> None:
     """Nothing on it tells that it ever was one; the others do. It has forgotten its votes."""
     first, second, third = lab3.nodes
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(first, "precious", "kept")
     execute(second, REINSTALL)
     with drive.untouched(lab3, f"n[13]:{DATA}/"):
         done = drive.fails(lab3, 4, "nothing was changed")
-        drive.tells(done, "n2:", "replace-node")
+        drive.assert_line(done, "n2:", "replace-node")
     assert drive.get(third, "precious") == "kept"
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_killed_right_after_the_first_start_a_member_is_guarded_too(lab3: Lab) -> None:
     """The tool recorded nothing yet: systemd did, the moment etcd was ready."""
     second = lab3.node("n2")
@@ -104,7 +104,7 @@ def test_killed_right_after_the_first_start_a_member_is_guarded_too(lab3: Lab) -
     _refused_by_hand(second)
     with drive.untouched(lab3, f"n[13]:{DATA}/"):
         done = drive.fails(lab3, 4, "nothing was changed")
-        drive.tells(done, "n2:", "was member", "replace-node")
+        drive.assert_line(done, "n2:", "was member", "replace-node")
     drive.put(lab3.node("n1"), "still", "served")
 
 
@@ -118,7 +118,7 @@ def test_a_cluster_that_served_is_never_begun_anew_unasked(lab3: Lab) -> None:
     drive.deploy(lab3)
     memory = lab3.state / "certs" / lab3.name / "formed"
     shutil.rmtree(memory)  # as if killed when the cluster served and nothing was noted yet
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
     assert not memory.exists(), "a plan changes nothing, on the laptop neither"
     assert "nothing to do" in drive.deploy(lab3).out
     first = drive.document(lab3, "status")["cluster_id"]
@@ -133,15 +133,15 @@ def test_a_cluster_that_served_is_never_begun_anew_unasked(lab3: Lab) -> None:
         with drive.untouched(lab3):
             done = drive.fails(lab3, 4, f"cluster {first}, seen running on", "nothing was changed", task=task)
         for word in ("n1:", "n2:", "n3:"):
-            drive.tells(done, word, f"{DATA} does not exist")
-        drive.tells(done, "mount", "restore", f"destroy --confirm {lab3.name}")
+            drive.assert_line(done, word, f"{DATA} does not exist")
+        drive.assert_line(done, "mount", "restore", f"destroy --confirm {lab3.name}")
         assert drive.folder(lab3.state / "certs") == laptop
     assert f"its record (cluster {first}" in drive.must(lab3, "destroy", "--confirm", lab3.name).err
     drive.deploy(lab3)
     assert drive.document(lab3, "status")["cluster_id"] != first
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_a_second_inventory_with_the_same_cluster_name(lab3: Lab) -> None:
     """In one folder they would share CAs and token: its hosts get nothing, and are not taken for ours."""
     first, second, third = lab3.nodes
@@ -161,10 +161,12 @@ def test_a_second_inventory_with_the_same_cluster_name(lab3: Lab) -> None:
         ):
             done = drive.run(lab3, *words, inventory=other)
             assert done.code == 4, done
-            drive.tells(done, f"certs/{lab3.name}", first.address, str(other), second.address, third.address)
-            drive.tells(done, "another `cluster:` name")
+            drive.assert_line(
+                done, f"certs/{lab3.name}", first.address, str(other), second.address, third.address
+            )
+            drive.assert_line(done, "another `cluster:` name")
     assert not drive.changed(laptop, drive.folder(lab3.state / "certs"))
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
 
 def _deploy_killed_after_start(lab: Lab) -> None:

@@ -12,9 +12,9 @@ from etcdctl_remote.lab.model import Lab, Shape
 from tests.cluster import drive, matrix
 from tests.cluster.matrix import Fault
 from tests.cluster.matrix_tasks import VERSION, Task, only_base
-from tests.conftest import Release
+from tests.lab.fixture_types import Release
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 class Shared:
@@ -29,7 +29,7 @@ class Shared:
         if self.lab is None:
             lab = self.make(Shape(4), VERSION)
             only_base(lab)
-            drive.impatient(lab)
+            drive.shorten_connect_timeout(lab)
             drive.deploy(lab)
             self.lab = lab
         return self.lab

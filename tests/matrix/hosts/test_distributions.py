@@ -16,7 +16,7 @@ from etcdctl_remote.remote.fleet import Fleet
 from etcdctl_remote.remote.host import Command
 from etcdctl_remote.secret import Secret
 from tests.cluster import drive, terminal
-from tests.conftest import LabFactory
+from tests.lab.fixture_types import LabFactory
 
 pytestmark = pytest.mark.cluster
 
@@ -88,7 +88,7 @@ def test_a_package_beneath_and_a_sudo_that_records(lab3: Lab, package: bytes) ->
     execute(first, "systemctl stop etcd && userdel etcd && useradd --system other")
     drive.deploy(lab3)
     assert drive.must(lab3, "health").out.count("is healthy") == 3
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
 
 def _findings(lab: Lab) -> dict[str, dict[str, str]]:

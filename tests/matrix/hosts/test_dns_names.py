@@ -13,7 +13,7 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import drive
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 NAMES = {"n1": "etcd1.lab.test", "n2": "Etcd2.Lab.test", "n3": "etcd3.lab.test"}
 LISTENING = "ss -Hltn 'sport = :2380'"
@@ -59,14 +59,16 @@ def test_nodes_with_only_a_name_are_deployed_and_survive_outages(named: Lab) -> 
         assert f"{node.address}:2380" in execute(node, LISTENING)
         certified = execute(node, 'openssl x509 -noout -ext subjectAltName -in "$1/server.crt"', drive.PKI)
         assert f"DNS:{NAMES[node.name].lower()}" in certified
-    drive.settle_nothing(named)
+    drive.assert_converged(named)
     drive.edit(
         named, settings="{quota-backend-bytes: 8589934592, heartbeat-interval: 250, election-timeout: 2500}"
     )
-    drive.settle_nothing(named)
+    drive.assert_converged(named)
 
     _resolve(named, n2, {"n2": []})
-    drive.tells(drive.must(named, "status"), f"n2: {NAMES['n2']} does not resolve", f"using {n2.address}")
+    drive.assert_line(
+        drive.must(named, "status"), f"n2: {NAMES['n2']} does not resolve", f"using {n2.address}"
+    )
     _resolve(named, n2, {})
 
     execute(n3, "systemctl stop etcd ssh.socket ssh; true")
@@ -79,7 +81,7 @@ def test_nodes_with_only_a_name_are_deployed_and_survive_outages(named: Lab) -> 
     finally:
         execute(n3, "systemctl start ssh")
     assert re.findall(r"name: (\w+)", named.inventory.read_text()) == ["n1", "n2"]
-    drive.settle_nothing(named)
+    drive.assert_converged(named)
 
 
 def test_a_name_that_gives_no_address_of_its_host_is_refused_before_a_change(named: Lab) -> None:
@@ -89,4 +91,4 @@ def test_a_name_that_gives_no_address_of_its_host_is_refused_before_a_change(nam
     _resolve(named, n2, {"n2": ["192.0.2.9"]})
     with drive.untouched(named):
         done = drive.fails(named, 2, "etcd1.lab.test does not resolve", "resolves to 192.0.2.9")
-    drive.tells(done, f"{{address: {n2.address}, advertise: {NAMES['n2']}")
+    drive.assert_line(done, f"{{address: {n2.address}, advertise: {NAMES['n2']}")

@@ -14,9 +14,9 @@ import pytest
 from etcdctl_remote.lab.access import give_password
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
-from tests.cluster import drive, kept, terminal
-from tests.conftest import LabFactory
+from tests.cluster import drive, saved_cluster, terminal
 from tests.lab import variants
+from tests.lab.fixture_types import LabFactory
 
 pytestmark = pytest.mark.cluster
 
@@ -44,7 +44,7 @@ def test_odd_logins(lab_factory: LabFactory) -> None:
     with _proxies_of_systemd(lab):
         each(lab.nodes, _odd)
         drive.deploy(lab)
-        drive.settle_nothing(lab)
+        drive.assert_converged(lab)
         assert drive.must(lab, "health").out.count("is healthy") == 3
         for node in lab.nodes:
             seen = execute(node, 'stat -c "%n %a %U:%G" "$@"', *MODES)
@@ -75,10 +75,10 @@ def _proxies_of_systemd(lab: Lab) -> Iterator[None]:
         each(lab.nodes, lambda node: execute(node, 'systemctl unset-environment "$@"', *PROXIES))
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_certificates_are_renewed_without_forwarding_in_any_shell(lab3: Lab) -> None:
     """tcsh, dash and a chatty bash: the served certificates are still seen, through a relay."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     tcsh, dash, chatty = lab3.nodes
     variants.login_shell(tcsh, "/bin/tcsh")
     variants.login_shell(dash, "/bin/dash")
@@ -91,10 +91,10 @@ def test_certificates_are_renewed_without_forwarding_in_any_shell(lab3: Lab) -> 
     drive.must(lab3, "restart", "--node", "n1", "-y")
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_the_wrapper_reaches_its_member_past_a_proxy(lab3: Lab) -> None:
     """A login gets the proxy from /etc/environment."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     node = lab3.nodes[0]
     variants.proxies(node)
     assert "https_proxy=" in execute(node, "su - root -c env")

@@ -13,9 +13,9 @@ from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
 from tests.cluster import drive
-from tests.conftest import LabFactory
+from tests.lab.fixture_types import LabFactory
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 NOT_THE_JUMP = 'iptables -w -A INPUT -p tcp --dport 22 ! -s "$1" -j REJECT'
 NEW_KEYS = """mkdir /root/kept && cp -p /etc/ssh/ssh_host_*_key* /root/kept && rm /etc/ssh/ssh_host_*_key*
@@ -51,7 +51,7 @@ def test_an_interface_instead_of_an_address(lab3: Lab) -> None:
         drive.edit_node(lab3, node.name, f"{{host: {node.address}, interface: wg0}}")
     done = drive.fails(lab3, 2, "the interface wg0 does not exist")
     for node in lab3.nodes:
-        drive.tells(done, f"{node.name}:")
+        drive.assert_line(done, f"{node.name}:")
     with _overlay(lab3):
         _deployed(lab3)
         health = drive.must(lab3, "health").out
@@ -104,7 +104,7 @@ def test_members_that_are_dialled_by_the_names_of_their_nodes(lab3: Lab) -> None
         drive.edit_node(lab3, node.name, f"{{address: {node.address}, advertise: {node.name}}}")
     _deployed(lab3)
     drive.must(lab3, "rotate-certs", "-y")
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
     each(lab3.nodes, lambda node: execute(node, "cat /run/hosts.before >/etc/hosts"))
 
 
@@ -195,7 +195,7 @@ def _wal_gone_and_back(lab: Lab, node: LabNode) -> None:
     assert execute(node, "systemctl show -P MainPID etcd").strip() == "0"
     with drive.untouched(lab, "/srv/kv/"):
         done = drive.fails(lab, 4, "nothing was changed")
-        drive.tells(done, "n2:", "/mnt/kv/wal does not exist", "mount it")
+        drive.assert_line(done, "n2:", "/mnt/kv/wal does not exist", "mount it")
     execute(node, "mv /mnt/kv/unmounted /mnt/kv/wal")
     drive.deploy(lab)
     assert drive.get(node, "deployed") == "in the end"
@@ -232,6 +232,6 @@ def _key(certificate: x509.Certificate) -> str:
 def _deployed(lab: Lab) -> None:
     """Deploy; then it holds together, and nothing is left to do."""
     drive.deploy(lab)
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     drive.put(lab.nodes[0], "deployed", "in the end")
     assert [drive.get(node, "deployed") for node in lab.nodes] == ["in the end"] * len(lab.nodes)

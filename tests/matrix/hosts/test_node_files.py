@@ -19,10 +19,10 @@ from etcdctl_remote.lab.model import Lab, LabNode, each
 from etcdctl_remote.plan.steps.node import SetAside
 from etcdctl_remote.plan.steps.release import SaveSnapshot
 from etcdctl_remote.remote.fleet import Fleet
-from tests.cluster import drive, kept, proof
+from tests.cluster import drive, invariants, saved_cluster
 from tests.unit.observed.bolt import database, log
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DATA = "/var/lib/etcd"
 FIRST = f"{DATA}/member/wal/{'0' * 16}-{'0' * 16}.wal"
@@ -54,7 +54,7 @@ def his(node: LabNode, script: str, place: str = DATA) -> str:
 @pytest.mark.parametrize("words", [(), ("--delete-data",)])
 def test_a_destroy(lab3: Lab, words: tuple[str, ...]) -> None:
     """What says whose data it was is written beside it; deleted data goes without what links lead to."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first, second, third = lab3.nodes
     with others(lab3):
         his(first, "ln -s /srv/secret etcdctl-remote.identity; ln -s /srv/theirs moved")
@@ -70,7 +70,7 @@ def test_a_destroy(lab3: Lab, words: tuple[str, ...]) -> None:
 
 def test_a_restore_and_back(lab3: Lab, tmp_path: Path) -> None:
     """Where new data is made, where the old is kept, and what says whose that is."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first, second, third = lab3.nodes
     drive.put(first, "when", "before")
     drive.must(lab3, "backup")
@@ -87,7 +87,7 @@ def test_a_restore_and_back(lab3: Lab, tmp_path: Path) -> None:
         )
         drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
         assert drive.get(second, "when") == "before"
-        proof.alike(lab3.nodes)
+        invariants.assert_consistent(lab3.nodes)
 
         his(
             first,
@@ -99,8 +99,8 @@ def test_a_restore_and_back(lab3: Lab, tmp_path: Path) -> None:
         his(first, "cd moved-aside.2*[0-9]; mv -T mine etcdctl-remote.identity")
         drive.must(lab3, "restore", "--undo", "--confirm", lab3.name)
     assert drive.get(third, "when") == "after"
-    proof.alike(lab3.nodes)
-    drive.settle_nothing(lab3)
+    invariants.assert_consistent(lab3.nodes)
+    drive.assert_converged(lab3)
 
 
 FORGE = r"""
@@ -111,7 +111,7 @@ echo $!
 
 def test_a_recovery(lab3: Lab) -> None:
     """The number of a process that stands in a file of his is none that root ends."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first, *lost = lab3.nodes
     drive.put(first, "kept", "yes")
     each(
@@ -130,12 +130,12 @@ def test_a_recovery(lab3: Lab) -> None:
             execute(first, 'kill "$1"', forger)
         execute(first, 'kill "$1"', bystander)
     assert drive.get(first, "kept") == "yes"
-    proof.alike(lab3.nodes)
+    invariants.assert_consistent(lab3.nodes)
 
 
 def test_a_look(lab3: Lab) -> None:
     """A pipe in the place of the log keeps nobody waiting; of copies that are left over only those go."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first = lab3.nodes[0]
     with others(lab3):
         his(first, f"mv {FIRST} {FIRST}.kept; mkfifo {FIRST}")
@@ -149,7 +149,7 @@ def test_a_look(lab3: Lab) -> None:
         )
         drive.must(lab3, "defrag", "-y")
         assert his(first, "cd member/snap; ls -d db.tmp.1* || :") == ""
-    proof.alike(lab3.nodes)
+    invariants.assert_consistent(lab3.nodes)
 
 
 FOLDERS = r"""
@@ -160,7 +160,7 @@ touch /var/tmp/etcdctl-remote-snapshot.mine/file; ln -s /srv/theirs /var/tmp/etc
 
 def test_a_snapshot_on_a_node(lab3: Lab, tmp_path: Path) -> None:
     """Somebody else's folder in `/var/tmp` keeps no drill from the node, and stays; so does that before an upgrade."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first = lab3.nodes[0]
     with others(lab3):
         each(lab3.nodes, lambda node: execute(node, 'exec runuser -u nobody -- sh -euc "$1"', FOLDERS))
@@ -199,7 +199,7 @@ def test_a_snapshot_on_a_node(lab3: Lab, tmp_path: Path) -> None:
 
 def test_a_folder_of_backups(lab3: Lab) -> None:
     """What a schedule leaves half done goes, whatever it is a link to; the backup of the first run stays, where it was."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.must(lab3, "backup.schedule", "--every", "6h", "-y")
     folder, name = f"/var/backups/etcd-{lab3.name}", f"{lab3.name}-20261220T000000Z.db"
     with others(lab3):

@@ -10,11 +10,11 @@ from etcdctl_remote.open_session import session
 from etcdctl_remote.operations.rollout.desired_state import DesiredState
 from etcdctl_remote.operations.rollout.verify import paths
 from etcdctl_remote.plan.execute import AllLinks
-from tests.cluster import drive, kept
+from tests.cluster import drive, saved_cluster
 from tests.cluster.slow_line import slow_line
-from tests.conftest import LabFactory
+from tests.lab.fixture_types import LabFactory
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 MOST = 30_000
 """Bytes from one host for one observation."""
@@ -51,7 +51,7 @@ def test_an_observation_takes_at_most_30_kb_from_a_host(
 @pytest.mark.alone
 def test_a_member_restarts_over_a_slow_line(lab3: Lab) -> None:
     """Only that one, behind the same safety check."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     before = drive.pids(lab3)
     with slow_line(lab3):
         drive.must(lab3, "restart", "--node", "n2", "--confirm", lab3.name)

@@ -7,10 +7,10 @@ import pytest
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
-from tests.cluster import drive, proof
-from tests.conftest import LabFactory
+from tests.cluster import drive, invariants
+from tests.lab.fixture_types import LabFactory
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 NAME = "x\nExecStartPre=+/usr/bin/true\nSyslogIdentifier"
 """Any text is a name to etcd. In a list of members an address follows, and systemd would take all of it for good."""
@@ -47,7 +47,9 @@ def joins(lab: Lab, node: LabNode) -> str:
     """Have a member that nobody knows run on a node, with that node's certificates; return its id in hex."""
     others = ",".join(f"{each.name}=https://{each.address}:2380" for each in lab.nodes)
     execute(node, STRANGER, node.address, others, NAME)
-    (member,) = (each for each in proof.asked(node, "member", "list")["members"] if each["name"] == NAME)
+    (member,) = (
+        each for each in invariants.ask_member(node, "member", "list")["members"] if each["name"] == NAME
+    )
     return f"{member['ID']:x}"
 
 
@@ -73,14 +75,18 @@ def test_a_strange_name_stays_where_it_is(lab_factory: LabFactory) -> None:
         assert [lines(node) for node in stay] == before
         assert f"{id}=https://{stay[0].address}:{PORT}" in execute(stay[1], 'cat "$1"', Layout.UNIT)
     drive.must(lab, "remove-node", "-y", "--name", id)
-    assert proof.listed(stay[1]) == {node.name: f"https://{node.address}:2380" for node in lab.nodes}
+    assert invariants.member_list(stay[1]) == {
+        node.name: f"https://{node.address}:2380" for node in lab.nodes
+    }
     assert [lines(node) for node in stay] == before
     execute(stay[0], "systemctl stop stranger; rm -r /var/lib/etcd/stranger")
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     execute(stay[0], NOWHERE)
     (ghost,) = (row for row in drive.document(lab, "members")["members"] if row["role"] == "ghost")
     done = drive.run(lab, "replace-node", "--name", "n4", "-y", "--confirm", lab.name)
     assert done.code == 4, done
-    drive.tells(done, "has an unusable peer URL", f"`remove-node --name {ghost['id']}` before you add n4")
+    drive.assert_line(
+        done, "has an unusable peer URL", f"`remove-node --name {ghost['id']}` before you add n4"
+    )
     drive.must(lab, "remove-node", "-y", "--name", ghost["id"])
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)

@@ -20,14 +20,15 @@ from cryptography import x509
 from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
-from tests.cluster import clients, drive, proof
+from tests.cluster import clients, drive, invariants
+from tests.cluster.client_access import members_accept
 from tests.cluster.killing import CUT, KILLED
 from tests.cluster.matrix import PACE
-from tests.conftest import NEWEST, TOLD, Release
 from tests.lab import faults
-from tests.matrix.certificates.test_revoke import members
+from tests.lab.fixture_types import NEWEST, Release
+from tests.reporting import SUMMARY_LINE
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 NEAR = {"n1": "2", "n2": "21", "n3": "22"}
 """The last number of the addresses that some nodes get besides."""
@@ -74,7 +75,7 @@ def ensure(lab: Lab, *names: str) -> None:
         inventory(lab, *names)
         drive.deploy(lab)
         return
-    here = set(proof.listed(present[0]))
+    here = set(invariants.member_list(present[0]))
     inventory(lab, *sorted(here | set(names)))
     if set(names) - here:
         drive.must(lab, "add-node", "-y")
@@ -91,9 +92,9 @@ def are(lab: Lab, *names: str) -> None:
     """Assert that these are the voters by every one of them, that they hold the same, and nothing is left to do."""
     nodes = [lab.node(name) for name in names]
     for node in nodes:
-        assert proof.listed(node) == {each.name: f"https://{each.address}:2380" for each in nodes}
-    proof.alike(nodes)
-    drive.settle_nothing(lab)
+        assert invariants.member_list(node) == {each.name: f"https://{each.address}:2380" for each in nodes}
+    invariants.assert_consistent(nodes)
+    drive.assert_converged(lab)
     assert f"{names[0]}'s" in lab.inventory.read_text("utf-8")
     listed = drive.document(lab, "members")["members"]
     assert [(row["node"], row["fix"]) for row in listed] == [(name, None) for name in names]
@@ -108,12 +109,12 @@ def test_one_becomes_three_becomes_five_becomes_three(
     drive.deploy(lab)
     done = drive.run(lab, "remove-node", "-y", "--name", "n1", "--confirm", lab.name)
     assert done.code == 2, done
-    drive.tells(done, "n1 is the only node")
+    drive.assert_line(done, "n1 is the only node")
     clients.equip(lab, tmp_path)
     first = drive.pids(lab)["n1"]
     with clients.writing(lab, tmp_path, retry=True, pause=PACE) as seen:
         inventory(lab, "n1", "n2", "n3")
-        drive.tells(drive.fails(lab, 4), "n2:", "`add-node --name n2`")
+        drive.assert_line(drive.fails(lab, 4), "n2:", "`add-node --name n2`")
         drive.must(lab, "add-node", "-y")
         inventory(lab, "n1", "n2", "n3", "n4", "n5")
         drive.must(lab, "add-node", "-y")
@@ -122,13 +123,13 @@ def test_one_becomes_three_becomes_five_becomes_three(
         drive.must(lab, "move-leader", "-y", "--to", "n1")
         assert "nothing to do" in drive.must(lab, "add-node", "-y").out
         done = drive.must(lab, "remove-node", "-y", "--name", "n1")
-        drive.tells(done, "certs.revoke --serial")
+        drive.assert_line(done, "certs.revoke --serial")
         drive.must(lab, "remove-node", "-y", "--name", "n4")
     after = drive.pids(lab)
     assert after == {**before, "n1": 0, "n4": 0}
     are(lab, "n2", "n3", "n5")
-    record_property(TOLD, f"1 → 3 → 5 → 3 members: {clients.told(seen)}")
-    assert proof.kept(lab.node("n3"), seen) > 100
+    record_property(SUMMARY_LINE, f"1 → 3 → 5 → 3 members: {clients.summary(seen)}")
+    assert invariants.assert_writes_kept(lab.node("n3"), seen) > 100
     assert all(client.failed == [] for client in seen.values())
     gone = execute(
         lab.node("n1"), "ls -d /var/lib/etcd.*; systemctl is-enabled etcd 2>&1; ls /etc/etcd 2>&1; true"
@@ -190,7 +191,7 @@ def test_a_run_that_was_killed_leaves_nothing_half_added(lab: Lab) -> None:
         row["fix"]
         == "n4 is in the member list but never started: run `add-node --name n4` to finish adding it"
     )
-    drive.tells(drive.fails(lab, 4), "n4:", "`add-node --name n4`")
+    drive.assert_line(drive.fails(lab, 4), "n4:", "`add-node --name n4`")
     done = drive.run(lab, "all", "start etcd", "after", "add-node", "-y", program=CUT)
     assert done.code == KILLED, done
     drive.must(lab, "add-node", "-y")
@@ -205,13 +206,13 @@ def test_a_removed_node_is_shut_out(lab: Lab, programs: Release, tmp_path: Path)
         (tmp_path / name).write_text(execute(lab.node("n4"), 'cat "$1"', f"{drive.PKI}/{name}"), "utf-8")
     serial = x509.load_pem_x509_certificate((tmp_path / "etcdctl.crt").read_bytes()).serial_number
     done = drive.must(lab, "remove-node", "-y", "--name", "n4")
-    drive.tells(done, f"{serial:x}", "certs.revoke")
+    drive.assert_line(done, f"{serial:x}", "certs.revoke")
     stay = replace(lab, nodes=tuple(lab.node(name) for name in ("n2", "n3", "n5")))
     words = f"--cacert={tmp_path}/ca.crt --cert={tmp_path}/etcdctl.crt --key={tmp_path}/etcdctl.key"
     line = f"etcdctl --endpoints= {words} get probe"
-    assert members(stay, programs(NEWEST), line) == {True}
+    assert members_accept(stay, programs(NEWEST), line) == {True}
     drive.must(lab, "certs.revoke", "-y", "--serial", f"{serial:x}")
-    assert members(stay, programs(NEWEST), line) == {False}
+    assert members_accept(stay, programs(NEWEST), line) == {False}
     are(lab, "n2", "n3", "n5")
 
 
@@ -231,11 +232,11 @@ def test_a_ghost_and_a_dead_one_go(lab: Lab) -> None:
     are(lab, "n1", "n2", "n3", "n5")
     faults.power_off(lab.node("n5"))
     done = drive.must(lab, "remove-node", "-y", "--name", "n5", "--confirm", lab.name)
-    drive.tells(done, "n5 is unreachable, so its etcd and its data stay")
+    drive.assert_line(done, "n5 is unreachable, so its etcd and its data stay")
     are(lab, "n1", "n2", "n3")
     faults.power_on(lab.node("n5"))
     inventory(lab, "n1", "n2", "n3", "n5")
-    drive.tells(drive.fails(lab, 4), "n5:", "`replace-node --name n5`")
+    drive.assert_line(drive.fails(lab, 4), "n5:", "`replace-node --name n5`")
     drive.must(lab, "replace-node", "-y", "--name", "n5")
     are(lab, "n1", "n2", "n3", "n5")
 
@@ -245,12 +246,14 @@ def test_corrupt_data_is_told_and_goes_with_its_member(lab: Lab, tmp_path: Path)
     ensure(lab, "n2", "n3", "n5")
     drive.must(lab, "move-leader", "-y", "--to", "n3")
     corrupt(lab, tmp_path, "0")
-    drive.tells(drive.run(lab, "restart", "-y", "--node", "n2"), "does not name the faulty one: see `alarms`")
+    drive.assert_line(
+        drive.run(lab, "restart", "-y", "--node", "n2"), "does not name the faulty one: see `alarms`"
+    )
     assert "`alarms.resolve`" in drive.must(lab, "status").out
-    drive.tells(drive.must(lab, "alarms.resolve", "-y"), "n2, n3, n5 hold the same")
+    drive.assert_line(drive.must(lab, "alarms.resolve", "-y"), "n2, n3, n5 hold the same")
     ids = {row["node"]: row["id"] for row in drive.document(lab, "members")["members"]}
     corrupt(lab, tmp_path, str(int(ids["n3"], 16)))
-    drive.tells(drive.run(lab, "restart", "-y", "--node", "n2"), "n3 raised the alarm CORRUPT")
+    drive.assert_line(drive.run(lab, "restart", "-y", "--node", "n2"), "n3 raised the alarm CORRUPT")
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     assert "the member was removed, but its alarm is still active" in drive.must(lab, "status").out
     drive.must(lab, "alarms.resolve", "-y")
@@ -279,23 +282,23 @@ def test_a_dead_one_of_three_is_replaced(lab: Lab, tmp_path: Path) -> None:
     clients.equip(lab, tmp_path, "n5")
     with clients.writing(lab, tmp_path, retry=True, pause=PACE) as seen:
         execute(lab.node("n3"), WIPE)
-        drive.tells(drive.fails(lab, 4), "n3:", "`replace-node --name n3`")
-        former = proof.listed(lab.node("n2"))
+        drive.assert_line(drive.fails(lab, 4), "n3:", "`replace-node --name n3`")
+        former = invariants.member_list(lab.node("n2"))
         drive.must(lab, *replace_node, "n3")
-        assert proof.listed(lab.node("n2")) == former
+        assert invariants.member_list(lab.node("n2")) == former
         execute(
             lab.node("n2"),
             "systemctl stop etcd; systemctl stop ssh ssh.socket 2>/dev/null; systemctl stop ssh",
         )
         inventory(lab, "n1", "n2", "n3", "n5")
         done = drive.must(lab, *replace_node, "n2", "--with", "n1")
-        drive.tells(done, "n2 is unreachable, so its etcd and its data stay")
+        drive.assert_line(done, "n2 is unreachable, so its etcd and its data stay")
         execute(lab.node("n3"), WIPE)
         inventory(lab, "n1", "n3", "n4", "n5")
         drive.must(lab, *replace_node, "n3", "--with", "n4")
     execute(lab.node("n2"), "systemctl start ssh; systemctl disable -q etcd")
     are(lab, "n1", "n4", "n5")
-    assert proof.kept(lab.node("n1"), seen) > 100
+    assert invariants.assert_writes_kept(lab.node("n1"), seen) > 100
 
 
 def test_a_member_moves_to_another_address(lab: Lab, tmp_path: Path) -> None:
@@ -309,9 +312,9 @@ def test_a_member_moves_to_another_address(lab: Lab, tmp_path: Path) -> None:
     with clients.writing(lab, tmp_path, retry=True, pause=PACE) as seen:
         drive.must(lab, "readdress", "-y", "--name", "n3", "--address", new)
     assert lab.inventory.read_text("utf-8") == before.replace(f"address: {node.address},", f"address: {new},")
-    drive.settle_nothing(lab)
-    assert proof.listed(lab.node("n1"))["n3"] == f"https://{new}:2380"
-    assert proof.kept(lab.node("n1"), seen) > 50
+    drive.assert_converged(lab)
+    assert invariants.member_list(lab.node("n1"))["n3"] == f"https://{new}:2380"
+    assert invariants.assert_writes_kept(lab.node("n1"), seen) > 50
     drive.must(lab, "readdress", "-y", "--name", "n3", "--address", node.address)
     execute(node, 'ip addr del "$1/24" dev eth0', new)
     are(lab, "n1", "n3", "n5")

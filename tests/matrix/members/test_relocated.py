@@ -9,9 +9,9 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
-from tests.cluster import drive, kept, proof
+from tests.cluster import drive, invariants, saved_cluster
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 ADD = 'ip addr add "$1/24" dev eth0'
 INSTEAD = f"ip -4 addr flush dev eth0; {ADD}"
@@ -62,17 +62,19 @@ def obey(lab: Lab, *way: str) -> None:
 def are(lab: Lab, nodes: Mapping[str, str]) -> int:
     """Assert that these are the members, that they have all keys, and nothing is left to do; return the revision."""
     for node in lab.nodes:
-        assert proof.listed(node) == {name: f"https://{address}:2380" for name, address in nodes.items()}
-    proof.alike(lab.nodes)
-    drive.settle_nothing(lab)
-    told = proof.asked(lab.nodes[-1], "get", "--prefix", "kept/")
+        assert invariants.member_list(node) == {
+            name: f"https://{address}:2380" for name, address in nodes.items()
+        }
+    invariants.assert_consistent(lab.nodes)
+    drive.assert_converged(lab)
+    told = invariants.ask_member(lab.nodes[-1], "get", "--prefix", "kept/")
     assert told["count"] == 9
     return int(told["header"]["revision"])
 
 
 def test_all_members_go_to_the_addresses_of_the_inventory(moving: Lab) -> None:
     """Beside the old ones, one after the other; and once the old ones are gone, when nobody finds anybody."""
-    kept.serve(moving)
+    saved_cluster.restore(moving)
     execute(moving.nodes[0], WRITE)
     ids = {row["id"] for row in drive.document(moving, "members")["members"]}
     beside = at(moving, 101)

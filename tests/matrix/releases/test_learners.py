@@ -15,7 +15,7 @@ import pytest
 from etcdctl_remote.errors import CommandFailed
 from etcdctl_remote.plan.steps.membership import BEHIND, UNHEALTHY
 from etcdctl_remote.plan.steps.release import RewriteMembers
-from tests.conftest import Release
+from tests.lab.fixture_types import Release
 from tests.ports import free_port
 from tests.simulation.fake_hosts import LocalHost
 

@@ -7,10 +7,10 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.lab.releases import BUILT_WITH_GO
-from tests.cluster import drive, proof
-from tests.conftest import Release
+from tests.cluster import drive, invariants
+from tests.lab.fixture_types import Release
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 OLD, _, NEW = BUILT_WITH_GO
 EARLY = "3.7.1"
@@ -20,9 +20,9 @@ def change(lab: Lab, task: str, to: str) -> list[str]:
     """Change the version without loss, and return the steps that started a downgrade."""
     plan = drive.document(lab, task, "--to", to, "--dry-run")
     drive.must(lab, task, "--to", to, "-y")
-    assert set(proof.running(lab).values()) == {to}
+    assert set(invariants.running_releases(lab).values()) == {to}
     assert {drive.get(node, "before") for node in lab.nodes} == {"kept"}
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     steps = [each["step"] for stage in plan["stages"] for each in stage["steps"]]
     return [step.partition(",")[0] for step in steps if step.startswith("start a downgrade")]
 

@@ -9,26 +9,27 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
-from tests.cluster import clients, drive, proof
+from tests.cluster import clients, drive, invariants
 from tests.cluster.killing import CUT, KILLED
+from tests.cluster.load_settings import CPU_SHARE, DATA_IN_MEMORY
 from tests.cluster.matrix import PACE
-from tests.conftest import TOLD, Release
-from tests.matrix.certificates.test_rotation import MEMORY, SHARE, Tell
+from tests.lab.fixture_types import Release
+from tests.reporting import SUMMARY_LINE, RecordProperty
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 SETTINGS = "{experimental-corrupt-check-time: 5m, snapshot-count: 10000}  # ours"
 
 
 def test_from_3_4_to_3_7_and_back_to_3_5(
-    lab_factory: drive.Factory, release: Release, tmp_path: Path, record_property: Tell
+    lab_factory: drive.Factory, release: Release, tmp_path: Path, record_property: RecordProperty
 ) -> None:
     """One command over all lines while applications write, then back a line at a time: nobody loses a thing."""
     for version in ("3.5.37", "3.6.18", "3.7.5"):
         release(version)
-    lab = lab_factory(3, version="3.4.23", disks=MEMORY)
+    lab = lab_factory(3, version="3.4.23", disks=DATA_IN_MEMORY)
     for node in lab.nodes:
-        node.handle().update(cpu_shares=SHARE)
+        node.handle().update(cpu_shares=CPU_SHARE)
     drive.edit(lab, settings=SETTINGS)
     drive.deploy(lab)
     refused(lab, 2, "etcd 3.9 is not known", "upgrade", "--to", "3.9.0")
@@ -38,40 +39,40 @@ def test_from_3_4_to_3_7_and_back_to_3_5(
     since = time.time()
     with clients.writing(lab, folder, retry=True, pause=PACE) as found:
         drive.must(lab, "upgrade", "--to", "3.7.5", "-y", program=drive.FIRST)
-    proof.nothing_lost(lab, found)
-    proof.same_everywhere(lab)
-    assert set(proof.running(lab).values()) == {"3.7.5"}
-    gone = proof.stops(lab, since)
+    invariants.nothing_lost(lab, found)
+    invariants.same_everywhere(lab)
+    assert set(invariants.running_releases(lab).values()) == {"3.7.5"}
+    gone = invariants.stops(lab, since)
     assert len(gone) == 9, "each member restarts once a release"
     each = ", ".join(f"{stop.seconds:.2f}" for stop in gone)
-    record_property(TOLD, f"upgrade: stop to ready {each} s; {clients.told(found)}")
+    record_property(SUMMARY_LINE, f"upgrade: stop to ready {each} s; {clients.summary(found)}")
     text = lab.inventory.read_text(encoding="utf-8")
     assert 'version: "3.7.5"' in text
     assert f"settings: {SETTINGS}" in text
     assert "--corrupt-check-time=5m" in execute(lab.nodes[0], "cat /etc/systemd/system/etcd.service")
-    drive.settle_nothing(lab)
-    proof.settled_on(lab, "3.7")
+    drive.assert_converged(lab)
+    invariants.settled_on(lab, "3.7")
     back(lab, folder, record_property)
 
 
-def back(lab: Lab, folder: Path, record_property: Tell) -> None:
+def back(lab: Lab, folder: Path, record_property: RecordProperty) -> None:
     """One line at a time, and never two, nor to 3.4; killed in between, the same command goes on."""
     refused(lab, 4, "one minor version at a time", "downgrade", "--to", "3.5")
     refused(lab, 4, "3.6.18 is older", "downgrade", "--to", "3.6.18")
     with clients.writing(lab, folder, retry=True, pause=PACE) as found:
         killed(lab, "restart etcd", "downgrade", "--to", "3.6")
-        assert sorted(proof.running(lab).values()) == ["3.6.18", "3.7.5", "3.7.5"]
+        assert sorted(invariants.running_releases(lab).values()) == ["3.6.18", "3.7.5", "3.7.5"]
         drive.must(lab, "downgrade", "--to", "3.6", "-y")
         killed(lab, "enable the downgrade to 3.5", "downgrade", "--to", "3.5")
         drive.must(lab, "downgrade", "--to", "3.5", "-y")
-    proof.nothing_lost(lab, found)
-    proof.same_everywhere(lab)
-    assert set(proof.running(lab).values()) == {"3.5.37"}
-    record_property(TOLD, f"downgrade: {clients.told(found)}")
+    invariants.nothing_lost(lab, found)
+    invariants.same_everywhere(lab)
+    assert set(invariants.running_releases(lab).values()) == {"3.5.37"}
+    record_property(SUMMARY_LINE, f"downgrade: {clients.summary(found)}")
     text = lab.inventory.read_text(encoding="utf-8")
     assert f"settings: {SETTINGS}" in text
     refused(lab, 4, "from 3.5 to 3.4 is not supported", "downgrade", "--to", "3.4")
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 # A release that takes its settings, and ends on real data. Were it newer than `.complete`, it would be unpacked anew.
@@ -100,10 +101,10 @@ def test_a_release_that_fails_is_taken_back(
     """
     for version in ("3.5.37", "3.6.18"):
         release(version)
-    lab = lab_factory(3, version="3.5.16", disks=MEMORY)
+    lab = lab_factory(3, version="3.5.16", disks=DATA_IN_MEMORY)
     drive.deploy(lab)
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
-    voters = proof.listed(lab.nodes[0])
+    voters = invariants.member_list(lab.nodes[0])
     known = drive.document(lab, "versions")
     assert [node["runs"] for node in known["nodes"]] == ["3.5.16"] * 3
     assert any(hit["security"] and hit["nodes"] == ["n1", "n2", "n3"] for hit in known["advisories"])
@@ -114,9 +115,9 @@ def test_a_release_that_fails_is_taken_back(
     with clients.writing(lab, folder, retry=True, pause=PACE) as found:
         paused = drive.must(lab, *words, "--pause", "-y")
         assert "(paused: run the same command to continue)" in paused.out, paused
-        assert sorted(proof.running(lab).values()) == ["3.5.16", "3.5.16", "3.5.37"]
+        assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.16", "3.5.37"]
         killed(lab, "restart etcd", *words)
-        assert sorted(proof.running(lab).values()) == ["3.5.16", "3.5.37", "3.5.37"]
+        assert sorted(invariants.running_releases(lab).values()) == ["3.5.16", "3.5.37", "3.5.37"]
         drive.fails(lab, 4, "upgrade --to", task="deploy")
         execute(lab.nodes[1], LAME)
         refused(lab, 4, "n2: etcd 3.6.18 would not start", *words)
@@ -126,15 +127,15 @@ def test_a_release_that_fails_is_taken_back(
         assert (
             "n2 was rolled back to 3.5.37 and is healthy. It did not come back with etcd 3.6.18" in done.err
         ), done
-        assert proof.running(lab)["n2"] == "3.5.37"
+        assert invariants.running_releases(lab)["n2"] == "3.5.37"
         assert 'version: "3.5.37"' in lab.inventory.read_text(encoding="utf-8")
         execute(lab.nodes[1], MENDED)
         drive.must(lab, *words, "-y")
-    proof.nothing_lost(lab, found)
-    proof.same_everywhere(lab)
-    assert [proof.listed(node) for node in lab.nodes] == [voters] * 3
-    assert set(proof.running(lab).values()) == {"3.6.18"}
-    drive.settle_nothing(lab)
+    invariants.nothing_lost(lab, found)
+    invariants.same_everywhere(lab)
+    assert [invariants.member_list(node) for node in lab.nodes] == [voters] * 3
+    assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
+    drive.assert_converged(lab)
 
 
 @pytest.mark.timeout(600)  # a dozen runs of the program
@@ -143,7 +144,7 @@ def test_a_member_that_a_killed_run_left_down(
 ) -> None:
     """On the way up it is replaced. On the way down etcd takes no new member, so the next run puts it back."""
     release("3.6.18")
-    lab = lab_factory(3, version="3.5.37", disks=MEMORY)
+    lab = lab_factory(3, version="3.5.37", disks=DATA_IN_MEMORY)
     drive.deploy(lab)
     clients.equip(lab, tmp_path)
     up, down = ("upgrade", "--to", "3.6.18"), ("downgrade", "--to", "3.5")
@@ -156,7 +157,7 @@ def test_a_member_that_a_killed_run_left_down(
         drive.must(lab, "replace-node", "--name", node.name, "-y")
         execute(node, MENDED)
         drive.must(lab, *up, "-y")
-        assert set(proof.running(lab).values()) == {"3.6.18"}
+        assert set(invariants.running_releases(lab).values()) == {"3.6.18"}
 
         node = left_down(lab, "3.5.37", *down)
         done = drive.run(lab, "replace-node", "--name", node.name, "-y")
@@ -169,10 +170,10 @@ def test_a_member_that_a_killed_run_left_down(
         ), done
         execute(node, MENDED.replace("3.6.18", "3.5.37"))
         drive.must(lab, *down, "-y")
-        assert set(proof.running(lab).values()) == {"3.5.37"}
-    proof.nothing_lost(lab, found)
-    proof.same_everywhere(lab)
-    drive.settle_nothing(lab)
+        assert set(invariants.running_releases(lab).values()) == {"3.5.37"}
+    invariants.nothing_lost(lab, found)
+    invariants.same_everywhere(lab)
+    drive.assert_converged(lab)
 
 
 def left_down(lab: Lab, version: str, *words: str) -> LabNode:

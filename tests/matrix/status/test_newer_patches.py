@@ -7,7 +7,7 @@ import pytest
 from etcdctl_remote.desired.etcd import versions
 from etcdctl_remote.lab.releases import archive_name
 from tests.cluster import drive
-from tests.conftest import NEWEST
+from tests.lab.fixture_types import NEWEST
 from tests.unit.mirror import Mirror, serve
 
 pytestmark = pytest.mark.cluster

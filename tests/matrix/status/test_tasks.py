@@ -18,7 +18,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.plan.journal import beside, operator
-from tests.cluster import drive, kept, terminal
+from tests.cluster import drive, saved_cluster, terminal
 
 pytestmark = pytest.mark.cluster
 
@@ -26,10 +26,10 @@ pytestmark = pytest.mark.cluster
 # -- etcdctl and logs ----------------------------------------------------------------------
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_etcdctl_passes_everything_on(lab3: Lab) -> None:
     """Arguments as typed, output as it is, the exit code as etcdctl gave it, the node as chosen."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     assert drive.must(lab3, "etcdctl", "-c", "put k 'a  $HOME `id` \"b\"; exit 9'").out == "OK\n"
     assert drive.get(lab3.nodes[2], "k") == 'a  $HOME `id` "b"; exit 9'
     value = drive.must(lab3, "etcdctl", "-c", "get k --print-value-only", "--node", "n3").out
@@ -72,10 +72,10 @@ def watching(lab: Lab) -> bool:
     return "--rev=1" in words.splitlines()
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_logs_are_one_story(lab3: Lab) -> None:
     """Lines of all nodes in the order of time; fewer lines or one node on demand; follow follows."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     lines = drive.must(lab3, "logs", "--lines", "60").out.splitlines()
     entries = [re.match(r"(\S+Z) (n[123]) +\| ", line) for line in lines if not line.startswith(" ")]
     assert all(entries), lines
@@ -134,7 +134,7 @@ def test_the_second_operator_is_told_who_holds_the_lock(lab3: Lab) -> None:
         first.send_signal(signal.SIGKILL)
         first.wait()
     drive.deploy(lab3)
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
     assert drive.leftovers(lab3) == []
 
 
@@ -150,7 +150,7 @@ def pause(lab: Lab, process: subprocess.Popen[str]) -> None:
         time.sleep(0.02)
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_audit_tells_who_did_what(lab3: Lab) -> None:
     """Every run that changed something or tried to; a killed one is unfinished; looking is no run."""
     assert drive.document(lab3, "audit") == {"runs": []}
@@ -190,7 +190,7 @@ def test_audit_tells_who_did_what(lab3: Lab) -> None:
     assert "PRIVATE KEY" not in journal
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_check_is_a_table_and_a_document(lab3: Lab) -> None:
     """Node, check, result and message; on fresh nodes and on a cluster that runs nothing fails."""
     for _ in range(2):

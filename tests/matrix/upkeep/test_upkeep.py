@@ -20,26 +20,27 @@ from etcdctl_remote.lab import nodes as labs
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
 from etcdctl_remote.lab.releases import BUILT_WITH_GO, FOR_TESTS
-from tests.cluster import drive, filling, full, proof
-from tests.cluster.filling import Asking
+from tests.cluster import database_load, drive, full_database, invariants
+from tests.cluster.database_load import GatewayClient
 from tests.cluster.killing import CUT, KILLED, last_run
-from tests.conftest import TOLD, LabFactory, Release
+from tests.lab.fixture_types import LabFactory, Release
+from tests.reporting import SUMMARY_LINE
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 MB = 1_000_000
 COPIES = "ls /var/lib/etcd/member/snap/ | grep -c db.tmp || true"
 
 
 @dataclass(frozen=True)
-class Kept:
+class UpkeepCluster:
     """A cluster, and what applications ask it with."""
 
     lab: Lab
     context: ssl.SSLContext
 
-    def ask(self) -> Asking:
-        return Asking(self.lab.nodes[0], self.context)
+    def ask(self) -> GatewayClient:
+        return GatewayClient(self.lab.nodes[0], self.context)
 
 
 CHECKS = {"3.4": "experimental-corrupt-check-time", "3.5": "experimental-compact-hash-check-time"}
@@ -47,27 +48,27 @@ CHECKS = {"3.4": "experimental-corrupt-check-time", "3.5": "experimental-compact
 
 
 @pytest.fixture(scope="module", params=FOR_TESTS)
-def kept(
+def upkeep(
     request: pytest.FixtureRequest,
     lab_for_module: Callable[[labs.Shape, str], Lab],
     tmp_path_factory: pytest.TempPathFactory,
-) -> Kept:
+) -> UpkeepCluster:
     """Three nodes with a cluster."""
     lab = lab_for_module(labs.Shape(3), request.param)
     check = CHECKS.get(request.param[:3], "compact-hash-check-time")
-    drive.edit(lab, settings=f"{{quota-backend-bytes: {full.QUOTA * MB}, {check}: 1s}}")
+    drive.edit(lab, settings=f"{{quota-backend-bytes: {full_database.QUOTA * MB}, {check}: 1s}}")
     drive.deploy(lab)
-    return Kept(lab, filling.trusted(lab.nodes[0], tmp_path_factory.mktemp("client")))
+    return UpkeepCluster(lab, database_load.trusted(lab.nodes[0], tmp_path_factory.mktemp("client")))
 
 
 def revision(lab: Lab) -> int:
-    return int(proof.asked(lab.nodes[0], "endpoint", "status")[0]["Status"]["header"]["revision"])
+    return int(invariants.ask_member(lab.nodes[0], "endpoint", "status")[0]["Status"]["header"]["revision"])
 
 
-def ragged(lab: Lab, ask: Asking, megabytes: int, keep: int) -> None:
+def ragged(lab: Lab, ask: GatewayClient, megabytes: int, keep: int) -> None:
     """Have databases of that size in which little is left."""
-    filling.fill(ask, megabytes)
-    filling.delete(ask, "fill", f"{megabytes - keep:05}")
+    database_load.fill(ask, megabytes)
+    database_load.delete(ask, "fill", f"{megabytes - keep:05}")
     drive.must(lab, "compact", "-y", "--revision", str(revision(lab)))
 
 
@@ -87,35 +88,35 @@ def in_time(lab: Lab, silent: Mapping[str, float]) -> str:
 
 
 def test_files_shrink_and_silences_are_as_long_as_was_said(
-    kept: Kept, record_property: Callable[[str, object], None]
+    upkeep: UpkeepCluster, record_property: Callable[[str, object], None]
 ) -> None:
     """One at a time while others write; killed in the first, the next run does the rest; etcd leaves no copies."""
-    lab = kept.lab
-    ragged(lab, kept.ask(), 30, 10)
+    lab = upkeep.lab
+    ragged(lab, upkeep.ask(), 30, 10)
     limits = ("--size", "20", "--free", "30")
     done = drive.run(lab, "any", "0", "0.05", "defrag", "-y", *limits, program=CUT)
     assert done.code == KILLED, done
-    with filling.silences(lab, kept.context) as silent:
+    with database_load.silences(lab, upkeep.context) as silent:
         done = drive.must(lab, "defrag", "-y", "-o", "json", *limits)
-    record_property(TOLD, f"defragmented, 10 MB kept of 30: silent for {in_time(lab, silent)}")
+    record_property(SUMMARY_LINE, f"defragmented, 10 MB kept of 30: silent for {in_time(lab, silent)}")
     assert done.json()["canary"]["lost"] == 0
-    assert all(size < 12 * MB for size, _ in filling.sizes(lab).values())
+    assert all(size < 12 * MB for size, _ in database_load.sizes(lab).values())
     assert each(lab.nodes, lambda node: execute(node, COPIES).strip()) == ["0"] * 3
     assert "nothing to do" in drive.must(lab, "defrag", "-y", *limits).out
 
 
-def test_past_the_gate_nobody_defragments(kept: Kept) -> None:
+def test_past_the_gate_nobody_defragments(upkeep: UpkeepCluster) -> None:
     """`etcdctl -c` names the task."""
     for words in ("defrag", "defrag --cluster"):
-        done = drive.run(kept.lab, "etcdctl", "-c", words)
+        done = drive.run(upkeep.lab, "etcdctl", "-c", words)
         assert done.code == 2
-        drive.tells(done, "`defrag` would bypass the safety check and the lock; nothing was sent")
+        drive.assert_line(done, "`defrag` would bypass the safety check and the lock; nothing was sent")
 
 
-def test_a_full_database_takes_writes_again(kept: Kept) -> None:
+def test_a_full_database_takes_writes_again(upkeep: UpkeepCluster) -> None:
     """By its own quota; where the keys themselves are too many, nothing is disarmed and it is said what helps."""
-    full.takes_writes_again(kept.lab, kept.ask())
-    proof.alike(kept.lab.nodes)
+    full_database.takes_writes_again(upkeep.lab, upkeep.ask())
+    invariants.assert_consistent(upkeep.lab.nodes)
 
 
 SPOIL = """db=/var/lib/etcd/member/snap/db
@@ -124,9 +125,9 @@ for at in $(grep -abo "$1" $db | cut -d: -f1); do printf X | dd of=$db bs=1 seek
 PRECIOUS = "precious-precious-precious"
 
 
-def test_whose_data_is_wrong_is_found_named_and_replaced(kept: Kept) -> None:
+def test_whose_data_is_wrong_is_found_named_and_replaced(upkeep: UpkeepCluster) -> None:
     """By etcd's own check, of 3.4 at any time, else after a compaction; the alarm stays until all hold the same."""
-    lab, node = kept.lab, kept.lab.nodes[2]
+    lab, node = upkeep.lab, upkeep.lab.nodes[2]
     drive.put(lab.nodes[0], "gold", PRECIOUS)
     time.sleep(0.3)  # etcd writes to its database every tenth of a second
     execute(node, SPOIL, PRECIOUS)
@@ -138,10 +139,10 @@ def test_whose_data_is_wrong_is_found_named_and_replaced(kept: Kept) -> None:
     assert [alarm["alarm"] for alarm in found] == ["CORRUPT"]
     if found[0]["node"]:  # etcd before 3.6 names nobody
         assert found[0]["node"] == "n3"
-        _nobodys(kept.ask(), str(int(found[0]["id"], 16)))
+        _nobodys(upkeep.ask(), str(int(found[0]["id"], 16)))
     done = drive.run(lab, "alarms.resolve", "-y")
     assert done.code == 4, done
-    drive.tells(done, "`replace-node --name n3 --confirm")
+    drive.assert_line(done, "`replace-node --name n3 --confirm")
     assert found[0] in drive.document(lab, "alarms")["alarms"]
     drive.must(lab, "replace-node", "-y", "--name", "n3", "--confirm", lab.name)
     drive.must(lab, "alarms.resolve", "-y")
@@ -149,10 +150,10 @@ def test_whose_data_is_wrong_is_found_named_and_replaced(kept: Kept) -> None:
     drive.put(
         lab.nodes[1], "after", "all"
     )  # who was there at a compaction tells another hash of that very revision
-    proof.alike(lab.nodes)
+    invariants.assert_consistent(lab.nodes)
 
 
-def _nobodys(ask: Asking, member: str) -> None:
+def _nobodys(ask: GatewayClient, member: str) -> None:
     """Have the alarm name nobody."""
     for action, id in (("ACTIVATE", "0"), ("DEACTIVATE", member)):
         ask("/v3/maintenance/alarm", {"action": action, "memberID": id, "alarm": "CORRUPT"})
@@ -178,15 +179,15 @@ def test_the_silence_of_a_big_database(
     """Two hundred megabytes: what each member takes, against what was said; one was killed in it before."""
     lab = lab_factory(version=version)
     drive.deploy(lab)
-    context = filling.trusted(lab.nodes[0], tmp_path)
-    ragged(lab, Asking(lab.nodes[0], context), 400, 200)
+    context = database_load.trusted(lab.nodes[0], tmp_path)
+    ragged(lab, GatewayClient(lab.nodes[0], context), 400, 200)
     left = execute(lab.nodes[1], KILLED_IN_IT).strip()
     assert left == ("1" if version.startswith("3.7") else "0"), "3.7 leaves its copy for ever"
-    with filling.silences(lab, context) as silent:
+    with database_load.silences(lab, context) as silent:
         drive.must(lab, "defrag", "-y")
     record_property(
-        TOLD, f"etcd {version} defragmented, 200 MB kept of 400: silent for {in_time(lab, silent)}"
+        SUMMARY_LINE, f"etcd {version} defragmented, 200 MB kept of 400: silent for {in_time(lab, silent)}"
     )
-    sizes = filling.sizes(lab)
+    sizes = database_load.sizes(lab)
     assert all(size < 210 * MB for size, _ in sizes.values()), json.dumps(sizes)
     assert execute(lab.nodes[1], COPIES).strip() == "0"

@@ -14,7 +14,7 @@ from etcdctl_remote.desired.etcd import settings, versions
 from etcdctl_remote.desired.etcd.owned import OWNED
 from etcdctl_remote.desired.host.hostspec import Membership, flags
 from etcdctl_remote.lab.releases import FOR_TESTS
-from tests.conftest import Release
+from tests.lab.fixture_types import Release
 from tests.unit.desired.inventories import parse_inventory
 from tests.waiting import PATIENCE
 

@@ -6,11 +6,11 @@ import pytest
 
 from etcdctl_remote.desired.host import sandbox, service
 from etcdctl_remote.errors import UsageError
-from tests.cluster.walls import WALLS
+from tests.cluster.sandbox_cases import SANDBOX_CASES
 from tests.unit.desired.inventories import parse_inventory
 
 
-@pytest.mark.parametrize(("path", "options", "sees", "writes"), WALLS)
+@pytest.mark.parametrize(("path", "options", "sees", "writes"), SANDBOX_CASES)
 def test_what_etcd_sees_and_may_write(path: str, options: dict[str, str], sees: bool, writes: bool) -> None:
     """As systemd has it."""
     lines = {key: (value,) for key, value in options.items()}

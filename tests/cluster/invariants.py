@@ -19,21 +19,21 @@ from tests.waiting import PATIENCE
 from . import clients
 
 
-def asked(node: LabNode, *words: str) -> Any:
+def ask_member(node: LabNode, *words: str) -> Any:
     """Ask a member on its own node, as JSON."""
     return json.loads(execute(node, 'etcdctl.sh -w json "$@"', *words).strip().splitlines()[-1])
 
 
-def listed(node: LabNode) -> dict[str, str]:
+def member_list(node: LabNode) -> dict[str, str]:
     """Return the member list by name, with the peer URL of each; a learner's name ends in a star."""
-    found = asked(node, "member", "list")["members"]
+    found = ask_member(node, "member", "list")["members"]
     return {m.get("name", f"{m['ID']:x}") + "*" * m.get("isLearner", False): m["peerURLs"][0] for m in found}
 
 
-def alike(nodes: Iterable[LabNode]) -> None:
+def assert_consistent(nodes: Iterable[LabNode]) -> None:
     """Assert that all members hold the same, at one revision, in one cluster, without an alarm."""
     members = list(nodes)
-    revision = asked(members[0], "endpoint", "status")[0]["Status"]["header"]["revision"]
+    revision = ask_member(members[0], "endpoint", "status")[0]["Status"]["header"]["revision"]
     end, found = time.monotonic() + PATIENCE, set[tuple[int, int]]()
     while time.monotonic() < end:
         told = each(members, lambda node: _hash(node, revision))
@@ -41,25 +41,25 @@ def alike(nodes: Iterable[LabNode]) -> None:
         if len(found) == 1 and None not in told:
             break
     assert len(found) == 1, f"at revision {revision} members differ: {found}"
-    ids = {asked(node, "endpoint", "status")[0]["Status"]["header"]["cluster_id"] for node in members}
+    ids = {ask_member(node, "endpoint", "status")[0]["Status"]["header"]["cluster_id"] for node in members}
     assert len(ids) == 1
-    assert not asked(members[0], "alarm", "list").get("alarms")
+    assert not ask_member(members[0], "alarm", "list").get("alarms")
 
 
 def _hash(node: LabNode, revision: int) -> tuple[int, int] | None:
     """The hash of a member at a revision, and up to where it is compacted; None while it is not there yet."""
     try:
-        told = asked(node, "endpoint", "hashkv", f"--rev={revision}")[0]["HashKV"]
+        told = ask_member(node, "endpoint", "hashkv", f"--rev={revision}")[0]["HashKV"]
     except (Failed, LookupError, ValueError):
         return None
     return told["hash"], told.get("compact_revision", 0)
 
 
-def kept(node: LabNode, seen: Mapping[str, Seen]) -> int:
+def assert_writes_kept(node: LabNode, seen: Mapping[str, Seen]) -> int:
     """Assert that every write that was acknowledged is there; return how many those are."""
     total = 0
     for mode, client in seen.items():
-        told = asked(node, "get", "--prefix", f"{mode}/")
+        told = ask_member(node, "get", "--prefix", f"{mode}/")
         found = {_text(kv["key"]): _text(kv.get("value", "")) for kv in told.get("kvs", ())}
         lost = [n for n, _ in client.acked if found.get(f"{mode}/{n}") != client.value(n)]
         assert not lost, f"{mode}: {len(lost)} acknowledged writes are lost: {lost[:5]}"
@@ -88,7 +88,7 @@ def nothing_lost(lab: Lab, found: Mapping[str, Seen]) -> None:
     assert clients.lost(lab, found) == []
 
 
-def running(lab: Lab) -> dict[str, str]:
+def running_releases(lab: Lab) -> dict[str, str]:
     """Return which release each member says it is."""
     ask = "etcdctl.sh endpoint status -w json"
     told = each(lab.nodes, lambda node: json.loads(execute(node, ask))[0]["Status"]["version"])
@@ -129,4 +129,4 @@ def _stops(node: LabNode, since: float) -> list[Stop]:
 
 def same_everywhere(lab: Lab) -> None:
     """All members of a lab have one hash of all that there is, at one revision."""
-    alike(lab.nodes)
+    assert_consistent(lab.nodes)

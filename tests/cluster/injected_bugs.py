@@ -1,6 +1,6 @@
 """Run the program as one that makes the mistake of a released tool, with the gate in its way or without.
 
-`python -m tests.cluster.careless GATE MISTAKE TASK …`: GATE is `gated` or `ungated`; MISTAKE is one of `MISTAKES`.
+`python -m tests.cluster.injected_bugs GATE MISTAKE TASK …`: GATE is `gated` or `ungated`; MISTAKE is one of `MISTAKES`.
 """
 
 from __future__ import annotations

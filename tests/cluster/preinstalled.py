@@ -11,7 +11,7 @@ from pathlib import Path
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, LabNode, each
 
-MARK = "stocked"
+MARK = "preinstalled"
 """The mark of such tests."""
 ARCHIVE = "/var/cache/lab-release.tar.gz"
 TAKE = """cd /var/cache/lab-releases 2>/dev/null && [ -e "v$1/.complete" ] || { echo missing; exit 0; }
@@ -21,7 +21,7 @@ tar -xzf "$2" -C "$new" --strip-components=1 --no-same-owner --no-same-permissio
 rm "$2"; chmod -R u=rwX,go=rX "$new"; : >"$new/.complete\""""
 
 
-def stock(lab: Lab, version: str, archive: Path) -> None:
+def preinstall(lab: Lab, version: str, archive: Path) -> None:
     """Put a release on each node; a second time that is a link for each file, kept past a reset."""
 
     def bring(node: LabNode) -> None:

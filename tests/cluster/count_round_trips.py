@@ -1,6 +1,6 @@
 """Run the program, and write down what it asks of one host.
 
-`python -m tests.cluster.counted FILE HOST TASK …` writes JSON: what each command but an observation is
+`python -m tests.cluster.count_round_trips FILE HOST TASK …` writes JSON: what each command but an observation is
 about, and how often the cluster was observed. How long hosts take must not change either: so no
 observation is too old here, and one that is repeated after a pause counts once.
 """

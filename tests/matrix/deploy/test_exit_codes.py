@@ -11,13 +11,13 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
-from tests.cluster import drive, kept, terminal
+from tests.cluster import drive, saved_cluster, terminal
 from tests.lab import faults
 
 pytestmark = pytest.mark.cluster
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
     """What was seen, the way out, the hosts; nothing else on standard output."""
     bad = lab3.state / "bad.yaml"
@@ -33,7 +33,7 @@ def test_every_failure_with_json_is_one_document(lab3: Lab) -> None:
     every = drive.run(lab3, "plan", inventory=bad)
     assert every.out == ""
     assert len(re.findall(rf"{re.escape(str(bad))}:\d+:\d+", every.err)) >= 3, "all mistakes at once"
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     for words in (["stop"], ["destroy"], ["destroy", "--confirm", "other"]):
         done = drive.run(lab3, *words, "-o", "json")
         assert done.code == 2, done
@@ -74,7 +74,7 @@ def test_without_a_yes_and_without_a_terminal_nothing_is_deployed(lab3: Lab) -> 
 def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
     """Exit 3 names it; those that answer are as they were, and the next run deploys all three."""
     before = drive.all_files(lab3)
-    drive.impatient(lab3)
+    drive.shorten_connect_timeout(lab3)
     faults.power_off(lab3.nodes[2])
     here = set(drive.folder(lab3.state))
     for words in (["deploy", "-y", "-o", "json"], ["plan", "-o", "json"]):
@@ -92,11 +92,11 @@ def test_one_host_of_three_down_starts_nothing_anywhere(lab3: Lab) -> None:
     drive.must(lab3, "health")
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_looking_goes_on_without_a_host(lab3: Lab) -> None:
     """Health and status show what can be seen, and count the lost host as lost."""
-    kept.serve(lab3)
-    drive.impatient(lab3)
+    saved_cluster.restore(lab3)
+    drive.shorten_connect_timeout(lab3)
     faults.power_off(lab3.nodes[2])
     unhealthy = drive.run(lab3, "health", "-o", "json")
     assert unhealthy.code == 1
@@ -111,12 +111,12 @@ def test_looking_goes_on_without_a_host(lab3: Lab) -> None:
     assert done.code == 3, done
     assert done.json().keys() == drive.ERROR
     faults.power_on(lab3.nodes[2])
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
 
 def test_no_host_at_all(lab3: Lab) -> None:
     """Exit 3 for every task that needs one."""
-    drive.impatient(lab3)
+    drive.shorten_connect_timeout(lab3)
     each(lab3.nodes, faults.power_off)
     for task in ("health", "status", "plan"):
         done = drive.run(lab3, task, "-o", "json")
@@ -146,10 +146,10 @@ LATE = "from etcdctl_remote.operations import consent; consent.STALE = 0.0; from
 """The program, for which every answer comes late."""
 
 
-@pytest.mark.stocked
+@pytest.mark.preinstalled
 def test_a_yes_to_an_outdated_plan_is_refused(lab3: Lab) -> None:
     """The inventory is edited while the question stands, or the answer is late: exit 4, and nothing changes."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.edit(lab3, settings="{heartbeat-interval: 110}")
     program = (sys.executable, "-c", LATE)
 
@@ -170,7 +170,7 @@ def test_a_yes_to_an_outdated_plan_is_refused(lab3: Lab) -> None:
     assert drive.pids(lab3) == {**before, "n2": 0}
     done = terminal.run(lab3, "deploy", answers=[(r"\[y/N\]", lambda: "y\r")])
     assert done.code == 0, done
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
 
 def test_ctrl_c_ends_a_deploy_at_once_and_the_next_run_goes_on(lab3: Lab) -> None:
@@ -192,6 +192,6 @@ def test_ctrl_c_ends_a_deploy_at_once_and_the_next_run_goes_on(lab3: Lab) -> Non
         assert "Traceback" not in done.err
         assert drive.document(lab3, "audit")["runs"][-1]["outcome"] == "interrupted"
     drive.deploy(lab3)
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
     assert drive.leftovers(lab3) == []
     drive.must(lab3, "health")

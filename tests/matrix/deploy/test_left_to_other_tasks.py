@@ -25,7 +25,7 @@ def only(lab: Lab, *names: str) -> None:
 def refused(lab: Lab, *said: str) -> None:
     """Assert that plan and deploy name host, difference and task."""
     for task in ("plan", "deploy"):
-        drive.tells(drive.fails(lab, 4, "nothing was changed", task=task), *said)
+        drive.assert_line(drive.fails(lab, 4, "nothing was changed", task=task), *said)
 
 
 def test_membership_and_version_are_other_tasks(lab3: Lab, release: Callable[[str], Path]) -> None:
@@ -41,7 +41,7 @@ def test_membership_and_version_are_other_tasks(lab3: Lab, release: Callable[[st
         cache = {"XDG_CACHE_HOME": str(lab3.state / "cache")}
         done = drive.run(lab3, "deploy", "-y", env=cache)
         assert done.code == 0, done
-        drive.tells(done, f"downloading {mirror.url}/v3.6.18/{archive.name}")
+        drive.assert_line(done, f"downloading {mirror.url}/v3.6.18/{archive.name}")
         assert "nothing to do" in drive.run(lab3, "deploy", "-y", env=cache).out
         assert mirror.asked == [archive.name]
     finally:

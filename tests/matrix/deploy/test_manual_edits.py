@@ -12,7 +12,7 @@ from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, LabNode
 from tests.cluster import drive
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 NEWER = "3.7.5"
 BIN = "/usr/local/bin/etcd"
@@ -43,7 +43,7 @@ def _flags_edited(lab: Lab) -> None:
     assert "--pre-vote=false" in execute(node, RUNNING).splitlines()
     drive.deploy(lab)
     assert "--pre-vote=true" in execute(node, RUNNING).splitlines()
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def test_by_hand(lab_factory: drive.Factory, programs: Callable[[str], Path]) -> None:
@@ -61,14 +61,14 @@ def test_by_hand(lab_factory: drive.Factory, programs: Callable[[str], Path]) ->
     running = drive.pids(lab)
     for task in ("deploy", "plan"):
         done = drive.fails(lab, 4, "nothing was changed", task=task)
-        drive.tells(
+        drive.assert_line(
             done, "n1:", f"runs etcd {NEWER}", "asks for 3.6.18", f"set version {NEWER} in the inventory"
         )
     assert (is_link(node), drive.pids(lab)) == (False, running)
     drive.edit(lab, version=f'"{NEWER}"')
     drive.deploy(lab)
     assert execute(node, 'readlink "$1"', BIN).strip() == f"/opt/etcd/v{NEWER}/etcd"
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
     _restored(lab)
 
@@ -76,12 +76,14 @@ def test_by_hand(lab_factory: drive.Factory, programs: Callable[[str], Path]) ->
     execute(node, UNGUARDED)
     for task in ("deploy", "plan"):
         done = drive.fails(lab, 4, "nothing was changed", task=task)
-        drive.tells(done, "n1:", "my own.conf:ExecStartPost=")
+        drive.assert_line(done, "n1:", "my own.conf:ExecStartPost=")
     execute(node, "rm -r /etc/systemd/system/etcd.service.d; systemctl daemon-reload")
 
     execute(node, "systemctl stop etcd; rm /etc/systemd/system/etcd.service; systemctl mask etcd 2>&1")
     for task in ("deploy", "start"):
-        drive.tells(drive.fails(lab, 4, task=task), "n1:", "etcd.service is masked", "systemctl unmask etcd")
+        drive.assert_line(
+            drive.fails(lab, 4, task=task), "n1:", "etcd.service is masked", "systemctl unmask etcd"
+        )
     execute(node, "systemctl unmask etcd 2>&1")
     drive.deploy(lab)
     assert drive.get(node, "kept") == "yes"
@@ -89,7 +91,7 @@ def test_by_hand(lab_factory: drive.Factory, programs: Callable[[str], Path]) ->
     drive.edit(lab, paths="{config: /etc/etcd2, bin: /opt/bin}")
     done = drive.run(lab, "destroy", "--confirm", lab.name)
     assert done.code == 4, done
-    drive.tells(
+    drive.assert_line(
         done, "n1:", "paths.config is /etc/etcd on the host", "paths.bin is /usr/local/bin on the host"
     )
     assert drive.get(node, "kept") == "yes"
@@ -121,7 +123,7 @@ def _restored(lab: Lab) -> None:
     execute(node, named[1].removeprefix("sudo "))
     drive.deploy(lab)
     assert drive.get(node, "kept") == "yes"
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def is_link(node: LabNode) -> bool:

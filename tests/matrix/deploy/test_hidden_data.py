@@ -3,19 +3,17 @@
 from __future__ import annotations
 
 import json
-import time
-from collections.abc import Callable
 
 import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
-from tests.cluster import drive, kept
-from tests.cluster.obedient import obey
+from tests.cluster import drive, saved_cluster
+from tests.cluster.follow_advice import follow
+from tests.cluster.status_queries import DATA, member_ids, status_advice, wait_until
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
-DATA = "/var/lib/etcd"
 UNIT = "/etc/systemd/system/etcd.service"
 SEND = f"""sed -i "s#--data-dir={DATA}#--data-dir=$1#" {UNIT}
 systemctl daemon-reload; systemctl restart --no-block etcd; sleep 3"""
@@ -31,54 +29,39 @@ UNMOUNT = f"""systemctl stop etcd var-lib-etcd.mount; rm /etc/systemd/system/var
 rmdir {DATA}; mv /srv/disk {DATA}; systemctl start etcd"""
 
 
-def ids(lab: Lab) -> dict[str | None, str]:
-    return {row["node"]: row["id"] for row in drive.document(lab, "status")["members"]}
-
-
-def advice(lab: Lab) -> str:
-    return "\n".join(drive.document(lab, "status")["advice"])
-
-
-def until(done: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 90
-    while not done():
-        assert time.monotonic() < deadline
-        time.sleep(1)
-
-
 def all_kept(lab: Lab) -> None:
     assert [drive.get(node, "precious") for node in lab.nodes] == ["kept"] * len(lab.nodes)
 
 
 def test_data_is_found_where_it_was_put(lab3: Lab) -> None:
     """Units that send etcd elsewhere, on one host and on all, a drop-in, a disk that is not mounted: nobody is replaced."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     drive.put(first, "precious", "kept")
-    before = ids(lab3)
+    before = member_ids(lab3)
 
     for sent, nodes in (("/srv/etcd", [third]), ("/srv/etcd", lab3.nodes), (f"{DATA}/default", [third])):
         each(nodes, lambda node, sent=sent: execute(node, SEND, sent))
-        assert f"etcd.service points etcd to {sent}, but its data is in {DATA}" in advice(lab3)
-        assert obey(lab3) == ["deploy"]
+        assert f"etcd.service points etcd to {sent}, but its data is in {DATA}" in status_advice(lab3)
+        assert follow(lab3) == ["deploy"]
     execute(third, DROPIN)
-    assert obey(lab3) == [f"sudo mv {UNIT}.d/mine.conf {UNIT}.d/mine.conf.off", "deploy"]
+    assert follow(lab3) == [f"sudo mv {UNIT}.d/mine.conf {UNIT}.d/mine.conf.off", "deploy"]
     execute(third, MOUNTED)
-    assert obey(lab3)[0] == "sudo systemctl start var-lib-etcd.mount"
+    assert follow(lab3)[0] == "sudo systemctl start var-lib-etcd.mount"
     execute(third, UNMOUNT)
-    assert ids(lab3) == before
+    assert member_ids(lab3) == before
     all_kept(lab3)
 
 
 def test_members_sent_to_an_empty_directory_start_no_empty_cluster(lab3: Lab) -> None:
     """All at once, right after the first deploy, to a place where they can write."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
     each(lab3.nodes, lambda node: execute(node, SEND, f"{DATA}/default"))
     assert drive.run(lab3, "health").code != 0
-    assert f"etcd.service points etcd to {DATA}/default, but its data is in {DATA}" in advice(lab3)
-    assert obey(lab3) == ["deploy"]
+    assert f"etcd.service points etcd to {DATA}/default, but its data is in {DATA}" in status_advice(lab3)
+    assert follow(lab3) == ["deploy"]
     all_kept(lab3)
 
 
@@ -89,50 +72,50 @@ def test_nor_do_they_behind_a_drop_in_that_clears_our_command(lab3: Lab) -> None
     each(lab3.nodes, lambda node: execute(node, f"systemctl stop etcd; {CLEARING}"))
     each(lab3.nodes, lambda node: execute(node, SEND, f"{DATA}/default"))
     assert drive.run(lab3, "health").code != 0
-    assert obey(lab3) == ["deploy"]
+    assert follow(lab3) == ["deploy"]
     all_kept(lab3)
 
 
 def test_nor_does_one_join_from_where_a_drop_in_sent_it(lab3: Lab) -> None:
     """The advice moves the drop-ins away, and systemd goes on with what it has loaded."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
-    before = ids(lab3)
+    before = member_ids(lab3)
     each(lab3.nodes, lambda node: execute(node, "systemctl stop etcd"))
     each(lab3.nodes, lambda node: execute(node, DROPIN.replace("/srv/etcd", f"{DATA}/default")))
     move = f"mv {UNIT}.d/mine.conf {UNIT}.d/mine.conf.off"
-    assert advice(lab3).count(f"`sudo {move}`") == len(lab3.nodes)
+    assert status_advice(lab3).count(f"`sudo {move}`") == len(lab3.nodes)
     each(lab3.nodes, lambda node: execute(node, move))
-    drive.tells(drive.deploy(lab3), "Stop the members that keep restarting with a wrong unit")
-    assert ids(lab3) == before
+    drive.assert_line(drive.deploy(lab3), "Stop the members that keep restarting with a wrong unit")
+    assert member_ids(lab3) == before
     all_kept(lab3)
 
 
 def test_a_member_that_has_gone_on_where_it_was_sent(lab3: Lab) -> None:
     """With another leader it joins from there, as one that has forgotten all: its former data is too old now."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first, _, third = lab3.nodes
     drive.put(first, "precious", "kept")
     execute(third, SEND, f"{DATA}/default")
     execute(lab3.node(drive.document(lab3, "status")["leader"]), "systemctl restart etcd")
-    until(lambda: bool(execute(third, "etcdctl.sh endpoint health >/dev/null 2>&1 && echo yes; true")))
-    assert obey(lab3) == ["replace-node --name n3"]
+    wait_until(lambda: bool(execute(third, "etcdctl.sh endpoint health >/dev/null 2>&1 && echo yes; true")))
+    assert follow(lab3) == ["replace-node --name n3"]
     all_kept(lab3)
 
 
 def test_a_member_without_its_notes(lab3: Lab) -> None:
     """It was replaced once, so its id is none that a first start would give: its log has it."""
     lab = lab3
-    kept.serve(lab)
+    saved_cluster.restore(lab)
     third = lab.nodes[2]
     drive.must(lab, "replace-node", "--name", "n3", "--confirm", lab.name)
-    before = ids(lab)
+    before = member_ids(lab)
     execute(third, "rm -r /etc/etcd")
     done = drive.run(lab, "check")
     assert "its certificate files on n3 are missing" in done.out
     assert "nother machine" not in done.out
     for nodes in ([], lab.nodes):  # then all of them
         each(nodes, lambda node: execute(node, "rm -r /etc/etcd"))
-        assert obey(lab) == ["deploy"]
+        assert follow(lab) == ["deploy"]
         assert json.loads(execute(third, "cat /etc/etcd/identity"))["member_id"] == before["n3"]
-    assert ids(lab) == before
+    assert member_ids(lab) == before

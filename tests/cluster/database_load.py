@@ -34,7 +34,7 @@ def trusted(node: LabNode, folder: Path) -> ssl.SSLContext:
     return context
 
 
-class Asking:
+class GatewayClient:
     """A connection to a member's JSON gateway."""
 
     def __init__(self, node: LabNode, context: ssl.SSLContext, timeout: float = 60) -> None:
@@ -58,7 +58,7 @@ def text(raw: bytes) -> str:
     return base64.b64encode(raw).decode()
 
 
-def fill(ask: Asking, megabytes: int, prefix: str = "fill") -> None:
+def fill(ask: GatewayClient, megabytes: int, prefix: str = "fill") -> None:
     """Put so much into the database, in values of ten kilobytes."""
     for number in range(megabytes):
         puts = [
@@ -73,7 +73,7 @@ def fill(ask: Asking, megabytes: int, prefix: str = "fill") -> None:
         ask("/v3/kv/txn", {"success": puts})
 
 
-def delete(ask: Asking, prefix: str, until: str = "") -> None:
+def delete(ask: GatewayClient, prefix: str, until: str = "") -> None:
     """Delete what was filled in, up to a piece; its history stays until it is compacted."""
     end = f"{prefix}/{until}" if until else f"{prefix}0"
     ask("/v3/kv/deleterange", {"key": text(f"{prefix}/".encode()), "range_end": text(end.encode())})
@@ -95,7 +95,7 @@ def silences(lab: Lab, context: ssl.SSLContext) -> Iterator[dict[str, float]]:
     longest, over = {node.name: 0.0 for node in lab.nodes}, threading.Event()
 
     def look(node: LabNode) -> None:
-        ask = Asking(node, context)
+        ask = GatewayClient(node, context)
         while not over.is_set():
             began = time.monotonic()
             with suppress(OSError, http.client.HTTPException):

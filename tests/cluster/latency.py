@@ -19,7 +19,7 @@ INTERFACES = Path("/sys/class/net")
 
 
 @contextmanager
-def far(node: LabNode, milliseconds: float) -> Iterator[None]:
+def delayed(node: LabNode, milliseconds: float) -> Iterator[None]:
     """Have a round trip to a node take that long, from wherever."""
     switch, wire = need("vde_switch", "vde-switch"), need("wirefilter", "vde-wirefilter")
     link = _outer_end(node)

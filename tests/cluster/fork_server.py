@@ -1,6 +1,6 @@
-"""The program, loaded once and begun many times.
+"""A fork server: the program is imported once, and forked for each run.
 
-Most of a short command's time is Python loading libraries, and the tests give thousands of commands. The forge
+Most of a short command's time is Python loading libraries, and the tests give thousands of commands. The fork server
 has them loaded; a run is a fork of it, with words, environment, folder and streams of its own. It is a child of
 the test's process like any other, to be waited for, stopped and killed.
 """
@@ -29,8 +29,8 @@ ADOPTS_ORPHANS = 36
 """PR_SET_CHILD_SUBREAPER of prctl(2)."""
 
 
-class Forged(subprocess.Popen[str]):
-    """A run by the forge, if it is one of this Python's, `-c CODE …` or `-m MODULE …`; else as ever."""
+class ForkedProcess(subprocess.Popen[str]):
+    """A run by the fork server, if it is one of this Python's, `-c CODE …` or `-m MODULE …`; else as ever."""
 
     def _execute_child(self, *given: Any) -> None:
         """Have it begun; the rest of `Popen` sees no difference."""
@@ -38,22 +38,24 @@ class Forged(subprocess.Popen[str]):
         if args[0] != sys.executable or args[1:3] == ["-m", "invoke"]:
             super()._execute_child(*given)  # type: ignore[misc]
             return
-        self.pid = order(args[1:], str(folder), environment, [streams[end] for end in (0, 3, 5)])
+        self.pid = request_fork(args[1:], str(folder), environment, [streams[end] for end in (0, 3, 5)])
         self._child_created = True
         self._close_pipe_fds(*streams)  # type: ignore[attr-defined]
 
 
-def order(words: Sequence[str], folder: str, environment: Mapping[str, str], streams: Sequence[int]) -> int:
+def request_fork(
+    words: Sequence[str], folder: str, environment: Mapping[str, str], streams: Sequence[int]
+) -> int:
     """Have a run begin; give its process id."""
-    work = forge()
+    work = start_server()
     told = json.dumps({"words": words, "folder": folder, "environment": dict(environment)}).encode()
     socket.send_fds(work, [told], streams)
     return int(work.recv(32))
 
 
 @functools.cache
-def forge() -> socket.socket:
-    """Start this process's forge, which ends with it; whoever it begins becomes a child of this process."""
+def start_server() -> socket.socket:
+    """Start this process's fork server, which ends with it; whoever it begins becomes a child of this process."""
     ctypes.CDLL(None).prctl(ADOPTS_ORPHANS, 1, 0, 0, 0)
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     subprocess.Popen([sys.executable, "-m", __name__, str(there.fileno())], pass_fds=[there.fileno()])
@@ -61,7 +63,7 @@ def forge() -> socket.socket:
     return here
 
 
-# -- in the forge --------------------------------------------------------------------------
+# -- in the fork server --------------------------------------------------------------------
 
 
 def load() -> None:

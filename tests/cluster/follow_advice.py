@@ -1,4 +1,4 @@
-"""An operator who does what the program says, word for word: the first command that its last message names.
+"""Follow the advice of the program word for word: run the first command that its last message names.
 
 `obey(lab)` begins with `status`, runs what that advises, then what the answer to that advises, until the cluster is well:
 every member serves, `status` has no advice, and nothing is left to do. More than three commands, one that cannot be
@@ -69,7 +69,7 @@ class Command:
 
 
 @dataclass
-class Talk:
+class Transcript:
     """What was run, and what was answered."""
 
     lab: Lab
@@ -83,12 +83,12 @@ class Talk:
         return AssertionError("\n\n".join([why, *self.said]))
 
 
-def obey(lab: Lab, *first: str, limit: int = LIMIT, **known: object) -> list[str]:
+def follow(lab: Lab, *first: str, limit: int = LIMIT, **known: object) -> list[str]:
     """Follow all advice, beginning with that of `status` or of a first command; return the commands that it took."""
-    talk = Talk(lab, {name: str(value) for name, value in known.items()})
+    talk = Transcript(lab, {name: str(value) for name, value in known.items()})
     message = _run(talk, Command(shlex.join(first))) if first else _look(talk)
     while message:
-        command = chosen(message, lab, talk.done) or _again(talk, message)
+        command = next_command(message, lab, talk.done) or _again(talk, message)
         if command is None:
             raise talk.fail("the last message names no command that was not run yet")
         if len(talk.commands) == limit:
@@ -102,13 +102,13 @@ def obey(lab: Lab, *first: str, limit: int = LIMIT, **known: object) -> list[str
     return talk.commands
 
 
-def _again(talk: Talk, message: Iterable[str]) -> Command | None:
+def _again(talk: Transcript, message: Iterable[str]) -> Command | None:
     """Return the last command if only that is asked for."""
     again = any("run the task again" in line for line in message)
     return Command(talk.commands[-1]) if again and talk.commands else None
 
 
-def chosen(message: Iterable[str], lab: Lab, done: Collection[str] = ()) -> Command | None:
+def next_command(message: Iterable[str], lab: Lab, done: Collection[str] = ()) -> Command | None:
     """Pick the first command of a message that does something, and was not done yet; or else the first that looks."""
     names = [node.name for node in lab.nodes]
     found = [each for each in _commands(message, names) if each.text not in done]
@@ -124,7 +124,7 @@ def _commands(message: Iterable[str], nodes: list[str]) -> Iterator[Command]:
                 yield Command(text, host[1] if host else "")
 
 
-def _look(talk: Talk) -> list[str]:
+def _look(talk: Transcript) -> list[str]:
     """Return what is wrong; nothing if the cluster is well."""
     done = drive.run(talk.lab, "status", "-o", "json")
     talk.said.append(f"$ status\n{done.out[done.out.find('advice') :]}{done.err}")
@@ -140,7 +140,7 @@ def _look(talk: Talk) -> list[str]:
     return []
 
 
-def _run(talk: Talk, command: Command) -> list[str]:
+def _run(talk: Transcript, command: Command) -> list[str]:
     """Do as told; return what the answer asks for, or nothing if it was done."""
     text = command.text
     for name, value in talk.known.items():
@@ -156,7 +156,7 @@ def _run(talk: Talk, command: Command) -> list[str]:
     return _error(done) if done.code else []
 
 
-def _answered(talk: Talk, words: list[str]) -> drive.Done:
+def _answered(talk: Transcript, words: list[str]) -> drive.Done:
     """Run a task, say yes, and type the cluster's name if that is asked for."""
     words = words if words[0] in LOOKING or "--confirm" in words else [*words, "-y"]
     done = drive.run(talk.lab, *words)
@@ -173,7 +173,7 @@ def _own(words: list[str]) -> list[str]:
     return [f"{shlex.join(words)}: {done.stderr}"] if done.returncode else []
 
 
-def _on_host(talk: Talk, host: str, text: str) -> list[str]:
+def _on_host(talk: Transcript, host: str, text: str) -> list[str]:
     if not host:
         raise talk.fail(f"on which host? {text}")
     try:

@@ -9,11 +9,11 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.plan.journal import beside
-from tests.cluster import drive, kept, obedient
+from tests.cluster import drive, follow_advice, saved_cluster
 from tests.cluster.killing import CUT, KILLED
 from tests.cluster.rotation_killed import killed
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 OFF_THE_LIST, MOVED_ASIDE = 2, 4
 """The steps of a removal after which the member is gone, and after which its data is, too, and its host remembers it."""
@@ -21,40 +21,40 @@ OFF_THE_LIST, MOVED_ASIDE = 2, 4
 
 def test_new_cas(lab3: Lab) -> None:
     """A deploy has ended the state in which they were left: all serve, and nothing else reminds of them."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     _, second, _ = lab3.nodes
     before = drive.served(second, 2379).issuer
     assert killed(lab3, 2, "after", "rotate-certs", "--ca", "-y").code == KILLED
     drive.deploy(lab3)
-    assert obedient.obey(lab3) == ["rotate-certs --ca"]
+    assert follow_advice.follow(lab3) == ["rotate-certs --ca"]
     assert drive.served(second, 2379).issuer != before
 
 
 def test_a_removal(lab3: Lab) -> None:
     """It is finished, and its node comes again; or the node is taken back at once, though its data was moved aside."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     removal = ("remove-node", "--name", "n3", "-y", "--confirm", lab3.name)
     assert killed(lab3, OFF_THE_LIST, "after", *removal).code == KILLED
-    command = obedient.chosen(drive.document(lab3, "status")["advice"], lab3)
+    command = follow_advice.next_command(drive.document(lab3, "status")["advice"], lab3)
     assert command is not None
     assert command.text == "remove-node --name n3"
     drive.must(lab3, *removal)
     drive.name_only(lab3, "n1", "n2", "n3")
-    assert obedient.obey(lab3) == ["add-node --name n3"]
+    assert follow_advice.follow(lab3) == ["add-node --name n3"]
 
     assert killed(lab3, MOVED_ASIDE, "after", *removal).code == KILLED
     (advice,) = drive.document(lab3, "status")["advice"]
     assert advice.startswith("`remove-node --name n3` has not finished")
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
-    assert obedient.obey(lab3) == []
+    assert follow_advice.follow(lab3) == []
     assert {drive.get(node, "precious") for node in lab3.nodes} == {"kept"}
     assert notes(lab3) == []
 
 
 def test_a_replacement(lab3: Lab) -> None:
     """The host says that it was begun, so a laptop without the journal finishes it, and keeps the new member."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     replacement = ("replace-node", "--name", "n3", "-y", "--confirm", lab3.name)
     old = member_id(lab3, "n3")
@@ -70,7 +70,7 @@ def test_a_replacement(lab3: Lab) -> None:
     assert "nothing to do" in drive.must(lab3, *replacement).out
     assert member_id(lab3, "n3") == new
     assert notes(lab3) == []
-    assert obedient.obey(lab3) == []
+    assert follow_advice.follow(lab3) == []
     assert {drive.get(node, "precious") for node in lab3.nodes} == {"kept"}
 
 
@@ -86,7 +86,7 @@ def notes(lab: Lab) -> list[str]:
 
 def test_an_unfinished_restore_where_start_needs_deploy(lab3: Lab) -> None:
     """Each of the two names the other; the refusal of `deploy` also has the command that ends this."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "before", "kept")
     broken = (
         "systemctl stop etcd; rm -r /etc/etcd/pki; echo 20261121T050000 restore >/etc/etcd/before-restore"

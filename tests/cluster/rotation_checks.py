@@ -12,7 +12,7 @@ from tests.lab.writer import Seen
 from . import clients, drive
 
 
-def wire(lab: Lab) -> dict[str, int]:
+def served_serials(lab: Lab) -> dict[str, int]:
     """Return the serial that each port shows to a new connection, as openssl's library sees it."""
     return {
         f"{node.name}:{port}": drive.served(node, port).serial_number
@@ -21,7 +21,7 @@ def wire(lab: Lab) -> dict[str, int]:
     }
 
 
-def unnoticed(lab: Lab, found: Mapping[str, Seen]) -> None:
+def assert_no_request_repeated(lab: Lab, found: Mapping[str, Seen]) -> None:
     """Every request was answered the first time, over the connections of the first one."""
     for mode, seen in found.items():
         assert (seen.failed, seen.retried) == ([], []), mode
@@ -31,7 +31,7 @@ def unnoticed(lab: Lab, found: Mapping[str, Seen]) -> None:
     assert clients.lost(lab, found) == []
 
 
-def survived(lab: Lab, found: Mapping[str, Seen], starts: Mapping[str, int]) -> None:
+def assert_no_write_lost(lab: Lab, found: Mapping[str, Seen], starts: Mapping[str, int]) -> None:
     """No request failed for good, nothing is lost, and each member has restarted twice."""
     for mode, seen in found.items():
         assert seen.failed == [], mode
@@ -39,10 +39,10 @@ def survived(lab: Lab, found: Mapping[str, Seen], starts: Mapping[str, int]) -> 
     done = {name: count - starts[name] for name, count in drive.started(lab).items()}
     assert done == dict.fromkeys(starts, 2), "two restarts in all"
     assert clients.lost(lab, found) == []
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
-def changed_sides(lab: Lab, folder: Path, old: Path) -> None:
+def assert_only_new_ca_trusted(lab: Lab, folder: Path, old: Path) -> None:
     """Members take the new CA's client, and the old one's no more."""
     for each in (folder, old):
         clients.trust(lab, each)
@@ -64,9 +64,9 @@ def new_ca(lab: Lab, folder: Path, old: Path, wait: float = 0.2) -> str:
         clients.equip(lab, folder)
         move_leader(lab)
         drive.must(lab, "rotate-certs", "--ca", "-y")
-    survived(lab, found, starts)
-    changed_sides(lab, folder, old)
-    return clients.told(found)
+    assert_no_write_lost(lab, found, starts)
+    assert_only_new_ca_trusted(lab, folder, old)
+    return clients.summary(found)
 
 
 def move_leader(lab: Lab) -> None:

@@ -10,10 +10,10 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute, write
 from etcdctl_remote.lab.model import Lab, LabNode, each
-from tests.cluster import drive, kept
-from tests.conftest import NEWEST
+from tests.cluster import drive, saved_cluster
+from tests.lab.fixture_types import NEWEST
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 LOOKING = ("check", "status", "health", "plan", "certs", "members", "logs", "backup", "versions", "alarms")
 CHANGING = (
@@ -84,7 +84,7 @@ def recognised(lab: Lab, *task: str, says: str) -> None:
     done = drive.run(lab, *task)
     assert done.code == 4, done
     for node in lab.nodes:
-        drive.tells(done, f"{node.name}:", says)
+        drive.assert_line(done, f"{node.name}:", says)
     assert not [word for word in HARMFUL if word in f"{done.out}{done.err}"], done
 
 
@@ -126,14 +126,14 @@ def test_an_etcd_of_another_installation(lab3: Lab) -> None:
 
 def test_whose_hosts_a_copied_inventory_names(lab3: Lab, tmp_path: Path) -> None:
     """With another name it gets no word of them, nor a backup; with the name, and no certificates, all that looks works."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     copy = tmp_path / "inventory.yaml"
     copy.write_text(lab3.inventory.read_text().replace(f"cluster: {lab3.name}", "cluster: other"))
     for task in (*LOOKING, "deploy", "start"):
         words = (task, "-y") if task in ("deploy", "start") else (task,)
         done = drive.run(lab3, *words, inventory=copy)
         assert done.code == 4, done
-        drive.tells(done, "n1:", f"is a member of the cluster {lab3.name}, not of other")
+        drive.assert_line(done, "n1:", f"is a member of the cluster {lab3.name}, not of other")
     assert not (tmp_path / "snapshots").exists()
     shutil.copy(lab3.inventory, copy)
     for task in ("status", "health", "members", "logs", "backup"):
@@ -142,7 +142,7 @@ def test_whose_hosts_a_copied_inventory_names(lab3: Lab, tmp_path: Path) -> None
 
 def test_hosts_installed_anew_whose_data_was_kept(lab3: Lab) -> None:
     """Their logs say whose they are: one, a majority, or all come back with what they hold."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     members = drive.pids(lab3).keys()
     for count in (1, 2, 3):
         drive.put(lab3.nodes[0], "precious", f"kept {count}")
@@ -150,12 +150,12 @@ def test_hosts_installed_anew_whose_data_was_kept(lab3: Lab) -> None:
         drive.deploy(lab3)
         assert drive.get(lab3.nodes[2], "precious") == f"kept {count}"
         assert drive.pids(lab3).keys() == members
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
 
 def test_a_host_installed_anew_with_another_disk(lab3: Lab) -> None:
     """What lies there is not the member's: the advice, obeyed, puts it aside and brings the member back."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.nodes[0], "precious", "kept")
     execute(lab3.nodes[2], REINSTALL)
     execute(
@@ -167,7 +167,7 @@ def test_a_host_installed_anew_with_another_disk(lab3: Lab) -> None:
     drive.must(lab3, "replace-node", "--name", "n3", "-y")
     assert drive.get(lab3.nodes[2], "precious") == "kept"
     execute(lab3.nodes[2], "test -d /var/lib/etcd/moved-aside.old/member/wal")
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
 
 def test_a_directory_with_files_of_others_stays_as_it_is(lab3: Lab) -> None:
@@ -186,7 +186,7 @@ def test_a_directory_with_files_of_others_stays_as_it_is(lab3: Lab) -> None:
     drive.must(lab3, "backup")
     drive.must(lab3, "restore", "--from", "latest", "--confirm", lab3.name)
     assert (look(), drive.get(lab3.nodes[1], "precious")) == (before, "kept")
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
     drive.must(lab3, "destroy", "--confirm", lab3.name)
     assert look() == before
     each(lab3.nodes, lambda node: execute(node, "rm -r /etc/etcd"))

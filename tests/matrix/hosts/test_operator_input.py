@@ -12,7 +12,7 @@ import pytest
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.plan.journal import beside
 from tests.cluster import drive
-from tests.conftest import NEWEST, LabFactory, Release
+from tests.lab.fixture_types import NEWEST, LabFactory, Release
 from tests.unit.mirror import Mirror, serve
 
 pytestmark = pytest.mark.cluster

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-WALLS: tuple[tuple[str, dict[str, str], bool, bool], ...] = (
+SANDBOX_CASES: tuple[tuple[str, dict[str, str], bool, bool], ...] = (
     ("/srv/kv", {"ProtectSystem": "strict"}, True, True),
     ("/tmp/kv", {"PrivateTmp": "true"}, False, False),
     ("/var/tmp/kv", {"PrivateTmp": "yes"}, False, False),

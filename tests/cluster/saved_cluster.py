@@ -12,11 +12,11 @@ from contextlib import suppress
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, each
-from tests.conftest import NEWEST
 from tests.lab import faults
+from tests.lab.fixture_types import NEWEST
 from tests.waiting import PATIENCE
 
-from . import drive, stock
+from . import drive, preinstalled
 
 KEEP = """systemctl stop etcd && cd / && tar --format=posix -cSpf /.lab/deployed.tar \
     --exclude=etc/hosts --exclude=etc/hostname --exclude=etc/resolv.conf etc usr/local var/lib/etcd"""
@@ -24,8 +24,8 @@ KEEP = """systemctl stop etcd && cd / && tar --format=posix -cSpf /.lab/deployed
 GIVE = "tar -C / -xpf /.lab/deployed.tar && systemctl daemon-reload"
 
 
-def serve(lab: Lab) -> None:
-    """Have a fresh, stocked lab serve, with the inventory it came with."""
+def restore(lab: Lab) -> None:
+    """Have a fresh lab with a preinstalled release serve, with the inventory it came with."""
     kept = lab.state.with_name(f"{lab.name}.deployed")
     if not kept.exists():
         _deploy_and_keep(lab)
@@ -42,11 +42,11 @@ def _deploy_and_keep(lab: Lab) -> None:
     before = _files(lab)
     each(lab.nodes, lambda node: execute(node, KEEP))
     faults.reset(lab)
-    each(lab.nodes, lambda node: execute(node, stock.TAKE, NEWEST))
+    each(lab.nodes, lambda node: execute(node, preinstalled.TAKE, NEWEST))
     _give(lab)
     changes = drive.differences(before, _files(lab))
     assert not changes, changes
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
 
 
 def _files(lab: Lab) -> dict[str, str]:

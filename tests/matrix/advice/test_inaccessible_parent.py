@@ -6,9 +6,9 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
-from tests.cluster import drive, obedient
+from tests.cluster import drive, follow_advice
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 CLOSED = 'umask 077; mkdir -p "$1"'
 
@@ -38,7 +38,7 @@ def test_every_kind_of_path_is_checked_before_the_user_exists(lab3: Lab) -> None
         assert f"`{command}`" in refused.err
     execute(one, opens[one])
     execute(two, opens[two])
-    assert obedient.obey(lab3, "deploy")[0] == opens[three]
+    assert follow_advice.follow(lab3, "deploy")[0] == opens[three]
 
 
 def test_a_new_node_is_refused_until_its_directory_is_open(lab3: Lab) -> None:
@@ -50,4 +50,4 @@ def test_a_new_node_is_refused_until_its_directory_is_open(lab3: Lab) -> None:
     drive.deploy(lab3)
     execute(three, CLOSED, "/srv/data")
     drive.name_only(lab3, "n1", "n2", "n3")
-    assert obedient.obey(lab3, "add-node")[0] == "sudo chmod a+x /srv/data"
+    assert follow_advice.follow(lab3, "add-node")[0] == "sudo chmod a+x /srv/data"

@@ -12,10 +12,10 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, each
-from tests.cluster import drive, kept, obedient
+from tests.cluster import drive, follow_advice, saved_cluster
 from tests.lab import faults
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 
 def stopped(lab: Lab) -> None:
@@ -116,8 +116,8 @@ SITUATIONS = (
 @pytest.mark.parametrize("situation", SITUATIONS, ids=lambda each: each.__name__)
 def test_advice_ends_well(lab3: Lab, situation: Callable[[Lab], None]) -> None:
     """And nothing that was written is lost."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     drive.put(lab3.node("n1"), "precious", "kept")
     situation(lab3)
-    obedient.obey(lab3)
+    follow_advice.follow(lab3)
     assert {drive.get(node, "precious") for node in lab3.nodes} == {"kept"}

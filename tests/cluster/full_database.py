@@ -5,33 +5,33 @@ from __future__ import annotations
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 
-from . import drive, filling
-from .filling import Asking
+from . import database_load, drive
+from .database_load import GatewayClient
 
 QUOTA = 40
 """Megabytes."""
 
 
-def takes_writes_again(lab: Lab, ask: Asking) -> None:
+def takes_writes_again(lab: Lab, ask: GatewayClient) -> None:
     """Old revisions are compacted away; where the keys themselves are too many, it is said what helps."""
     old_revisions(lab, ask)
     too_many_keys(lab, ask)
 
 
-def old_revisions(lab: Lab, ask: Asking) -> None:
+def old_revisions(lab: Lab, ask: GatewayClient) -> None:
     """One megabyte was written again and again."""
     overfill(ask, "again", 1)
     assert {alarm["alarm"] for alarm in drive.document(lab, "alarms")["alarms"]} == {"NOSPACE"}
     said = drive.must(lab, "status").out
     assert said.startswith(f"{lab.name} is degraded: writes are refused\n"), said
     assert "tolerates" not in said
-    drive.tells(drive.must(lab, "alarms.resolve", "-y"), "must list their keys again")
-    filling.fill(ask, 1, "again")
+    drive.assert_line(drive.must(lab, "alarms.resolve", "-y"), "must list their keys again")
+    database_load.fill(ask, 1, "again")
     assert drive.document(lab, "alarms")["alarms"] == []
     assert execute(lab.nodes[0], "etcdctl.sh get etcdctl-remote --prefix --keys-only").strip() == ""
 
 
-def too_many_keys(lab: Lab, ask: Asking) -> None:
+def too_many_keys(lab: Lab, ask: GatewayClient) -> None:
     """Nothing is disarmed before some are deleted."""
     prefixes = ("more", "and more", "and still more")
     for prefix in prefixes:  # each time less of it is free
@@ -40,18 +40,18 @@ def too_many_keys(lab: Lab, ask: Asking) -> None:
         if done.code:
             break
     assert done.code == 1, done
-    drive.tells(done, "delete keys", "quota-backend-bytes")
+    drive.assert_line(done, "delete keys", "quota-backend-bytes")
     for prefix in ("fill", "again", *prefixes):
-        filling.delete(ask, prefix)
+        database_load.delete(ask, prefix)
     drive.must(lab, "alarms.resolve", "-y")
     drive.put(lab.nodes[1], "after", "all")
 
 
-def overfill(ask: Asking, prefix: str, megabytes: int) -> None:
+def overfill(ask: GatewayClient, prefix: str, megabytes: int) -> None:
     """Write so many megabytes of keys again and again, until etcd takes no more."""
     for _ in range(2 * QUOTA):
         try:
-            filling.fill(ask, megabytes, prefix)
+            database_load.fill(ask, megabytes, prefix)
         except AssertionError as refusal:
             if "database space exceeded" in str(refusal):
                 return

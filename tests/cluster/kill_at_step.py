@@ -1,6 +1,6 @@
 """Run the program, and end it by SIGKILL at one exact point of its plan.
 
-`python -m tests.cluster.cut HOST STEP WHEN TASK …`: STEP counts the steps of HOST from 0 in the
+`python -m tests.cluster.kill_at_step HOST STEP WHEN TASK …`: STEP counts the steps of HOST from 0 in the
 order of the plan. WHEN is `before` (the step is announced and in the journal, nothing has
 reached the host), a number (that many seconds into it), or `after` (it is done). With HOST `any`
 the steps of all hosts are counted as they come. With HOST `all`, STEP is the title of a step, and

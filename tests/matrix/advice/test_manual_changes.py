@@ -13,9 +13,9 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode
-from tests.cluster import drive, kept, obedient
+from tests.cluster import drive, follow_advice, saved_cluster
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 DATA = "/var/lib/etcd"
 UNIT = "/etc/systemd/system/etcd.service"
@@ -110,12 +110,12 @@ HOSTS: Advised = {
 @pytest.mark.parametrize("situations", [MEMBERS, HOSTS], ids=["members", "hosts"])
 def test_one_after_the_other(lab3: Lab, situations: Advised) -> None:
     """Nobody loses what was written, and nobody is sent a longer way than he has to go."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     first, *_ = lab3.nodes
     for situation, wanted in situations.items():
         drive.put(first, "precious", situation.__name__)
         situation(lab3)
-        done = obedient.obey(lab3)
+        done = follow_advice.follow(lab3)
         named = [re.sub(r"^(ssh-keygen|ssh|sudo kill) .*", r"\1", each) for each in done]
         assert named[: len(wanted)] == [*wanted]
         assert all(held(node) == situation.__name__ for node in lab3.nodes)

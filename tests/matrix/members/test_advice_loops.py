@@ -13,11 +13,11 @@ import pytest
 
 from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab, LabNode, Shape
-from tests.cluster import drive, filling, full, obedient, proof
-from tests.conftest import NEWEST, Release
+from tests.cluster import database_load, drive, follow_advice, full_database, invariants
 from tests.lab import faults
+from tests.lab.fixture_types import NEWEST, Release
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 CLOSE = 'iptables -w -I INPUT -s "$1" -p tcp --dport 2380 -j DROP'
 
@@ -27,8 +27,8 @@ def lab(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
     """Three members, and a host that is none yet."""
     found = lab_for_module(Shape(4), NEWEST)
     drive.name_only(found, "n1", "n2", "n3")
-    drive.edit(found, settings=f'{{quota-backend-bytes: "{full.QUOTA}000000"}}')
-    drive.impatient(found)
+    drive.edit(found, settings=f'{{quota-backend-bytes: "{full_database.QUOTA}000000"}}')
+    drive.shorten_connect_timeout(found)
     drive.deploy(found)
     drive.put(found.node("n1"), "precious", "kept")
     return found
@@ -37,7 +37,7 @@ def lab(lab_for_module: Callable[[Shape, str], Lab]) -> Lab:
 def kept(*nodes: LabNode) -> None:
     """Assert that all hold what was written, and the same."""
     assert {drive.get(node, "precious") for node in nodes} == {"kept"}
-    proof.alike(list(nodes))
+    invariants.assert_consistent(list(nodes))
 
 
 def test_two_followers_that_do_not_reach_each_other(lab: Lab, release: Release) -> None:
@@ -51,7 +51,7 @@ def test_two_followers_that_do_not_reach_each_other(lab: Lab, release: Release) 
     asked = drive.run(lab, "may", "--act", "restart", "--node", leader, "-o", "json")
     assert asked.code == 4
     assert "has no link to" in asked.json()["refusals"][0]
-    done = obedient.obey(lab)
+    done = follow_advice.follow(lab)
     assert [command.partition(" -s")[0] for command in done] == ["sudo iptables -I INPUT"] * 2
     assert drive.document(lab, "status")["tolerates"] == 1
 
@@ -63,14 +63,14 @@ def test_the_certificates_are_gone(lab: Lab, release: Release) -> None:
     for task in ("certs.init", "deploy", "add-node", "rotate-certs"):
         done = drive.run(lab, task, "-y")
         assert done.code == 4, done
-        drive.tells(done, "Only if there is no copy, run `certs.restore --from-hosts`")
-    assert obedient.obey(lab) == [
+        drive.assert_line(done, "Only if there is no copy, run `certs.restore --from-hosts`")
+    assert follow_advice.follow(lab) == [
         "certs.restore --from-hosts",
         "rotate-certs --ca",
         f"rotate-certs --ca --pause-before-drop --confirm {lab.name}",
     ]
     drive.must(lab, "rotate-certs", "--ca", "-y", "--confirm", lab.name)
-    drive.settle_nothing(lab)
+    drive.assert_converged(lab)
     kept(*lab.nodes[:3])
 
 
@@ -82,10 +82,10 @@ def test_a_host_is_gone_and_another_stands_in_its_place(lab: Lab, release: Relea
     drive.name_only(lab, "n1", "n2", "n3", "n4")
     for task in ("plan", "deploy", "add-node"):
         done = drive.run(lab, task, *(() if task == "plan" else ("-y",)))
-        drive.tells(done, "→ ", way)
+        drive.assert_line(done, "→ ", way)
     drive.name_only(lab, "n1", "n2", "n4")
     assert way in drive.document(lab, "status")["advice"][0]
-    assert obedient.obey(lab) == [way.strip("`")]
+    assert follow_advice.follow(lab) == [way.strip("`")]
     kept(lab.node("n1"), lab.node("n2"), lab.node("n4"))
 
 
@@ -95,12 +95,12 @@ def test_a_full_database_and_a_host_that_is_gone(lab: Lab, release: Release, tmp
     one, other, gone = (
         lab.node(row["node"]) for row in drive.document(lab, "members")["members"] if row["node"]
     )
-    ask = filling.Asking(one, filling.trusted(one, tmp_path))
+    ask = database_load.GatewayClient(one, database_load.trusted(one, tmp_path))
     faults.power_off(gone)
-    full.overfill(ask, "again", 1)
+    full_database.overfill(ask, "again", 1)
     refused = drive.run(lab, "alarms.resolve", "-y")
     assert refused.code == 4
-    drive.tells(refused, "→ ", f"`remove-node --name {gone.name}`); then run `alarms.resolve`")
+    drive.assert_line(refused, "→ ", f"`remove-node --name {gone.name}`); then run `alarms.resolve`")
     agreed = ("-y", "--confirm", lab.name)
     drive.must(lab, "remove-node", "--name", gone.name, *agreed)
     drive.must(lab, "alarms.resolve", *agreed)

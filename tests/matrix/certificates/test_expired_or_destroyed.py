@@ -14,9 +14,9 @@ from etcdctl_remote.lab.hosts import execute
 from etcdctl_remote.lab.model import Lab
 from etcdctl_remote.pki.generation import Due, renewed
 from etcdctl_remote.pki.store import Store
-from tests.cluster import drive, kept
+from tests.cluster import drive, saved_cluster
 
-pytestmark = [pytest.mark.cluster, pytest.mark.stocked]
+pytestmark = [pytest.mark.cluster, pytest.mark.preinstalled]
 
 LIFE = timedelta(seconds=30)
 """How long a CA lives on that is to expire under the test: a deploy takes some 8 s."""
@@ -66,9 +66,9 @@ def test_leaves_that_have_expired(lab3: Lab) -> None:
     assert drive.run(lab3, "health").code == 1
     assert verdicts(lab3) >= {"expired"}
     done = drive.must(lab3, "rotate-certs", "-y")
-    drive.tells(done, "server certificate for n1", "expired on")
-    drive.tells(done, "n1, n2, n3", "are unhealthy")
-    drive.tells(done, "n2 was stopped", "not started")
+    drive.assert_line(done, "server certificate for n1", "expired on")
+    drive.assert_line(done, "n1, n2, n3", "are unhealthy")
+    drive.assert_line(done, "n2 was stopped", "not started")
     drive.must(lab3, "start", "-y")
     drive.must(lab3, "health")
     after = drive.pids(lab3)
@@ -76,7 +76,7 @@ def test_leaves_that_have_expired(lab3: Lab) -> None:
         name: pid for name, pid in pids.items() if name != fallen.name
     }
     assert drive.get(lab3.nodes[2], "before") == "1"
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
 
 def test_a_ca_that_has_expired(lab3: Lab) -> None:
@@ -94,15 +94,15 @@ def test_a_ca_that_has_expired(lab3: Lab) -> None:
     assert done.code == 2, done
     assert drive.pids(lab3) == pids
     done = drive.must(lab3, "rotate-certs", "--confirm", lab3.name)
-    drive.tells(done, "all members restart together")
+    drive.assert_line(done, "all members restart together")
     drive.must(lab3, "health")
     assert drive.get(lab3.nodes[2], "before") == "1"
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)
 
 
 def test_files_that_were_spoilt(lab3: Lab) -> None:
     """A key that is gone, a swapped one, a certificate of another node: put right, and only there."""
-    kept.serve(lab3)
+    saved_cluster.restore(lab3)
     one, two, three = lab3.nodes
     execute(one, f"rm {drive.PKI}/server.key")
     execute(two, f"cp {drive.PKI}/server.key {drive.PKI}/peer.key; systemctl kill -s KILL etcd.service")
@@ -115,9 +115,9 @@ def test_files_that_were_spoilt(lab3: Lab) -> None:
     pids = drive.pids(lab3)
     assert verdicts(lab3) >= {"missing", "wrong key", "wrong names"}
     done = drive.must(lab3, "rotate-certs", "-y")
-    drive.tells(done, "n1", "server.key is missing")
-    drive.tells(done, "n2", "peer.key is not the one that was issued")
-    drive.tells(done, "n3", "server.crt is not the one that was issued")
+    drive.assert_line(done, "n1", "server.key is missing")
+    drive.assert_line(done, "n2", "peer.key is not the one that was issued")
+    drive.assert_line(done, "n3", "server.crt is not the one that was issued")
     drive.must(lab3, "health")
     after = drive.certificates(lab3)
     assert drive.changed(
@@ -125,4 +125,4 @@ def test_files_that_were_spoilt(lab3: Lab) -> None:
         {name: str(serial) for name, serial in after.items()},
     ) == {"n3/server"}
     assert [drive.pids(lab3)[name] == pids[name] for name in ("n1", "n3")] == [True, True]
-    drive.settle_nothing(lab3)
+    drive.assert_converged(lab3)

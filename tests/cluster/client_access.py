@@ -1,0 +1,26 @@
+"""Run the etcdctl line that a task printed for an application, and see which members accept it."""
+
+from __future__ import annotations
+
+import shlex
+import subprocess
+from pathlib import Path
+
+from etcdctl_remote.lab.model import Lab, LabNode, each
+
+
+def run_printed_etcdctl(
+    programs: Path, line: str, node: LabNode | None = None
+) -> subprocess.CompletedProcess[str]:
+    """Run a printed line with a release's etcdctl, on this machine; against one node if one is named."""
+    words = shlex.split(line)
+    assert words[0] == "etcdctl"
+    if node:
+        words[1] = f"--endpoints=https://{node.address}:2379"
+    command = [str(programs / "etcdctl"), "--command-timeout=3s", *words[1:]]
+    return subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
+
+
+def members_accept(lab: Lab, programs: Path, line: str) -> set[bool]:
+    """Tell whether each member, asked by itself, let a printed line in."""
+    return set(each(lab.nodes, lambda node: run_printed_etcdctl(programs, line, node).returncode == 0))

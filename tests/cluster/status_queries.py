@@ -1,0 +1,26 @@
+"""Read member ids and advice from `status`, and wait for a member to change."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+
+from etcdctl_remote.lab.model import Lab
+from tests.cluster import drive
+
+DATA = "/var/lib/etcd"
+
+
+def member_ids(lab: Lab) -> dict[str | None, str]:
+    return {row["node"]: row["id"] for row in drive.document(lab, "status")["members"]}
+
+
+def status_advice(lab: Lab) -> str:
+    return "\n".join(drive.document(lab, "status")["advice"])
+
+
+def wait_until(done: Callable[[], bool]) -> None:
+    deadline = time.monotonic() + 90
+    while not done():
+        assert time.monotonic() < deadline
+        time.sleep(1)

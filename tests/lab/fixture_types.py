@@ -1,0 +1,30 @@
+"""The default etcd release of tests, and the types of the fixtures that give releases and labs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from pathlib import Path
+from typing import Protocol, TypedDict, Unpack
+
+from etcdctl_remote.lab import nodes as labs
+from etcdctl_remote.lab import releases
+
+NEWEST = releases.FOR_TESTS[0]
+Release = Callable[[str], Path]
+
+
+class LabOptions(TypedDict, total=False):
+    """What a lab may have beside its nodes."""
+
+    os: str
+    jump: bool
+    disks: Mapping[str, int]
+    """Megabytes by mount point: file systems of their own."""
+
+
+class LabFactory(Protocol):
+    """Give a fresh lab of a shape; the containers are made once a run and reset between tests."""
+
+    def __call__(
+        self, nodes: int = 3, *, version: str = NEWEST, **special: Unpack[LabOptions]
+    ) -> labs.Lab: ...
