@@ -12,6 +12,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import TypeVar
 
+from .codes import Coded
+
 _P = TypeVar("_P", bound="Problem")
 _T = TypeVar("_T")
 
@@ -21,7 +23,7 @@ class Problem(Exception):
 
     exit_code = 1
     code = "failed"
-    """Names the kind of error in the journal. Code tells errors apart by their class, never by their words."""
+    """Names the kind of error in JSON and the journal, and never changes. Our code tells errors apart by their class."""
 
     def __init__(
         self, message: str, hint: str = "", hosts: Mapping[str, str] | None = None, *, rerun: bool = False
@@ -72,6 +74,8 @@ class UsageError(Problem):
 
 class BadInventory(UsageError):
     """The inventory has mistakes. The message quotes its keys."""
+
+    code = "inventory"
 
 
 class Unreachable(Problem):
@@ -229,9 +233,9 @@ def none_reached(problems: Mapping[str, Problem]) -> Unreachable:
     return Unreachable("all hosts are unreachable", _hints(problems), seen)
 
 
-def bare(host: str, problem: Problem) -> str:
+def bare(host: str, problem: Problem) -> Coded:
     """Return the message without the host's name, for callers that show the name themselves."""
-    return problem.message.removeprefix(f"{host}: ")
+    return Coded(problem.code, problem.message.removeprefix(f"{host}: "))
 
 
 def in_full(host: str, error: BaseException) -> str:
@@ -266,7 +270,7 @@ def _as_problem(host: str, error: Exception, doing: str) -> Problem:
     return problem
 
 
-def _told(host: str, problem: Problem) -> str:
+def _told(host: str, problem: Problem) -> Coded:
     """Return one host's line: its message without its name, then the problem's own lines for hosts."""
     lines = (bare(host, problem), *(f"{k}: {v}" for k, v in problem.hosts.items()))
-    return "; ".join(lines)
+    return Coded(problem.code, "; ".join(lines))

@@ -139,6 +139,7 @@ def document(report: Listings) -> dict[str, object]:
             {
                 "url": place.url,
                 "problem": place.problem.message if place.problem else None,
+                "problem_code": place.problem.code if place.problem else None,
                 "late": report.late(place),
                 "verdict": verdict(report, place),
                 "backups": [_document(each, place) for each in place.verdicts],
@@ -187,6 +188,7 @@ def pruned(report: Listings, done: Pruned, *, dry_run: bool) -> tuple[str, dict[
             for url, each in gone
         ],
         "problems": [problem.message for problem in done.problems],
+        "problem_codes": [problem.code for problem in done.problems],
     }
 
 

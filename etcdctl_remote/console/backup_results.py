@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 from ..backups.manifest import Manifest
+from ..codes import code_of
 from ..operations.backups.drill import describe
 from ..operations.backups.save import Saved
 from ..operations.backups.verify import Verification, Verified
@@ -44,6 +45,7 @@ def saved_document(found: Saved) -> dict[str, object]:
         "stored": list(found.stored),
         "new_folders": list(found.made),
         "problems": list(found.problems),
+        "problem_codes": [problem.code for problem in found.problems],
     }
 
 
@@ -73,6 +75,7 @@ def verified_document(found: Verification) -> dict[str, object]:
                 **manifest_document(each.manifest),
                 "store": each.store,
                 "problem": each.problem or None,
+                "problem_code": code_of(each.problem),
                 "doubt": each.doubt or None,
             }
             for each in found.backups

@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import dataclass
 
+from ..codes import code_of
 from ..errors import Failed, Problem
 from .clean import clean
 from .output import Output
@@ -39,8 +40,10 @@ def document(problem: Problem) -> dict[str, object]:
     """Return the JSON shape of an error."""
     return {
         "error": clean(problem.message),
+        "error_code": problem.code,
         "hint": clean(problem.hint),
         "hosts": {host: clean(seen) for host, seen in problem.by_host.items()},
+        "host_codes": {host: code_of(seen) or problem.code for host, seen in problem.by_host.items()},
     }
 
 

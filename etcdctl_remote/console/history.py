@@ -43,6 +43,7 @@ class Run:
     steps: int = 0
     """Steps that succeeded."""
     message: str = ""
+    code: str | None = None
     entries: tuple[Entry, ...] = field(default=(), repr=False)
 
 
@@ -77,6 +78,7 @@ def _run(found: Sequence[Entry]) -> Run:
         outcome=_outcome(end),
         steps=sum(entry["event"] == "done" for entry in found),
         message=(end or {}).get("message") or "",
+        code=(end or {}).get("code") or None,
         entries=tuple(found),
     )
 
@@ -139,6 +141,7 @@ def _summary(run: Run) -> dict[str, object]:
         "outcome": run.outcome,
         "steps": run.steps,
         "message": run.message,
+        "message_code": run.code,
     }
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ..codes import code_of
 from ..operations.status.members import Members, Row
 from .tables import Cell, Table
 
@@ -55,6 +56,7 @@ def members_document(found: Members) -> dict[str, object]:
                 "peer_urls": list(row.peer_urls),
                 "in_inventory": row.node is not None,
                 "fix": row.fix or None,
+                "fix_code": code_of(row.fix),
             }
             for row in found.rows
         ],

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable
 
+from ..codes import code_of
 from ..observed.findings import Finding, Result, ordered
 from ..observed.report import EndpointHealth, Health, Status, StatusRow
 from ..quantities import go_duration, size
@@ -123,11 +124,16 @@ def status_document(status: Status) -> dict[str, object]:
         "leader": status.leader,
         "tolerates": status.tolerates,
         "members": [
-            {**vars(row), "id": _id(row.id), "alarms": list(row.alarms), "error": row.error or None}
+            {**vars(row), "id": _id(row.id), "alarms": list(row.alarms), **_error(row.error)}
             for row in status.members
         ],
         "advice": list(status.advice),
+        "advice_codes": [line.code for line in status.advice],
     }
+
+
+def _error(error: str) -> dict[str, object]:
+    return {"error": error or None, "error_code": code_of(error)}
 
 
 def health_table(health: Health) -> Table:
@@ -147,10 +153,7 @@ def _health_line(endpoint: EndpointHealth) -> Cell:
 def health_document(health: Health) -> dict[str, object]:
     """Return the JSON shape of `health`."""
     keys = ("node", "endpoint", "healthy", "took_ms")
-    endpoints = [
-        {**{key: getattr(each, key) for key in keys}, "error": each.error or None}
-        for each in health.endpoints
-    ]
+    endpoints = [{key: getattr(each, key) for key in keys} | _error(each.error) for each in health.endpoints]
     return {"cluster": health.cluster, "healthy": health.healthy, "endpoints": endpoints}
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
+from ..codes import Coded, coded
 from ..desired.inventory.model import ClusterSpec, Version
 from . import auth
 from .alarms import NOSPACE, standing
@@ -38,7 +39,7 @@ def advise(
     rows: Sequence[StatusRow],
     served: str = "",
     pending: Collection[str] = (),
-) -> tuple[str, ...]:
+) -> tuple[Coded, ...]:
     """Return the lines of advice; none for a healthy cluster.
 
     `served` is what this computer remembers of the cluster when no host does. Members with expired certificates look
@@ -49,39 +50,40 @@ def advise(
     mute = {row.node for row in expired} & {*silent(now)}
     found = [each for each in diagnose(cluster, now) if each.row.node not in pending]
     return (
-        *_certificates(expired),
+        *coded("certificate-expired", _certificates(expired)),
         *_told(found, Fault.COPY),
         *_told(found, Fault.DATA_GONE),
-        *_quorum(cluster, now, served),
-        *_unlisted(now, rows),
-        *_denied(cluster, now),
+        *coded("several-clusters", _clusters(now)),
+        *(() if now.has_quorum or now.denied or unasked(cluster, now) else _quorum(cluster, now, served)),
+        *coded("not-in-inventory", _unlisted(now, rows)),
+        *coded("auth-denied", _denied(cluster, now)),
         *_told([each for each in found if each.row.node not in mute], Fault.DOWN),
         *(_upkeep(cluster, now, rows, found) if now.has_quorum or now.denied else ()),
         *_told(found, Fault.RISK),
-        *(_even(cluster, now) if (now.has_quorum or now.denied) and not pending else ()),
-        *_certificates([row for row in rows if row not in expired]),
+        *coded("even-voters", _even(cluster, now) if (now.has_quorum or now.denied) and not pending else ()),
+        *coded("certificate-expiring", _certificates([row for row in rows if row not in expired])),
     )
 
 
-def _told(found: Sequence[Diagnosis], fault: Fault) -> Iterable[str]:
+def _told(found: Sequence[Diagnosis], fault: Fault) -> Iterable[Coded]:
     """Return the advice for one kind of fault. Advice that covers two members appears once."""
     return dict.fromkeys(each.advice for each in found if each.fault is fault)
 
 
 def _upkeep(
     cluster: ClusterSpec, now: ClusterState, rows: Sequence[StatusRow], found: Sequence[Diagnosis]
-) -> Iterator[str]:
+) -> Iterator[Coded]:
     """Yield the advice that needs a quorum to be followed."""
-    yield from map(str, standing(now, rows))
+    yield from coded("alarm", map(str, standing(now, rows)))
     if away := moved(cluster, now):
-        yield (
-            f"the inventory has new addresses for {', '.join(away)}: run `readdress` to move the members there"
-        )
+        said = f"the inventory has new addresses for {', '.join(away)}"
+        yield Coded("new-address", f"{said}: run `readdress` to move the members there")
     yield from _told(found, Fault.MEMBERSHIP)
-    yield from _versions(cluster, now)
+    yield from coded("mixed-versions", _versions(cluster, now))
+    yield from coded("downgrade-unfinished", under_way(now))
     if not any(NOSPACE in row.alarms for row in rows):  # the alarm has its own advice
-        yield from _room(cluster, now)
-    yield from _lag(rows)
+        yield from coded("quota-nearly-full", _room(cluster, now))
+    yield from coded("behind", _lag(rows))
 
 
 def _even(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
@@ -94,32 +96,41 @@ def _even(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
         )
 
 
-def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[str]:
+def _clusters(now: ClusterState) -> Iterator[str]:
     if len(now.cluster_ids) > 1:
         found = ", ".join(f"{id:x} on {' '.join(nodes)}" for id, nodes in now.cluster_ids.items())
         yield f"more than one cluster responds: {found}. Only one of them can be the inventory's cluster"
         yield from (f"{name} {what}" for name, what in others(now).items())
-    if now.has_quorum or now.denied or unasked(cluster, now):
-        return
+
+
+def _quorum(cluster: ClusterSpec, now: ClusterState, served: str) -> Iterator[Coded]:
     if served:
-        yield f"no host shows that it was ever a member, but certs/{cluster.name} records {served}. {BLANK}"
+        said = f"no host shows that it was ever a member, but certs/{cluster.name} records {served}"
+        yield Coded("hosts-blank", f"{said}. {BLANK}")
     elif strays := unowned_data(now):
-        yield (
+        yield Coded(
+            "unknown-data",
             f"{cluster.paths.data} on {' '.join(strays)} holds the data of an unknown etcd cluster. It may be the last "
-            "copy, so leave it untouched. For a new cluster, list other hosts in `nodes`"
+            "copy, so leave it untouched. For a new cluster, list other hosts in `nodes`",
         )
     elif now.hosts and len(never_deployed(now)) == len(now.hosts):
-        yield f"etcd is not installed on {' '.join(never_deployed(now))}: run `deploy`"
+        yield Coded(
+            "not-installed", f"etcd is not installed on {' '.join(never_deployed(now))}: run `deploy`"
+        )
     elif not now.hosts:
-        yield "no host could be checked, so the state of the cluster is unknown"
+        yield Coded("unreachable", "no host could be checked, so the state of the cluster is unknown")
     elif not endpoints(now):
-        yield f"no member responds: {advise_start_or_replace(cluster, now)}. `logs` shows etcd's last messages"
+        way = advise_start_or_replace(cluster, now)
+        yield Coded("no-quorum", f"no member responds: {way}. `logs` shows etcd's last messages")
     elif not any(endpoint.leader for endpoint in endpoints(now).values()):
         way = "a majority of the voters must run and reach each other on the peer port"
         wait = quorum_has_data(cluster, now) and not majority_readdressed(cluster, now)
-        yield f"there is no leader: {way if wait else advise_start_or_replace(cluster, now)}"
+        yield Coded(
+            "no-quorum", f"there is no leader: {way if wait else advise_start_or_replace(cluster, now)}"
+        )
     else:
-        yield "no member responds to a linearizable read: writes have stopped until a majority is back"
+        said = "no member responds to a linearizable read: writes have stopped until a majority is back"
+        yield Coded("no-quorum", said)
 
 
 def _unlisted(now: ClusterState, rows: Sequence[StatusRow]) -> Iterator[str]:
@@ -151,7 +162,6 @@ def _versions(cluster: ClusterSpec, now: ClusterState) -> Iterator[str]:
         releases = [Version(*order(version)) for version in found if order(version)] or [cluster.version]
         way = "" if any(under_way(now)) else f": {together(releases, cluster.version)}"
         yield f"mixed versions: {seen}. The cluster runs as the lowest version until all members match{way}"
-    yield from under_way(now)
 
 
 def together(known: Collection[Version], wanted: Version) -> str:

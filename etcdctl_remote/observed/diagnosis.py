@@ -6,6 +6,7 @@ import enum
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
+from ..codes import Coded
 from ..desired.host.identity import member_id
 from ..desired.inventory.model import ClusterSpec
 from . import data_loss, matching
@@ -40,11 +41,11 @@ class Diagnosis:
 
     row: StatusRow
     fault: Fault
-    advice: str
+    advice: Coded
     """Names the member, what was seen, and the task that helps."""
 
 
-_Found = Iterator[tuple[StatusRow, str]]
+_Found = Iterator[tuple[StatusRow, Coded]]
 
 
 def diagnose(cluster: ClusterSpec, now: ClusterState) -> tuple[Diagnosis, ...]:
@@ -93,36 +94,35 @@ def _data_gone(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow
     ]
     for row, host, what in found:
         if host.unit.running:
-            yield row, f"{host.node} {data_loss.runs_without_data_advice(host.node, what)}"
+            yield (
+                row,
+                Coded("data-lost", f"{host.node} {data_loss.runs_without_data_advice(host.node, what)}"),
+            )
     for row, host, what in found:
         if way := unmounted(host):
-            yield row, f"{host.node} is down: {way}"
+            yield row, Coded("disk-unmounted", f"{host.node} is down: {way}")
         elif not host.unit.running:
             way = data_loss.advise_replacement(cluster, now, host.node)
-            yield row, f"{host.node} has no data: {what}. {data_loss.NEVER_START} {way}"
+            yield row, Coded("data-lost", f"{host.node} has no data: {what}. {data_loss.NEVER_START} {way}")
 
 
 def _membership(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     """A new node that can replace a lost member comes first: one replacement fixes both."""
     paired = {name: str(place) for place in vacancies(cluster, now, seen) for name in (place.lost, place.new)}
     names = {row: row.node or matching.name_argument(cluster, now, row.id or 0) for row in seen}
-    yield from ((row, paired[name]) for row, name in names.items() if name in paired)
+    yield from ((row, Coded("replaceable", paired[name])) for row, name in names.items() if name in paired)
     for row, name in names.items():
         if name in paired:
             continue
         if row.node is None:
-            yield (
-                row,
-                f"member {row.id or 0:x}: {row.error}. Add it to the inventory, or run `remove-node --name {name}`",
-            )
+            way = f"Add it to the inventory, or run `remove-node --name {name}`"
+            yield row, Coded("not-in-inventory", f"member {row.id or 0:x}: {row.error}. {way}")
         elif row.role == "unstarted" and not data_loss.lost(cluster, now, row):
-            yield row, f"{name} is in the member list but never started: {_first_start(cluster, now, row)}"
+            way = _first_start(cluster, now, row)
+            yield row, Coded("never-started", f"{name} is in the member list but never started: {way}")
         elif row.role == "not a member":
-            task = data_loss.joining(now.hosts.get(name))
-            yield (
-                row,
-                f"{name} is in the inventory but not in the member list: run `{task} --name {name}` to add it",
-            )
+            way = f"run `{data_loss.joining(now.hosts.get(name))} --name {name}` to add it"
+            yield row, Coded("not-a-member", f"{name} is in the inventory but not in the member list: {way}")
 
 
 def _first_start(cluster: ClusterSpec, now: ClusterState, row: StatusRow) -> str:
@@ -152,12 +152,11 @@ def _identity(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]
             node, host = cluster.node(row.node), now.hosts.get(row.node)
             name = host.marker.name if host and host.marker else member.name
             if name not in ("", node.name):
-                yield row, f"its member is named {name}: {matching.advise_name(cluster, node.name, name)}"
+                way = matching.advise_name(cluster, node.name, name)
+                yield row, Coded("wrong-name", f"its member is named {name}: {way}")
             elif (wanted := matching.peer_url(cluster, node)) not in ("", *member.peer_urls):
-                yield (
-                    row,
-                    f"its peer URL in the inventory is {wanted}: {matching.advise_peer_url(cluster, node, member)}",
-                )
+                way = matching.advise_peer_url(cluster, node, member)
+                yield row, Coded("new-address", f"its peer URL in the inventory is {wanted}: {way}")
 
 
 def _down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
@@ -170,48 +169,52 @@ def _down(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) ->
                     "if it never comes back, put a new host at its address, then run "
                     f"`replace-node --name {row.node}`"
                 )
-            yield row, "; ".join(filter(None, (f"the state of {row.node} is unknown: {row.error}", way)))
+            said = f"the state of {row.node} is unknown: {row.error}"
+            yield row, Coded("unreachable", f"{said}; {way}" if way else said)
         elif row.node and (advice := _ailing(cluster, now, row, now.hosts[row.node])):
             yield row, advice
 
 
-def _ailing(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostState) -> str:
-    """Explain why a member on a reachable host is unhealthy or would not start again; empty if it is fine."""
+def _ailing(cluster: ClusterSpec, now: ClusterState, row: StatusRow, host: HostState) -> Coded | None:
+    """Explain why a member on a reachable host is unhealthy or would not start again; None if it is fine."""
     name, way = host.node, data_loss.advise_start(cluster, now)
     if data_loss.lost(cluster, now, row):
-        return ""
-    if found := another(now, host) or explained(cluster, now, name):
-        return f"{name} {found}"
+        return None
+    if found := another(now, host):
+        return Coded("wrong-data", f"{name} {found}")
+    if found := explained(cluster, now, name):
+        return Coded("needs-repair" if host.well or host.denied else "unhealthy", f"{name} {found}")
     if name in data_loss.silent(now) and (now.has_quorum or (row.down and way == data_loss.CHECK)):
-        return f"{name} {silence(cluster, now, name)}"
+        return Coded("unhealthy", f"{name} {silence(cluster, now, name)}")
     if not row.down or name in data_loss.unowned_data(now):
-        return ""
+        return None
     if has_data_only(host):
-        return f"{name} has its data, but etcd is not installed: run `deploy`"
+        return Coded("not-installed", f"{name} has its data, but etcd is not installed: run `deploy`")
     if name in (blank := data_loss.never_deployed(now)):
         first = f"get the quorum back first: {way}" if now.formed else "run `deploy`"
-        return f"etcd is not installed on {name}: {first}" if len(blank) < len(now.hosts) else ""
+        said = Coded("not-installed", f"etcd is not installed on {name}: {first}")
+        return said if len(blank) < len(now.hosts) else None
     state = "is running but unhealthy" if name in data_loss.silent(now) else "is down"
-    return f"{name} {state}: {row.error}. See `logs --node {name}`, then {way}"
+    return Coded("unhealthy", f"{name} {state}: {row.error}. See `logs --node {name}`, then {way}")
 
 
 def _risks(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
         if (host := now.hosts.get(row.node or "")) and host.installed:
             if warning := few_inodes(host):
-                yield row, warning
+                yield row, Coded("few-inodes", warning)
             if host.well and host.unit.enabled == "disabled":
-                yield (
-                    row,
-                    f"{host.node} would not start after a reboot, because etcd.service is disabled: run `deploy`",
-                )
+                said = f"{host.node} would not start after a reboot, because etcd.service is disabled"
+                yield row, Coded("unit-disabled", f"{said}: run `deploy`")
 
 
 def _copies(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
-    return ((row, f"{row.node} {copy}") for row in seen if (copy := copied(now, row.node or "")))
+    for row in seen:
+        if copy := copied(now, row.node or ""):
+            yield row, Coded("cloned-host", f"{row.node} {copy}")
 
 
 def _learners(cluster: ClusterSpec, now: ClusterState, seen: Sequence[StatusRow]) -> _Found:
     for row in seen:
         if row.node and row.role == "learner":
-            yield row, f"`add-node --name {row.node}` promotes it once it has caught up"
+            yield row, Coded("learner", f"`add-node --name {row.node}` promotes it once it has caught up")

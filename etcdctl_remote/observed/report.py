@@ -6,6 +6,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Literal
 
+from ..codes import Coded
 from ..desired.inventory.model import ClusterSpec
 from .advice import advise, order
 from .diagnosis import Fault, diagnose, listed
@@ -29,7 +30,7 @@ class Status:
     tolerates: int | None
     """How many more voters may be lost; -1 if writes have stopped, None if unknown."""
     members: tuple[StatusRow, ...]
-    advice: tuple[str, ...] = ()
+    advice: tuple[Coded, ...] = ()
     ailing: tuple[str, ...] = ()
     """The members that are unhealthy, or would not start again."""
     alarms: tuple[str, ...] = ()

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal
 
+from ..codes import Coded
 from ..desired.inventory.model import ClusterSpec, NodeSpec
 from .auth import denial
 from .matching import at, member_of, peer_url
@@ -72,22 +73,22 @@ def endpoints(now: ClusterState) -> dict[str, Endpoint]:
     return {node: host.endpoint for node, host in now.hosts.items() if host.endpoint}
 
 
-def why_down(node: str, now: ClusterState) -> str:
+def why_down(node: str, now: ClusterState) -> Coded:
     """Explain why a node's member does not respond."""
     host = now.hosts.get(node)
     if host is None:
-        return now.unreachable.get(node, "not observed")
+        return Coded("unreachable", now.unreachable.get(node, "not observed"))
     if host.unit.frozen:
-        return "etcd is frozen"
+        return Coded("frozen", "etcd is frozen")
     if host.unit.enabled == "masked" and not host.unit.running:
-        return "etcd.service is masked"
+        return Coded("masked", "etcd.service is masked")
     if not host.unit.running:
         result = host.unit.result if host.unit.result not in ("", "success") else host.unit.sub
         state = "crashing" if host.unit.sub == "auto-restart" else host.unit.active
-        return f"etcd is {state} ({result})"
+        return Coded("not-running", f"etcd is {state} ({result})")
     if host.denied:
-        return denial(node, host)
-    return host.endpoint_error or "etcd does not respond"
+        return Coded("auth-denied", denial(node, host))
+    return Coded("no-response", host.endpoint_error or "etcd does not respond")
 
 
 # -- rows ------------------------------------------------------------------------------------
@@ -155,7 +156,7 @@ def _complaint(host: HostState | None) -> str:
     said = [*host.endpoint.complaints]
     if host.members is None and host.members_error:
         said.append(denial(host.node, host) if host.denied else host.members_error)
-    return "; ".join(said)
+    return Coded("etcd-error", "; ".join(said)) if said else ""
 
 
 def _nodeless_row(member: Member, alarms: Mapping[int, tuple[str, ...]]) -> StatusRow:
@@ -168,5 +169,5 @@ def _nodeless_row(member: Member, alarms: Mapping[int, tuple[str, ...]]) -> Stat
         member.id,
         role if member.started else "unstarted",
         alarms=alarms.get(member.id, ()),
-        error=error,
+        error=Coded("not-in-inventory", error),
     )

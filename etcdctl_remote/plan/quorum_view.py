@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from functools import cached_property
+from typing import Literal
 
+from ..codes import Coded
 from ..observed.auth import denial
 from ..observed.state import CORRUPT, NOBODY, ClusterState, HostState, Member
 
@@ -49,14 +51,14 @@ class MemberView:
     def why(self) -> str:
         """Say why it does not count; empty if it does."""
         if not self.started:
-            return f"{self.name} never started"
+            return Coded("never-started", f"{self.name} never started")
         if not self.known:
-            return f"{self.name} is not in the inventory"
+            return Coded("not-in-inventory", f"{self.name} is not in the inventory")
         if not self.live:
-            return f"{self.name} does not respond"
+            return Coded("no-response", f"{self.name} does not respond")
         if self.lag > LAG:
-            return f"{self.name} is {self.lag} entries behind"
-        return f"{self.name} has corrupt data" if self.corrupt else self.unsteady
+            return Coded("behind", f"{self.name} is {self.lag} entries behind")
+        return Coded("corrupt", f"{self.name} has corrupt data") if self.corrupt else self.unsteady
 
 
 @dataclass(frozen=True)
@@ -66,7 +68,7 @@ class QuorumView:
     members: tuple[MemberView, ...]
     nodes: tuple[str, ...] = ()
     """The nodes of the inventory that were observed."""
-    untold: str = ""
+    untold: Coded | Literal[""] = ""
     """Why no verdict is possible: etcd's auth denies access, two clusters respond, or a CORRUPT alarm names no member."""
     uncertain: tuple[str, ...] = ()
     """Nodes whose etcd is running but does not report whether it has a quorum."""
@@ -106,14 +108,16 @@ def owners(now: ClusterState) -> dict[int, str]:
     return found
 
 
-def _untold(now: ClusterState) -> str:
+def _untold(now: ClusterState) -> Coded | Literal[""]:
     if now.denied:
-        return "; ".join(f"{node}: {denial(node, now.hosts[node])}" for node in now.denied)
+        said = "; ".join(f"{node}: {denial(node, now.hosts[node])}" for node in now.denied)
+        return Coded("auth-denied", said)
     if len(now.cluster_ids) > 1:
         ids = ", ".join(f"{id:x} on {' '.join(on)}" for id, on in now.cluster_ids.items())
-        return f"more than one cluster responds: {ids}"
+        return Coded("several-clusters", f"more than one cluster responds: {ids}")
     if _accused(now) == {NOBODY}:
-        return f"the members hold different data, and the alarm {CORRUPT} does not name the faulty one: see `alarms`"
+        said = f"the members hold different data, and the alarm {CORRUPT} does not name the faulty one"
+        return Coded("corrupt", f"{said}: see `alarms`")
     return ""
 
 
@@ -205,9 +209,9 @@ def _leaving(name: str, host: HostState) -> str:
 
 def _unsteady(name: str, host: HostState) -> str:
     if leaving := _leaving(name, host):
-        return leaving
+        return Coded("host-busy", leaving)
     if host.unit.ending:
-        return f"etcd is about to restart on {name}"
+        return Coded("restarting", f"etcd is about to restart on {name}")
     if host.booted is not None and host.booted < JUST_BOOTED:
-        return f"{name} booted only {host.booted:.0f} s ago"
+        return Coded("just-booted", f"{name} booted only {host.booted:.0f} s ago")
     return ""

@@ -49,7 +49,7 @@ PKI = "/etc/etcd/pki/current"
 BLANK = """systemctl kill -s KILL etcd; systemctl disable -q --now etcd
 rm -rf /etc/etcd /var/lib/etcd /etc/systemd/system/etcd.service /usr/local/bin/etcd*; systemctl daemon-reload"""
 """Leaves what another machine with the same address and the release would be."""
-ERROR = {"error", "hint", "hosts"}
+ERROR = {"error", "error_code", "hint", "hosts", "host_codes"}
 """The keys of an error as JSON."""
 
 _TASKS = "|".join(re.escape(name) for name in namespace.task_names if not name.startswith(("init", "lab.")))

@@ -178,6 +178,8 @@ def test_an_error_in_json_is_one_document(task: str, tmp_path: Path) -> None:
         "hint": "go to the folder of your inventory, or give its path with -i; for a new cluster, run "
         "`init --cluster NAME --node NAME=ADDRESS -i /nonexistent/inventory.yaml`",
         "hosts": {},
+        "error_code": "usage",
+        "host_codes": {},
     }
     assert "error: /nonexistent" in done.stderr
 

@@ -26,6 +26,7 @@ from ...backups.manifest import APART, SUFFIX, Drill, Manifest, name_of, pki_of
 from ...backups.seal import SUFFIX as SEALED
 from ...backups.seal import seal
 from ...backups.spool import refuse_full, write
+from ...codes import Coded, coded
 from ...desired.inventory.model import ClusterSpec, Version
 from ...desired.layout import Layout
 from ...errors import Failed, Problem, Refused, UsageError
@@ -52,7 +53,7 @@ class Saved:
     manifest: Manifest
     stored: tuple[str, ...]
     """Where it was stored."""
-    problems: tuple[str, ...] = ()
+    problems: tuple[Coded, ...] = ()
     """What is wrong with the backup or with a store: it is not tested, or not stored everywhere."""
     made: tuple[str, ...] = ()
     """Newly created folders, except those beside the inventory. A disk that should be mounted there may be missing."""
@@ -80,7 +81,7 @@ def backup(
     taken_at = datetime.now(UTC) - max(apart, timedelta(0))
     path = folder / name_of(cluster.name, taken_at)
     found = _save_snapshot(doing, source, path, taken_at)
-    problems: tuple[str, ...] = ()
+    problems: tuple[Coded, ...] = ()
     if drill:
         found, problems = _drill(doing, now, found, path)
     if cluster.backup.encrypt:
@@ -91,7 +92,7 @@ def backup(
     stored, refused = _store(doing, stores, _files(found, path, pki))
     home = cluster.source.parent
     made = [store.url for store in stores if store.made and not Path(store.url).is_relative_to(home)]
-    return Saved(found, stored, (*problems, *refused), tuple(made))
+    return Saved(found, stored, (*problems, *coded("backup-not-stored", refused)), tuple(made))
 
 
 def clock_offset_note(now: ClusterState, here: datetime) -> timedelta:
@@ -116,7 +117,7 @@ def _misdated(apart: timedelta) -> str:
 
 def _drill(
     doing: StageReporter, now: ClusterState, found: Manifest, path: Path
-) -> tuple[Manifest, tuple[str, ...]]:
+) -> tuple[Manifest, tuple[Coded, ...]]:
     """Test-restore it and say what is wrong. It is stored whatever the result: it may be the last snapshot ever."""
     at = DrillSite(doing.session, now, Version.leading(found.version))
     try:
@@ -126,15 +127,14 @@ def _drill(
         failed = Drill(
             datetime.now(UTC).replace(microsecond=0), LAPTOP, ok=False, seconds=0.0, said=problem.message
         )
-        return found.after(failed), (
-            f"the snapshot is stored, but is not a usable backup: {problem.message}",
-        )
+        said = f"the snapshot is stored, but is not a usable backup: {problem.message}"
+        return found.after(failed), (Coded("backup-damaged", said),)
     except Problem as problem:
-        return found, (f"the snapshot is stored, but has had no test restore: {problem}",)
+        said = f"the snapshot is stored, but has had no test restore: {problem}"
+        return found, (Coded("backup-untested", said),)
     found = replace(found, content=restored.content).after(result)
-    if result.ok:
-        return found, ()
-    return found, (f"the snapshot is stored, but does not match the data of {found.node}: {result.said}",)
+    said = f"the snapshot is stored, but does not match the data of {found.node}: {result.said}"
+    return found, () if result.ok else (Coded("backup-differs", said),)
 
 
 def refuse_locked_out(cluster: ClusterSpec) -> None:

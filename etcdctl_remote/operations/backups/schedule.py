@@ -261,7 +261,7 @@ def show(session: Session, program: Path) -> ScheduleReport:
 
     found = session.fleet.each(ask, doing="list backups")
     kept = {name: node for name, node in found.items() if isinstance(node, OnNode)}
-    lost = {name: bare(name, problem) for name, problem in session.unreachable.items()}
+    lost: dict[str, str] = {name: bare(name, problem) for name, problem in session.unreachable.items()}
     lost |= {name: why for name, why in found.items() if isinstance(why, str)}
     return ScheduleReport(cluster.name, kept, lost, datetime.now(UTC), cron(cluster, program))
 

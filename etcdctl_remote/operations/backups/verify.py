@@ -18,6 +18,7 @@ from ...backups.manifest import Drill, Manifest
 from ...backups.order import newest_first
 from ...backups.provenance import Provenance, read_provenance
 from ...backups.store import Sent, Store
+from ...codes import Coded
 from ...desired.inventory.model import Version
 from ...errors import Problem, Refused, UsageError
 from ...observed.state import ClusterState
@@ -123,9 +124,9 @@ class _Run:
                 restored = self._fetch_and_restore(known, store, sent)
         except (Damaged, Unrestorable) as error:
             drill = Drill(at, LAPTOP, ok=False, seconds=0.0, said=error.message)
-            return Verified(known.after(drill), store.url, error.message)
+            return Verified(known.after(drill), store.url, Coded("backup-damaged", error.message))
         except Problem as error:
-            return Verified(known, store.url, error.message)
+            return Verified(known, store.url, Coded("backup-untested", error.message))
         drill = Drill(at, restored.where, ok=True, seconds=restored.seconds)
         return Verified(replace(known, content=restored.content).after(drill), store.url)
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from ... import untrusted
+from ...codes import Coded
 from ...desired.host.spec import DirSpec, FileSpec
 from ...desired.inventory.model import ClusterSpec
 from ...desired.layout import Layout
@@ -86,15 +87,16 @@ def read(now: ClusterState) -> Iterator[PendingChange]:
             yield PendingChange(node, Task(note[1]), note[2], int(note[3], 16))
 
 
-def advice(cluster: ClusterSpec, now: ClusterState) -> dict[str, str]:
+def advice(cluster: ClusterSpec, now: ClusterState) -> dict[str, Coded]:
     """Name, by node, the command to run again: other advice about that node could undo it.
 
     Never for a voter: a stale or forged note must not make a working member look unfinished.
     """
     voters = {voter.name for voter in now.voters if voter.started}
     others = {node.name for node in cluster.nodes} - voters if voters else set()
+    again = "has not finished: run it again before you do anything else to"
     return {
-        name: f"`{change.command}` has not finished: run it again before you do anything else to {name}"
+        name: Coded("member-change-unfinished", f"`{change.command}` {again} {name}")
         for change in read(now)
         for name in sorted(change.names & others)
     }

@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from ... import scripts
+from ...codes import Coded
 from ...desired.inventory.model import NodeSpec, url
 from ...errors import Problem, Unreachable, answered, bare, none_reached
 from ...observed import etcdctl
@@ -59,7 +60,9 @@ def _judged(found: EndpointHealth, told: Endpoint | None, different: str) -> End
     alarms = dict.fromkeys(kind for _, kind in (told.alarms if told else ()))
     alarm = f"active alarm: {', '.join(alarms)}; see `status`" if alarms else ""
     wrong = "; ".join(each for each in (alarm, different if told else "") if each)
-    return replace(found, healthy=False, error=wrong) if found.healthy and wrong else found
+    return (
+        replace(found, healthy=False, error=Coded("unhealthy", wrong)) if found.healthy and wrong else found
+    )
 
 
 def _ask(session: Session, host: Host) -> tuple[EndpointHealth, Endpoint | None]:
@@ -93,17 +96,18 @@ def _read(session: Session, node: NodeSpec, answer: str, stderr: str) -> Endpoin
         healthy, took, error = etcdctl.health(answer)
         there = etcdctl.asked(answer)
     except ValueError:
-        return EndpointHealth(node.name, endpoint, False, None, etcdctl.error_line(stderr) or "no answer")
+        said = Coded("unhealthy", etcdctl.error_line(stderr) or "no answer")
+        return EndpointHealth(node.name, endpoint, False, None, said)
     if not healthy and error in etcdctl.VAGUE:
         error = etcdctl.error_line(f"{stderr}\n{error}")
     if there not in ("", url(node.bind, session.cluster.ports.client)):
         endpoint = there
-    return EndpointHealth(node.name, endpoint, healthy, took, error)
+    return EndpointHealth(node.name, endpoint, healthy, took, error and Coded("unhealthy", error))
 
 
 def _lost(session: Session, node: NodeSpec, problem: Problem | None) -> EndpointHealth:
     endpoint = (
         session.cluster.client_url(node) if node.address else url(node.host, session.cluster.ports.client)
     )
-    why = bare(node.name, problem) if problem else "unreachable"
+    why = bare(node.name, problem) if problem else Coded("unreachable", "unreachable")
     return EndpointHealth(node.name, endpoint, False, None, why, asked=False)

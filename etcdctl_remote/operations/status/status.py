@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from ...codes import Coded, coded
 from ...desired.layout import Layout
 from ...errors import NotOurs, none_reached
 from ...observed.ailments import cause
@@ -55,11 +56,12 @@ def status(session: Session) -> Status:
     advice = () if restore_state.unfinished(cluster, now) else found.advice
     if theirs := [str(problem) for problem in session.unreachable.values() if isinstance(problem, NotOurs)]:
         # If this cluster has not formed, the usual advice to deploy would replace the other etcd.
-        advice = advice if now.formed else tuple(" ".join(line.split()) for line in theirs)
+        advice = advice if now.formed else tuple(Coded("not-ours", " ".join(line.split())) for line in theirs)
     advice = (*dict.fromkeys(pending.values()), *advice)
     _mention_old_ca(session, held)
-    network = (*_apart(session, now), *_blocked(session, held, now))
-    return replace(found, advice=(*_first(session, now), *network, *advice, *_waiting(held)))
+    network = coded("no-peer-link", (*_apart(session, now), *_blocked(session, held, now)))
+    waiting = coded("ca-replacement-unfinished", _waiting(held))
+    return replace(found, advice=(*_first(session, now), *network, *advice, *waiting))
 
 
 def _waiting(held: Generation | None) -> tuple[str, ...]:
@@ -108,25 +110,24 @@ def _blocked(session: Session, held: Generation | None, now: ClusterState) -> It
         yield from {finding.node: f"{finding.node}: {finding.message}" for finding in found}.values()
 
 
-def _first(session: Session, now: ClusterState) -> Iterator[str]:
+def _first(session: Session, now: ClusterState) -> Iterator[Coded]:
     """Yield the most urgent advice: an unfinished restore, wrong names, lost certificates, blank hosts with backups."""
     if note := restore_state.unfinished(session.cluster, now):
-        yield f"{note} has not finished: {restore_state.advice(session.cluster, note)}"
-    yield from (
-        f"{name} {what}" for name, what in misnamed(session.cluster, now).items() if not copied(now, name)
-    )
-    yield from (f"{name}: {what}" for name, what in unguarded(now).items())
+        way = restore_state.advice(session.cluster, note)
+        yield Coded("restore-unfinished", f"{note} has not finished: {way}")
+    wrong = misnamed(session.cluster, now).items()
+    yield from (Coded("wrong-name", f"{name} {what}") for name, what in wrong if not copied(now, name))
+    yield from (Coded("start-unguarded", f"{name}: {what}") for name, what in unguarded(now).items())
     if now.formed and lost_certificates.gone(session):
         way = lost_certificates.advise_restore(session.cluster)
-        yield f"the certificates of {session.cluster.name} are missing on this computer: {way}"
+        said = f"the certificates of {session.cluster.name} are missing on this computer"
+        yield Coded("store-missing", f"{said}: {way}")
     if now.has_quorum and lost_certificates.keyless(session):
-        yield f"the CA keys are lost, so no certificate can be issued: {lost_certificates.NEW_KEYS}"
-    if (
-        now.hosts
-        and len(never_deployed(now)) == len(now.hosts)
-        and (backups := backups_note(session.cluster))
-    ):
-        yield backups
+        way = lost_certificates.NEW_KEYS
+        yield Coded("ca-keys-lost", f"the CA keys are lost, so no certificate can be issued: {way}")
+    blank = now.hosts and len(never_deployed(now)) == len(now.hosts)
+    if blank and (backups := backups_note(session.cluster)):
+        yield Coded("backups-exist", backups)
 
 
 def _served(held: Generation | None, now: ClusterState) -> str:

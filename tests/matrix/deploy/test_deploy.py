@@ -123,7 +123,7 @@ def test_health_as_json(largest: Cluster) -> None:
     assert found["cluster"] == largest.lab.name
     assert found["healthy"] is True
     for endpoint, node in zip(found["endpoints"], largest.lab.nodes, strict=True):
-        assert endpoint.keys() == {"node", "endpoint", "healthy", "took_ms", "error"}
+        assert endpoint.keys() == {"node", "endpoint", "healthy", "took_ms", "error", "error_code"}
         assert (endpoint["node"], endpoint["endpoint"]) == (node.name, f"https://{node.address}:2379")
         assert endpoint["healthy"] is True
         assert 0 < endpoint["took_ms"] < 5000

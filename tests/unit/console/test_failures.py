@@ -34,6 +34,8 @@ def test_json_has_the_document_too() -> None:
         "error": "connect failed on 2 hosts",
         "hint": "check the addresses",
         "hosts": {"n1": "10.0.0.11:22: timed out", "n2": "10.0.0.12:22: refused"},
+        "error_code": "unreachable",
+        "host_codes": {"n1": "unreachable", "n2": "unreachable"},
     }
     assert err.getvalue().startswith("error: connect failed on 2 hosts\n")
 
@@ -46,6 +48,8 @@ def test_one_host_is_named_once() -> None:
         "error": "n3: timed out",
         "hint": "see that it is up",
         "hosts": {"n3": "timed out"},
+        "error_code": "unreachable",
+        "host_codes": {"n3": "unreachable"},
     }
     assert err.getvalue() == "error: n3: timed out\n  → see that it is up\n"
 

@@ -81,6 +81,7 @@ def test_the_list_as_a_document(journal: Path) -> None:
         "outcome": "failed",
         "steps": 0,
         "message": "deploy failed on n1",
+        "message_code": None,
     }
 
 

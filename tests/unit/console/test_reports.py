@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from etcdctl_remote.codes import Coded
 from etcdctl_remote.console import reports
 from etcdctl_remote.console.style import ansi, plain
 from etcdctl_remote.observed.etcdctl import milliseconds
@@ -22,10 +23,10 @@ STATUS = Status(
     (
         StatusRow("n1", 0xA1, "leader", "3.6.14", 20480, 16384, 3, 1000, 0, cert_days=365),
         StatusRow("n2", 0xA2, "voter", "3.6.14", 26214400, 16384, 3, 998, 2, ("NOSPACE",), 12),
-        StatusRow("n3", 0xA3, "unreachable", error="timed out"),
+        StatusRow("n3", 0xA3, "unreachable", error=Coded("unreachable", "timed out")),
         StatusRow(None, 0xA4, "unstarted", error="a stranger"),
     ),
-    ("do something",),
+    (Coded("behind", "do something"),),
     ailing=("n3",),
 )
 
@@ -109,8 +110,11 @@ def test_the_status_document() -> None:
         "alarms": ["NOSPACE"],
         "cert_days": 12,
         "error": None,
+        "error_code": None,
         "denied": False,
     }
+    assert (members[2]["error"], members[2]["error_code"]) == ("timed out", "unreachable")
+    assert (document["advice"], document["advice_codes"]) == (["do something"], ["behind"])
     assert (members[3]["node"], members[2]["version"]) == (None, None)
 
 
@@ -118,8 +122,16 @@ HEALTH = Health(
     "demo",
     (
         EndpointHealth("n1", "https://172.27.129.105:2379", True, 2.192932),
-        EndpointHealth("n2", "https://172.27.129.111:2379", False, 5000.1, "context deadline exceeded"),
-        EndpointHealth("n3", "https://172.27.129.112:2379", False, None, "Active Alarm(s): NOSPACE "),
+        EndpointHealth(
+            "n2",
+            "https://172.27.129.111:2379",
+            False,
+            5000.1,
+            Coded("timed-out", "context deadline exceeded"),
+        ),
+        EndpointHealth(
+            "n3", "https://172.27.129.112:2379", False, None, Coded("unhealthy", "Active Alarm(s): NOSPACE ")
+        ),
     ),
 )
 
@@ -160,6 +172,7 @@ def test_the_health_document() -> None:
                 "healthy": True,
                 "took_ms": 2.192932,
                 "error": None,
+                "error_code": None,
             },
             {
                 "node": "n2",
@@ -167,6 +180,7 @@ def test_the_health_document() -> None:
                 "healthy": False,
                 "took_ms": 5000.1,
                 "error": "context deadline exceeded",
+                "error_code": "timed-out",
             },
             {
                 "node": "n3",
@@ -174,6 +188,7 @@ def test_the_health_document() -> None:
                 "healthy": False,
                 "took_ms": None,
                 "error": "Active Alarm(s): NOSPACE ",
+                "error_code": "unhealthy",
             },
         ],
     }

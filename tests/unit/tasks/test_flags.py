@@ -43,7 +43,13 @@ def test_problems_in_json(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(Exit):
         raising(Unreachable("no", "try", {"n1": "gone"}))(Context(), output="json")
     told = capsys.readouterr()
-    assert json.loads(told.out) == {"error": "no", "hint": "try", "hosts": {"n1": "gone"}}
+    assert json.loads(told.out) == {
+        "error": "no",
+        "hint": "try",
+        "hosts": {"n1": "gone"},
+        "error_code": "unreachable",
+        "host_codes": {"n1": "unreachable"},
+    }
 
 
 @pytest.mark.parametrize(

@@ -15,6 +15,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from etcdctl_remote import scripts
+from etcdctl_remote.codes import code_of
 from etcdctl_remote.desired.layout import Layout
 from etcdctl_remote.errors import ConnectionLost, LoginFailed, Problem, TimedOut, Unreachable, UsageError
 from etcdctl_remote.observed.report import EndpointHealth
@@ -47,6 +48,12 @@ def test_every_endpoint_has_a_line() -> None:
         for name, answer in (("n4", MISSING), ("n2", ALARMED), ("n1", HEALTHY))
     ]
     found = health(fake_session(*hosts, unreachable={"n3": GONE}, spec=spec))
+    assert [code_of(each.error) for each in found.endpoints] == [
+        None,
+        "unhealthy",
+        "unreachable",
+        "unhealthy",
+    ]
     assert found.endpoints == (
         EndpointHealth("n1", "https://10.0.0.1:2379", True, 1.383097, ""),
         EndpointHealth("n2", "https://10.0.0.2:2379", False, 3.05, "Active Alarm(s): NOSPACE "),

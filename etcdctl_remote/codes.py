@@ -1,0 +1,30 @@
+"""Sentences with a code for scripts. A sentence may be reworded; its code never changes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+
+class Coded(str):
+    """A sentence whose code stands beside it in JSON. Write the code out: `tests/unit/test_codes.py` pins it."""
+
+    code: str
+
+    def __new__(cls, code: str, sentence: str) -> Coded:
+        """Take the code first, so that a long sentence does not hide it."""
+        made = super().__new__(cls, sentence)
+        made.code = code
+        return made
+
+    def __getnewargs__(self) -> tuple[str, str]:  # type: ignore[override]
+        return self.code, str(self)
+
+
+def coded(code: str, sentences: Iterable[str]) -> Iterator[Coded]:
+    """Give several sentences the same code."""
+    return (Coded(code, sentence) for sentence in sentences)
+
+
+def code_of(sentence: str) -> str | None:
+    """Return the code of a sentence; None if there is nothing to say."""
+    return sentence.code if isinstance(sentence, Coded) else None
