@@ -112,7 +112,7 @@ class Bench:
         self.watch.run(older.deploy())
         time.sleep(JUST_BOOTED)  # the gate waits that long for a host that came up just now
         sample = self._measure("upgrade", older.upgrade(NEWER))
-        away = max(int(told) for told in each(lab.nodes, lambda node: execute(node, AWAY)))
+        away = max(int(seconds) for seconds in each(lab.nodes, lambda node: execute(node, AWAY)))
         self.samples.add("stop to ready, upgrade", Sample(away / 1e6, 0.0, 0.0, 0))
         turns = max(map(float, each(lab.nodes, lambda node: execute(node, READY)))) - older.turned()
         self.samples.add(

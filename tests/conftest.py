@@ -203,14 +203,14 @@ def lab3(lab_factory: LabFactory) -> labs.Lab:
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     """Say what tests told, which etcd versions the run really used, and why others were not."""
     used: Counter[str] = Counter()
-    told: list[str] = []
+    summaries: list[str] = []
     verdicts: list[list[str]] = []
     for report in (*terminalreporter.getreports("passed"), *terminalreporter.getreports("failed")):
         if report.when == "call":
             named = [(name, str(value)) for name, value in report.user_properties]
             used.update({value for name, value in named if name == COVERED and report.passed})
             verdicts += [json.loads(value) for name, value in named if name == matrix.CELL]
-            told += [
+            summaries += [
                 f"{report.nodeid.rpartition('/')[2]} {value}" for name, value in named if name == SUMMARY_LINE
             ]
     missing = {
@@ -218,7 +218,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         for report in terminalreporter.getreports("skipped")
         if (found := re.search(r"no source here gives etcd (\S+) (.*)", str(report.longrepr)))
     }
-    _section(terminalreporter, "what tests tell", sorted(told))
+    _section(terminalreporter, "what tests tell", sorted(summaries))
     _section(terminalreporter, "fault matrix", [" | ".join(row) for row in sorted(verdicts)])
     if verdicts:
         _write_page(verdicts)

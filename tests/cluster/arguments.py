@@ -155,8 +155,8 @@ class _Audit:
                 continue
             if kind == EXECUTED:
                 seen.texts.append(words(content))
-            told = _TIME.search(content)
-            if told and float(told[1]) > last:
+            stamp = _TIME.search(content)
+            if stamp and float(stamp[1]) > last:
                 return
 
     def status(self) -> tuple[int, ...]:
@@ -175,13 +175,13 @@ class _Audit:
         self.socket.send(_HEADER.pack(size, kind, _REQUEST_ACK, self.number, 0) + content)
         answer, done = b"", False
         while not done or (kind == _GET and not answer):
-            told, number, content = self._receive()
-            if number == self.number and told == _ERROR:
+            tag, number, content = self._receive()
+            if number == self.number and tag == _ERROR:
                 code = -struct.unpack_from("=i", content)[0]
                 if code:
                     raise OSError(code, os.strerror(code))
                 done = True
-            elif number == self.number and told == kind:
+            elif number == self.number and tag == kind:
                 answer = content
         return answer
 

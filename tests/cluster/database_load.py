@@ -81,8 +81,8 @@ def delete(ask: GatewayClient, prefix: str, until: str = "") -> None:
 
 def sizes(lab: Lab) -> dict[str, tuple[int, int]]:
     """Return how big each member's database is, and how much of it is in use."""
-    told = each(lab.nodes, lambda node: execute(node, "etcdctl.sh endpoint status -w json"))
-    found = [json.loads(line)[0]["Status"] for line in told]
+    output = each(lab.nodes, lambda node: execute(node, "etcdctl.sh endpoint status -w json"))
+    found = [json.loads(line)[0]["Status"] for line in output]
     return {
         node.name: (status["dbSize"], status["dbSizeInUse"])
         for node, status in zip(lab.nodes, found, strict=True)

@@ -36,10 +36,10 @@ class Elections:
 
 def elections(lab: Lab, since: float) -> Elections:
     """Read all journals."""
-    told = [(node.name, line) for node in lab.nodes for line in _lines(node, since)]
-    terms = frozenset(int(found[1]) for _, line in told if (found := LED.match(line)))
-    handed = frozenset(int(found[1]) + 1 for _, line in told if (found := HANDED.match(line)))
-    followers = tuple(sorted(name for name, line in told if FOLLOWED.match(line)))
+    entries = [(node.name, line) for node in lab.nodes for line in _lines(node, since)]
+    terms = frozenset(int(found[1]) for _, line in entries if (found := LED.match(line)))
+    handed = frozenset(int(found[1]) + 1 for _, line in entries if (found := HANDED.match(line)))
+    followers = tuple(sorted(name for name, line in entries if FOLLOWED.match(line)))
     return Elections(terms, terms & handed, followers)
 
 

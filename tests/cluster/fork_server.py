@@ -48,8 +48,8 @@ def request_fork(
 ) -> int:
     """Have a run begin; give its process id."""
     work = start_server()
-    told = json.dumps({"words": words, "folder": folder, "environment": dict(environment)}).encode()
-    socket.send_fds(work, [told], streams)
+    request = json.dumps({"words": words, "folder": folder, "environment": dict(environment)}).encode()
+    socket.send_fds(work, [request], streams)
     return int(work.recv(32))
 
 
@@ -80,15 +80,15 @@ def load() -> None:
 def serve(work: socket.socket) -> None:
     """Begin what is ordered, until nobody can order any more."""
     while True:
-        told, streams, _, _ = socket.recv_fds(work, LARGEST, 3)
-        if not told:
+        request, streams, _, _ = socket.recv_fds(work, LARGEST, 3)
+        if not request:
             return
         reader, writer = os.pipe()
         between = os.fork()
         if between == 0:
             run = os.fork()
             if run == 0:
-                begin(json.loads(told), streams)
+                begin(json.loads(request), streams)
             os.write(writer, str(run).encode())
             os._exit(0)  # the run has lost its parent, and is adopted
         os.waitpid(between, 0)

@@ -36,9 +36,9 @@ def assert_consistent(nodes: Iterable[LabNode]) -> None:
     revision = ask_member(members[0], "endpoint", "status")[0]["Status"]["header"]["revision"]
     end, found = time.monotonic() + PATIENCE, set[tuple[int, int]]()
     while time.monotonic() < end:
-        told = each(members, lambda node: _hash(node, revision))
-        found = {hash for hash in told if hash}
-        if len(found) == 1 and None not in told:
+        hashes = each(members, lambda node: _hash(node, revision))
+        found = {hash for hash in hashes if hash}
+        if len(found) == 1 and None not in hashes:
             break
     assert len(found) == 1, f"at revision {revision} members differ: {found}"
     ids = {ask_member(node, "endpoint", "status")[0]["Status"]["header"]["cluster_id"] for node in members}
@@ -49,18 +49,18 @@ def assert_consistent(nodes: Iterable[LabNode]) -> None:
 def _hash(node: LabNode, revision: int) -> tuple[int, int] | None:
     """The hash of a member at a revision, and up to where it is compacted; None while it is not there yet."""
     try:
-        told = ask_member(node, "endpoint", "hashkv", f"--rev={revision}")[0]["HashKV"]
+        reply = ask_member(node, "endpoint", "hashkv", f"--rev={revision}")[0]["HashKV"]
     except (Failed, LookupError, ValueError):
         return None
-    return told["hash"], told.get("compact_revision", 0)
+    return reply["hash"], reply.get("compact_revision", 0)
 
 
 def assert_writes_kept(node: LabNode, seen: Mapping[str, Seen]) -> int:
     """Assert that every write that was acknowledged is there; return how many those are."""
     total = 0
     for mode, client in seen.items():
-        told = ask_member(node, "get", "--prefix", f"{mode}/")
-        found = {_text(kv["key"]): _text(kv.get("value", "")) for kv in told.get("kvs", ())}
+        reply = ask_member(node, "get", "--prefix", f"{mode}/")
+        found = {_text(kv["key"]): _text(kv.get("value", "")) for kv in reply.get("kvs", ())}
         lost = [n for n, _ in client.acked if found.get(f"{mode}/{n}") != client.value(n)]
         assert not lost, f"{mode}: {len(lost)} acknowledged writes are lost: {lost[:5]}"
         total += len(client.acked)
@@ -91,8 +91,8 @@ def nothing_lost(lab: Lab, found: Mapping[str, Seen]) -> None:
 def running_releases(lab: Lab) -> dict[str, str]:
     """Return which release each member says it is."""
     ask = "etcdctl.sh endpoint status -w json"
-    told = each(lab.nodes, lambda node: json.loads(execute(node, ask))[0]["Status"]["version"])
-    return {node.name: version for node, version in zip(lab.nodes, told, strict=True)}
+    versions = each(lab.nodes, lambda node: json.loads(execute(node, ask))[0]["Status"]["version"])
+    return {node.name: version for node, version in zip(lab.nodes, versions, strict=True)}
 
 
 def settled_on(lab: Lab, line: str) -> None:
@@ -112,8 +112,8 @@ def stops(lab: Lab, since: float) -> list[Stop]:
 
 
 def _stops(node: LabNode, since: float) -> list[Stop]:
-    told = execute(node, "journalctl --sync; journalctl -q -u etcd.service _PID=1 -o json --no-pager")
-    entries = [json.loads(line) for line in told.splitlines()]
+    output = execute(node, "journalctl --sync; journalctl -q -u etcd.service _PID=1 -o json --no-pager")
+    entries = [json.loads(line) for line in output.splitlines()]
     found, gone = [], 0.0
     for entry in entries:
         at, text = int(entry["__REALTIME_TIMESTAMP"]) / 1e6, str(entry["MESSAGE"])

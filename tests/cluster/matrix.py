@@ -222,8 +222,8 @@ def cell(lab: Lab, task: Task, fault: Fault, folder: Path, point: int | None = N
         assert last_run(lab)[-1].get("code") != "bug", done
         seen, steps = _seen(lab, done), sum(entry["event"] == "done" for entry in last_run(lab))
         if fault is NONE:  # the canary's word to the operator
-            told = [entry["lost"] for entry in last_run(lab) if entry["event"] == "canary"]
-            assert told == [0] * task.disturbs
+            losses = [entry["lost"] for entry in last_run(lab) if entry["event"] == "canary"]
+            assert losses == [0] * task.disturbs
         if not task.thin or struck in ("", task.subject):
             serves(lab, but=(struck, task.subject, task.leaves))
         fault.heal(lab, lab.node(struck or task.other))

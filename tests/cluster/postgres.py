@@ -132,11 +132,11 @@ def serving(base: Path, section: dict[str, Any]) -> Iterator[Postgres]:
                 process.wait(60)
 
 
-def until(true: Callable[[], object], seconds: float, told: Callable[[], str]) -> None:
+def until(true: Callable[[], object], seconds: float, log: Callable[[], str]) -> None:
     """Wait for something; else tell what is known."""
     deadline = time.monotonic() + seconds
     while not true():
-        assert time.monotonic() < deadline, told()[-4000:]
+        assert time.monotonic() < deadline, log()[-4000:]
         time.sleep(0.2)
 
 

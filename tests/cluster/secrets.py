@@ -159,9 +159,9 @@ class NodeScan:
     journal: bytes
 
     @classmethod
-    def read(cls, told: str) -> NodeScan:
+    def read(cls, listing: str) -> NodeScan:
         """Read what LOOK says; one of BROKEN if that is not all of it."""
-        *lines, end = told.splitlines() or [""]
+        *lines, end = listing.splitlines() or [""]
         modes, packed, journal = (base64.b64decode(line, validate=True) for line in lines)
         if end != "end" or not packed.endswith(bytes(1024)):
             raise ValueError("the answer is cut off")
@@ -186,14 +186,14 @@ def complaints(seen: NodeScan, keys: Keys) -> Iterator[str]:
         if _OWN_KEY.fullmatch(path.removeprefix(f"{root}/")):
             if signing.theirs_in(content):
                 yield f"{path} has the key of a CA"
-        elif _told_by(Path(path), content, keys):
+        elif _leaks_key(Path(path), content, keys):
             yield f"{path} has a private key"
     if keys.shown_in(seen.journal):
         yield "the systemd journal has a private key"
     yield from wrong_rights(seen.modes)
 
 
-def _told_by(path: Path, content: bytes, keys: Keys) -> bool:
+def _leaks_key(path: Path, content: bytes, keys: Keys) -> bool:
     """Tell whether a file has a key; one to log in with is no secret of ours."""
     return keys.theirs_in(content) if path.parent.name == ".ssh" else keys.shown_in(content)
 

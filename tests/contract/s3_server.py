@@ -32,11 +32,11 @@ class RequireChecksums:
     def __call__(self, request: dict[str, Any], start: Callable[..., Any]) -> Iterable[bytes]:
         if request["REQUEST_METHOD"] == "PUT" and re.match(f"/{LOCKED}/.", request["PATH_INFO"]):
             content = request["wsgi.input"].read(int(request["CONTENT_LENGTH"]))
-            told = request.get("HTTP_X_AMZ_CHECKSUM_SHA256")
-            if told is None:
+            checksum = request.get("HTTP_X_AMZ_CHECKSUM_SHA256")
+            if checksum is None:
                 what = "Part" if "partNumber" in request["QUERY_STRING"] else "Object"
                 return refused(start, "InvalidRequest", MISSING.format(what))
-            if base64.b64decode(told) != hashlib.sha256(content).digest():
+            if base64.b64decode(checksum) != hashlib.sha256(content).digest():
                 return refused(start, "BadDigest", "The SHA256 you specified did not match what we received.")
             request["wsgi.input"] = io.BytesIO(content)
             request["HTTP_X_AMZ_SDK_CHECKSUM_ALGORITHM"] = (

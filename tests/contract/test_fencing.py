@@ -67,9 +67,9 @@ class Own:
         return replace(command, args=tuple(arg.replace("@/", f"{self.folder}/") for arg in command.args))
 
 
-def reach(told: Mapping[str, str], patience: Timeouts = PATIENT) -> Fleet:
-    """Connect to the three; `told` has the ways to them, as JSON."""
-    ways = {name: json.loads(way) for name, way in told.items()}
+def reach(described: Mapping[str, str], patience: Timeouts = PATIENT) -> Fleet:
+    """Connect to the three; `described` has the ways to them, as JSON."""
+    ways = {name: json.loads(way) for name, way in described.items()}
     nodes = tuple(
         NodeSpec(
             name,

@@ -38,7 +38,7 @@ def lines(etcd: TlsMember) -> MemberConnections:
     return MemberConnections(etcd.session([]).tls_context)
 
 
-def told(etcd: TlsMember) -> Answers:
+def answers_of(etcd: TlsMember) -> Answers:
     """What `etcdctl` tells."""
     listed = etcd.etcdctl("member", "list", "-w", "json")
     endpoint = etcdctl.endpoint(etcd.etcdctl("endpoint", "status", "-w", "json"))
@@ -53,10 +53,10 @@ def test_the_same_as_by_etcdctl(version: str, programs: Release, tmp_path: Path)
     with running_member(programs(version), tmp_path, version) as etcd:
         etcd.etcdctl("put", "a", "b")
         here, asked, port = Counting(), lines(etcd), etcd.cluster.ports.client
-        assert told(etcd).endpoint.revision == 2
+        assert answers_of(etcd).endpoint.revision == 2
 
         def alike() -> bool:
-            before = told(etcd)
+            before = answers_of(etcd)
             return [asked.ask(here, ADDRESS, port) for _ in range(3)] == [before] * 3  # type: ignore[arg-type]
 
         until(alike)  # the size is another once the write is on the disk
@@ -71,7 +71,7 @@ def test_the_same_as_by_etcdctl(version: str, programs: Release, tmp_path: Path)
                 "it waits a moment, and not for the member"
             )
         etcd.process.send_signal(signal.SIGCONT)
-        until(lambda: asked.ask(here, ADDRESS, port) == told(etcd))  # type: ignore[arg-type]
+        until(lambda: asked.ask(here, ADDRESS, port) == answers_of(etcd))  # type: ignore[arg-type]
 
 
 def test_a_gateway_that_is_off(programs: Release, tmp_path: Path) -> None:

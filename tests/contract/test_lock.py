@@ -310,15 +310,15 @@ def finish(pipe: Path) -> None:
 def test_what_a_dead_run_began_is_waited_for(server: Sshd, connect: Connect, work: tuple[Path, int]) -> None:
     """The lock is taken once the work has ended, and the operator is told what is waited for."""
     pipe, process = work
-    told: list[str] = []
+    messages: list[str] = []
 
     def tell(line: str) -> None:
-        told.append(line)
+        messages.append(line)
         finish(pipe)
 
     with hold(connect(server), "bob", "deploy", SINCE, each_own(server), tell):
         assert pipe.with_suffix(".done").exists()
-    (line,) = told
+    (line,) = messages
     assert re.fullmatch(
         rf"n1: waiting for a command of another run: unpack etcd, since \S+, for 60 s at most \(process {process}\)",
         line,
@@ -374,18 +374,18 @@ def test_a_check_listens_only_while_nobody_is_at_work(server: Sshd, connect: Con
         pytest.raises(Refused, match="ann has been running deploy since"),
     ):
         bob.hold(listen)
-    held, told = bob.hold(listen), list[str]()
+    held, messages = bob.hold(listen), list[str]()
     with pytest.raises(Refused, match="still running: listen on 2380 for a check by bob, since"):
         eve.hold(listen)
     assert eve.run(Command("echo a file", about="measure the disk")).text == "a file\n"
 
     def tell(line: str) -> None:
-        told.append(line)
+        messages.append(line)
         held.close()
 
     with hold(connect(server), "ann", "deploy", SINCE, each_own(server), tell):
         assert held.ended()
-    assert "waiting for a command of another run: listen on 2380 for a check by bob" in told[0]
+    assert "waiting for a command of another run: listen on 2380 for a check by bob" in messages[0]
 
 
 def test_a_check_that_takes_a_look_disturbs_nobody(server: Sshd, connect: Connect) -> None:

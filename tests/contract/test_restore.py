@@ -78,10 +78,10 @@ def test_revisions_are_raised_from_those_of_the_snapshot(
             tool = (str(release / "etcdctl"), f"--endpoints=http://{client}")
             for words in (*["put a 1"] * (number == 0), f"snapshot save {number}.db"):
                 subprocess.run([*tool, *words.split()], cwd=tmp_path, check=True, capture_output=True)
-            told = subprocess.run(
+            result = subprocess.run(
                 [*tool, "endpoint", "status", "-w", "json"], check=True, capture_output=True
             )
-            found.append(int(json.loads(told.stdout)[0]["Status"]["header"]["revision"]))
+            found.append(int(json.loads(result.stdout)[0]["Status"]["header"]["revision"]))
         if number < len(above):
             flags = (f"{RAISE}1000:{above[number]}", "--mark-compacted")
             restoring = (str(release / "etcdutl"), "snapshot", "restore", *flags)
@@ -104,10 +104,10 @@ def test_where_a_restored_cluster_begins(version: str, keys: int, programs: Rele
             if name == "before":
                 for words in (*["put a 1"] * keys, "snapshot save saved.db"):
                     subprocess.run([*tool, *words.split()], cwd=tmp_path, check=True, capture_output=True)
-            told = subprocess.run(
+            result = subprocess.run(
                 [*tool, "endpoint", "status", "-w", "json"], check=True, capture_output=True
             )
-            found.append(int(json.loads(told.stdout)[0]["Status"]["header"]["revision"]))
+            found.append(int(json.loads(result.stdout)[0]["Status"]["header"]["revision"]))
         if name == "before":
             flags = ("--bump-revision=1000", "--mark-compacted", f"--data-dir={tmp_path}/after")
             restoring = (str(release / "etcdutl"), "snapshot", "restore", f"{tmp_path}/saved.db", *flags)

@@ -215,12 +215,12 @@ def test_a_wrong_password_is_told_host_by_host(prepare: Prepare, tmp_path: Path)
     }
     with pytest.raises(Unreachable) as caught:
         Fleet(hosts).each(lambda host: host.run(CAT))
-    told = sorted(caught.value.hosts.values())
-    assert len(told) == 3
+    messages = sorted(caught.value.hosts.values())
+    assert len(messages) == 3
     assert tries(tmp_path) == 1
     (tried,) = (host for host, seen in caught.value.hosts.items() if "not tried here" not in seen)
-    assert told[1:] == [f"{told[0]} on {tried}, so it was not tried here"] * 2
-    assert not any(seen.startswith(("n1:", "n2:", "n3:")) for seen in told)
+    assert messages[1:] == [f"{messages[0]} on {tried}, so it was not tried here"] * 2
+    assert not any(seen.startswith(("n1:", "n2:", "n3:")) for seen in messages)
     assert caught.value.hint == privilege.RETYPE
 
 

@@ -104,9 +104,9 @@ def parted(members: Mapping[str, Alone]) -> tuple[dict[str, str], list[str]]:
 
 def observed(name: str, member: Alone) -> HostState:
     """A host as far as it matters here."""
-    told: Any = Asked((str(member.programs / "etcdctl"), f"--endpoints={member.url}"))
+    config: Any = Asked((str(member.programs / "etcdctl"), f"--endpoints={member.url}"))
     found = etcdctl.endpoint(member.ask("endpoint", "status", "-w", "json"))
-    return HostState(name, installed=told, endpoint=found, members=())
+    return HostState(name, installed=config, endpoint=found, members=())
 
 
 @pytest.mark.parametrize("version", FOR_TESTS)

@@ -190,8 +190,8 @@ def writing(
         for process in running:
             process.communicate(timeout=30)
     for mode in MODES:
-        told: dict[str, Any] = json.loads((folder / f"{mode}.json").read_text(encoding="utf-8"))
-        found[mode] = Seen(**told)
+        document: dict[str, Any] = json.loads((folder / f"{mode}.json").read_text(encoding="utf-8"))
+        found[mode] = Seen(**document)
 
 
 if __name__ == "__main__":

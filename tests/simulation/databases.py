@@ -140,8 +140,8 @@ class DatabaseHost:
                     "\n".join(map(str, (database.room * MIB, *filter(None, [database.left * MIB]))))
                 )
             case ["compute", "the", "hash", *_]:
-                told = {"header": {"revision": REVISION}, "hash": zlib.crc32(database.holds.encode())}
-                return command_result(json.dumps([{"HashKV": told}]))
+                reply = {"header": {"revision": REVISION}, "hash": zlib.crc32(database.holds.encode())}
+                return command_result(json.dumps([{"HashKV": reply}]))
             case ["read", _]:
                 return self._read(command.args)
         raise AssertionError(command.about)
@@ -189,5 +189,5 @@ def database_session(deployment: Deployment, owner: str = "", *, registry: bool 
     hosts: dict[str, Any] = {name: DatabaseHost(name, world, owner, registry) for name in world.machines}
     journal = Journal(beside(deployment.cluster.source))
     return DatabaseSession(
-        deployment.cluster, Fleet(hosts), journal, UserInterface(tell=deployment.told.append), world=world
+        deployment.cluster, Fleet(hosts), journal, UserInterface(tell=deployment.messages.append), world=world
     )

@@ -68,8 +68,8 @@ class HashingHost(NamedHost):
                 raise CommandFailed(self.name, command.about, 1, "Error: etcdserver: user name not found")
             return command_result("")
         assert "hashkv" in command.args
-        told = {"header": {"revision": 1}, "hash": zlib.crc32(self.parted.get(self.name, "").encode())}
-        return command_result(json.dumps([{"HashKV": told}]))
+        reply = {"header": {"revision": 1}, "hash": zlib.crc32(self.parted.get(self.name, "").encode())}
+        return command_result(json.dumps([{"HashKV": reply}]))
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -104,7 +104,7 @@ class Deployment:
     cluster: ClusterSpec
     world: ClusterWorld
     shown: list[Plan] = field(default_factory=list)
-    told: list[str] = field(default_factory=list)
+    messages: list[str] = field(default_factory=list)
     lost: dict[str, Problem] = field(default_factory=dict)
     parted: dict[str, str] = field(default_factory=dict)
     """What members hold that the others do not."""
@@ -127,7 +127,7 @@ class Deployment:
             for name in self.world.machines
             if name not in self.lost
         }
-        ui = UserInterface(tell=self.told.append)
+        ui = UserInterface(tell=self.messages.append)
         journal = Journal(beside(self.cluster.source))
         return SimulatedSession(self.cluster, Fleet(hosts), journal, ui, self.lost, world=self.world)
 

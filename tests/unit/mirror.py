@@ -32,13 +32,13 @@ class Mirror:
     """`user:password` that it asks for; as a proxy if `proxy`."""
     proxy: bool = False
     denial: int = 401
-    told: list[str | None] = field(default_factory=list)
+    logins: list[str | None] = field(default_factory=list)
     """Who each request said that it is from."""
 
     def _let_in(self, request: BaseHTTPRequestHandler) -> bool:
         header = "Proxy-Authorization" if self.proxy else "Authorization"
-        self.told.append(request.headers.get(header))
-        return not self.login or self.told[-1] == f"Basic {b64encode(self.login.encode()).decode()}"
+        self.logins.append(request.headers.get(header))
+        return not self.login or self.logins[-1] == f"Basic {b64encode(self.login.encode()).decode()}"
 
     def answer(self, request: BaseHTTPRequestHandler) -> None:
         if not self._let_in(request):

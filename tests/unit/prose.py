@@ -17,7 +17,7 @@ FIELDS = {"title", "message", "what", "hint", "notes", "advice", "news", "issued
 COLLECTIONS = {"notes", "advice", "news", "issued", "unreachable", "details"}
 """The fields that hold several texts: to take some of them, or to ask for a key, cuts and searches no text."""
 NAMES = {"title", "hint", "note", "advice", "reason", "why"}
-TOLD = {"step", "stage", "problem", "refusal", "change", "renewal"}
+PRINTABLE = {"step", "stage", "problem", "refusal", "change", "renewal"}
 """What `str()` turns into a text of ours."""
 KEYS = {"title", "step", "message"}
 FUNCTIONS = {"bare", "in_full", "why_silent", "silence", "not_shown", "gate"}
@@ -59,7 +59,7 @@ class Scope:
 
     def __init__(self, code: ast.AST, errors: set[str], sentences: set[str]) -> None:
         self.sentences, self.texts = sentences, set(NAMES)
-        self.told = TOLD | set(_caught(code, errors))
+        self.printable = PRINTABLE | set(_caught(code, errors))
         bound = list(_bindings(code))
         while more := {name for name, value in bound if name not in self.texts and self.is_text(value)}:
             self.texts |= more
@@ -75,7 +75,7 @@ class Scope:
             ):
                 return key in KEYS
             case ast.Call(ast.Name("str"), [value]) | ast.FormattedValue(value):
-                return _name(value) in self.told or self.is_text(value)
+                return _name(value) in self.printable or self.is_text(value)
             case ast.Call(ast.Attribute(value, method)) if method in (*SAME_TEXT, "get"):
                 return self.is_text(value)
             case ast.Call(function):

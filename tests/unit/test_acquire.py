@@ -386,9 +386,9 @@ def test_two_runs_at_once(mirror: Mirror, tmp_path: Path) -> None:
 
 def test_progress_is_told(mirror: Mirror, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """How much of how much, up to the end; a short download says nothing of it."""
-    for news, told in ((3600.0, False), (0.0, True)):
+    for news, expected in ((3600.0, False), (0.0, True)):
         monkeypatch.setattr(download, "PROGRESS_GAP", news)
         lines: list[str] = []
         acquire(pinned(mirror), VERSION, "amd64", tmp_path / str(news), lines.append)
         assert lines[0] == f"downloading {mirror.url}/v3.6.14/{NAME}"
-        assert (lines[-1] == f"{NAME}: 1.2 MiB of 1.2 MiB") == told
+        assert (lines[-1] == f"{NAME}: 1.2 MiB of 1.2 MiB") == expected

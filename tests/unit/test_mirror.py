@@ -77,7 +77,7 @@ def test_the_login_of_netrc(denial: int, served: Served, tmp_path: Path) -> None
     netrc(tmp_path, "machine 127.0.0.1 login me password secret")
     assert got(closed.url, tmp_path) == CONTENT
     assert got(open_.url, tmp_path) == CONTENT
-    assert open_.told == [None]
+    assert open_.logins == [None]
     netrc(tmp_path, "machine elsewhere login me password secret\ndefault login me password secret")
     with pytest.raises(Problem, match=str(denial)):
         got(closed.url + "/", tmp_path / "anew")
@@ -93,7 +93,7 @@ def test_another_host_does_not_learn_it(served: Served, tmp_path: Path) -> None:
     assert got(with_login(mirror, "me:secret@"), tmp_path / "one") == CONTENT
     mirror.redirect = {path: f"{store.url}{path}"}
     assert got(with_login(mirror, "me:secret@"), tmp_path / "two") == CONTENT
-    assert store.told == [None]
+    assert store.logins == [None]
 
 
 @pytest.mark.parametrize("known", [True, False])
@@ -114,36 +114,38 @@ def test_a_proxy_with_a_login(
 
 
 @pytest.mark.parametrize(
-    ("proxy", "told"),
+    ("proxy", "expected"),
     [
         ("http://me:secret@127.0.0.1:1/", "(through the proxy 127.0.0.1:1 from $http_proxy): "),
         ("socks5://me:secret@127.0.0.1:1", "the address in $https_proxy or $http_proxy is not valid"),
         ("'http://me:secret@127.0.0.1:1'", "the address in $https_proxy or $http_proxy is not valid"),
     ],
 )
-def test_a_proxy_that_is_none(proxy: str, told: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_proxy_that_is_none(
+    proxy: str, expected: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It is named in the place of the mirror, which was not asked, and its login is not."""
     monkeypatch.setenv("http_proxy", proxy)
     with pytest.raises(Problem) as caught:
         look(ReleaseSpec("http://mirror.test", sha256=PINNED), VERSION, "amd64", tmp_path / "cache", print)
-    assert told in str(caught.value)
+    assert expected in str(caught.value)
     assert "secret" not in str(caught.value)
 
 
 @pytest.mark.parametrize(
-    ("text", "told"),
+    ("text", "expected"),
     [
         ("machine 127.0.0.1 login me password wrong", "the server answered 401"),
         ("machine 127.0.0.1 login me pasword wrong", "~/.netrc, line 1 cannot be read"),
     ],
 )
-def test_a_login_that_is_none(text: str, told: str, served: Served, tmp_path: Path) -> None:
+def test_a_login_that_is_none(text: str, expected: str, served: Served, tmp_path: Path) -> None:
     """Exit 2 with what helps, and no password in it."""
     mirror = served()
     mirror.login = "me:secret"
     netrc(tmp_path, text)
     with pytest.raises(Problem) as caught:
         look(ReleaseSpec(mirror.url, sha256=PINNED), VERSION, "amd64", tmp_path / "cache", print)
-    assert told in str(caught.value)
+    assert expected in str(caught.value)
     assert "wrong" not in str(caught.value)
     assert caught.value.exit_code == 2

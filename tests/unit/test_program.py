@@ -89,7 +89,7 @@ def test_the_checkout_has_the_same_tasks() -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "told"),
+    ("words", "expected"),
     [
         (("deploy", *MISSING), "/nonexistent/inventory.yaml: no such file"),
         (("deploy",), "inventory.yaml: no such file"),
@@ -128,11 +128,11 @@ def test_the_checkout_has_the_same_tasks() -> None:
         (("-w", "deploy"), "-w"),
     ],
 )
-def test_wrong_usage_is_two(words: tuple[str, ...], told: str, tmp_path: Path) -> None:
+def test_wrong_usage_is_two(words: tuple[str, ...], expected: str, tmp_path: Path) -> None:
     """It says what was wrong, on standard error, and nothing was done."""
     done = run(*words, folder=tmp_path)
     assert done.returncode == 2, done.stderr
-    assert told in done.stderr
+    assert expected in done.stderr
     assert done.stdout == ""
     assert "Traceback" not in done.stderr
     assert list(tmp_path.iterdir()) == []
@@ -148,8 +148,8 @@ def test_wrong_usage_is_two(words: tuple[str, ...], told: str, tmp_path: Path) -
 )
 def test_an_unknown_flag_names_the_help(words: tuple[str, ...], task: str, tmp_path: Path) -> None:
     """Of the task it was given to."""
-    told = run(*words, folder=tmp_path).stderr
-    assert (f"`etcdctl-remote {task} --help` lists its flags" in told) == bool(task), told
+    stderr = run(*words, folder=tmp_path).stderr
+    assert (f"`etcdctl-remote {task} --help` lists its flags" in stderr) == bool(task), stderr
 
 
 def test_a_wrong_number_in_the_checkout() -> None:

@@ -92,7 +92,7 @@ def test_a_sealed_key_is_known(made: Path, tmp_path: Path, monkeypatch: pytest.M
         assert keys.shown_in(words(b'audit(1.5:2): argc=2 a0="sh" a1=' + text.hex().upper().encode()))
 
 
-def told(folder: Path, journal: bytes = b"nothing") -> str:
+def leak_report(folder: Path, journal: bytes = b"nothing") -> str:
     """Run the script that nodes run, on folders here: `config` is etcd's."""
     (folder / "journal").write_bytes(journal)
     program = folder / "bin" / "journalctl"
@@ -120,11 +120,11 @@ def test_what_lies_about_is_found(made: Path, tmp_path: Path) -> None:
         (tmp_path / path).write_bytes(content)
 
     def wrong(journal: bytes = b"nothing") -> list[str]:
-        found = secrets.complaints(secrets.NodeScan.read(told(tmp_path, journal)), keys)
+        found = secrets.complaints(secrets.NodeScan.read(leak_report(tmp_path, journal)), keys)
         return [line.removeprefix(f"{tmp_path}/") for line in found if "private key" in line]
 
     assert wrong() == []
-    assert f"{tmp_path}/config/odd\nname.crt" in secrets.NodeScan.read(told(tmp_path)).modes
+    assert f"{tmp_path}/config/odd\nname.crt" in secrets.NodeScan.read(leak_report(tmp_path)).modes
     assert wrong(forbidden["one line"]) == ["the systemd journal has a private key"]
     for path, content in (
         ("tmp/home/.ssh/known", forbidden["der"]),
@@ -155,7 +155,7 @@ def test_a_cut_answer_is_no_answer(tmp_path: Path) -> None:
     """Wherever it is cut; nor is one with other characters, or whose tar has ended early or is none."""
     (tmp_path / "tmp").mkdir()
     (tmp_path / "tmp" / "file").write_bytes(b"x" * 3000)
-    whole = told(tmp_path).removesuffix("\n")
+    whole = leak_report(tmp_path).removesuffix("\n")
     found = secrets.NodeScan.read(whole)
     assert (list(found.files.values()), found.journal) == ([b"x" * 3000], b"nothing")
     cuts = [whole[:size] for size in (*range(200), *range(200, len(whole) - 200, 97))]
@@ -220,8 +220,8 @@ RIGHT = {
 def test_wrong_rights_are_named(path: str, about: str) -> None:
     """Of what is ours: without a folder of certificates it is somebody else's."""
     assert list(secrets.wrong_rights(RIGHT)) == []
-    (told,) = secrets.wrong_rights(RIGHT | {path: about})
-    assert told.startswith(f"{path} is {about!r}")
+    (message,) = secrets.wrong_rights(RIGHT | {path: about})
+    assert message.startswith(f"{path} is {about!r}")
     assert list(secrets.wrong_rights({"/etc/etcd": "d 755 root:root"})) == []
 
 

@@ -46,7 +46,7 @@ WATCH = "etcdctl.sh watch --prefix '' --rev=\"$1\" 2>&1 | head -n 1"
 def revision(lab: Lab) -> int:
     """Return the greatest revision that any member tells of."""
     found = each(lab.nodes, lambda node: invariants.ask_member(node, "endpoint", "status"))
-    return max(int(told[0]["Status"]["header"]["revision"]) for told in found)
+    return max(int(statuses[0]["Status"]["header"]["revision"]) for statuses in found)
 
 
 def stored(lab: Lab) -> set[str]:
@@ -189,13 +189,13 @@ def _refused_if_damaged(lab: Lab, name: str, folder: Path) -> None:
     """Bytes flipped all over it, cut off anywhere, empty, another cluster's, another one's manifest: no host hears of it."""
     folder.mkdir()
     good = (lab.inventory.parent / "backups" / name).read_bytes()
-    told = json.loads((lab.inventory.parent / "backups" / f"{name}.json").read_text("utf-8"))
+    document = json.loads((lab.inventory.parent / "backups" / f"{name}.json").read_text("utf-8"))
     cluster = reader.load(lab.inventory)
     path, manifest = folder / name, folder / f"{name}.json"
 
     def refused(content: bytes, **lies: object) -> Refused:
         path.write_bytes(content)
-        manifest.write_text(json.dumps(told | lies), "utf-8")
+        manifest.write_text(json.dumps(document | lies), "utf-8")
         with pytest.raises(Refused, match="nothing was changed") as found, spool(folder / "spool") as own:
             Fetcher(cluster, [Folder(folder)], own).take(name)
         return found.value
@@ -221,12 +221,12 @@ def _refused_if_damaged(lab: Lab, name: str, folder: Path) -> None:
     assert "of another.db" in str(refused(good, name="another.db"))
 
     path.write_bytes(good)
-    manifest.write_text(json.dumps(told | {"version": "3.7.5"}), "utf-8")
+    manifest.write_text(json.dumps(document | {"version": "3.7.5"}), "utf-8")
     done = drive.run(lab, "restore", "--from", str(path), "--confirm", lab.name)
     assert (done.code, "was saved by etcd 3.7.5" in done.err) == (2, True), done
-    lie = {"content": told["content"] | {"keys": told["content"]["keys"] + 1}}
+    lie = {"content": document["content"] | {"keys": document["content"]["keys"] + 1}}
     path.write_bytes(good)
-    manifest.write_text(json.dumps(told | lie), "utf-8")
+    manifest.write_text(json.dumps(document | lie), "utf-8")
     with drive.untouched(lab, "/var/lib/etcd/member"):
         done = drive.run(lab, "restore", "--from", str(path), "--confirm", lab.name)
         assert (done.code, "does not match its manifest: it has" in done.err) == (4, True), done

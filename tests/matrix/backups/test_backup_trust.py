@@ -22,12 +22,12 @@ def forged(lab: Lab, folder: Path) -> str:
     """Lay what the cluster holds now into a folder as anybody could: in the clear, unsigned, and well spoken of."""
     mine = folder.with_name("mine")
     drive.edit(lab, backup=f"{{to: {mine}}}")
-    told: dict[str, Any] = drive.document(lab, "backup")
-    taken = datetime.fromisoformat(told["taken_at"]) + timedelta(seconds=60)
-    lie = json.loads((mine / f"{told['name']}.json").read_bytes())
+    document: dict[str, Any] = drive.document(lab, "backup")
+    taken = datetime.fromisoformat(document["taken_at"]) + timedelta(seconds=60)
+    lie = json.loads((mine / f"{document['name']}.json").read_bytes())
     lie |= {"format": 1, "name": name_of(lab.name, taken), "taken_at": taken.isoformat()}
     del lie["signature"], lie["pki_sha256"]
-    shutil.copy(mine / told["name"], folder / lie["name"])
+    shutil.copy(mine / document["name"], folder / lie["name"])
     (folder / f"{lie['name']}.json").write_text(json.dumps(lie))
     assert Manifest.decode(json.dumps(lie).encode(), "x").drilled
     return str(lie["name"])

@@ -88,5 +88,5 @@ def test_an_undo_that_gets_no_snapshot(lab3: Lab) -> None:
         "permission denied",
     )
     drive.assert_line(done, "note: revisions go back: restart every client that watches keys")
-    told = execute(third, "etcdctl.sh --user root:secret get --print-value-only after")
-    assert told.strip() == "the backup"
+    output = execute(third, "etcdctl.sh --user root:secret get --print-value-only after")
+    assert output.strip() == "the backup"

@@ -19,12 +19,12 @@ DAMAGED = (
 )
 
 
-def saved(lab: Lab, ahead: timedelta, value: str, told: str) -> str:
+def saved(lab: Lab, ahead: timedelta, value: str, expected: str) -> str:
     """Write a value, and take a backup by such a clock; return the backup's name."""
     drive.put(lab.nodes[0], "last", value)
     done = clocks.run(lab, ahead, "backup")
     assert done.code == 0, done
-    drive.assert_line(done, told)
+    drive.assert_line(done, expected)
     return done.out.partition(":")[0]
 
 
@@ -74,5 +74,5 @@ def damage(lab: Lab, store: Path, name: str) -> None:
     drive.must(lab, "members")
     for words in (("defrag", "-n"), ("audit",)):
         drive.assert_line(drive.must(lab, *words), "skipped a damaged line of the journal")
-    told = f"not a backup: {name}: {name}.json is not a backup manifest: it is empty"
-    assert told in drive.must(lab, "backup.list").out
+    expected = f"not a backup: {name}: {name}.json is not a backup manifest: it is empty"
+    assert expected in drive.must(lab, "backup.list").out

@@ -68,16 +68,20 @@ def seen_by_openssl(node: LabNode, port: int) -> str:
     dial = ["openssl", "s_client", "-connect", f"{node.address}:{port}"]
     shown = subprocess.run(dial, input=b"", capture_output=True, check=False).stdout
     digest = ["openssl", "x509", "-noout", "-fingerprint", "-sha256"]
-    told = subprocess.run(digest, input=shown, capture_output=True, check=True).stdout.decode()
-    return told.strip().partition("=")[2].replace(":", "").lower()
+    printed = subprocess.run(digest, input=shown, capture_output=True, check=True).stdout.decode()
+    return printed.strip().partition("=")[2].replace(":", "").lower()
 
 
 def monitored(lab: Lab) -> None:
     """Exit codes for cron, and a textfile for Prometheus that anybody may read."""
     file = lab.state / "certs.prom"
-    told = drive.must(lab, "certs", "--fail-within", "30d", "--metrics", str(file), program=drive.INVOKE).out
+    result = drive.must(
+        lab, "certs", "--fail-within", "30d", "--metrics", str(file), program=drive.INVOKE
+    ).out
     for node in lab.nodes:
-        assert re.search(rf"^{node.name} +server +laptop disk wire +\d{{4}}-.* ok$", told, re.MULTILINE), told
+        assert re.search(rf"^{node.name} +server +laptop disk wire +\d{{4}}-.* ok$", result, re.MULTILINE), (
+            result
+        )
     assert file.stat().st_mode & 0o777 == 0o644
     text = file.read_text("utf-8")
     ends = re.findall(r"^etcdctl_remote_certificate_not_after_timestamp_seconds\{.*\} (\d+)$", text, re.M)

@@ -69,12 +69,12 @@ def test_no_key_is_an_argument_or_left_somewhere(
     assert (seen.by == BY_AUDIT) == can_tell
     assert len(keys.secrets) >= 3 * 3 + 2 + 4, "three times three leaves, two handed out, four of CAs"
     found = secrets.look(node)
-    told = [*seen.texts, *said, found.journal, Path(copy).read_bytes()]
+    texts = [*seen.texts, *said, found.journal, Path(copy).read_bytes()]
     assert any(b"certs.restore" in text for text in seen.texts)
     assert any(b"sha256sum" in text for text in seen.texts), "what the node runs is seen"
-    assert not [text for text in told if keys.shown_in(text)]
+    assert not [text for text in texts if keys.shown_in(text)]
     for secret in (PHRASE, identity.read_text().strip()):
-        assert not [text for text in (*told, *found.files.values()) if secret.encode() in text]
+        assert not [text for text in (*texts, *found.files.values()) if secret.encode() in text]
     assert {path.suffix for path in secrets.stores(lab).glob("*/ca/*/*key*")} == {".age"}
     private = [Path(copy), out / "app.key", tmp_path / "operator" / "operator.key"]
     assert [path.stat().st_mode & 0o777 for path in private] == [0o600] * 3

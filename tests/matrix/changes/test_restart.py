@@ -27,9 +27,9 @@ def test_restarts_that_nobody_notices(lab3: Lab) -> None:
     """
     saved_cluster.restore(lab3)
     before = drive.pids(lab3)
-    told = drive.document(lab3, "restart", "-y")
+    document = drive.document(lab3, "restart", "-y")
     assert sorted(changed(before, drive.pids(lab3))) == ["n1", "n2", "n3"]
-    assert told["canary"]["lost"] == 0
+    assert document["canary"]["lost"] == 0
     steps = [entry["step"] for entry in last_run(lab3) if entry["event"] == "done"]
     drive.assert_converged(lab3)
 

@@ -39,10 +39,10 @@ def outages(lab: Lab, since: float) -> list[Outage]:
     for node in lab.nodes:
         text = execute(node, "journalctl --sync; journalctl -q -u etcd.service _PID=1 -o json --no-pager")
         entries = [json.loads(line) for line in text.splitlines()]
-        told = [(int(entry["__REALTIME_TIMESTAMP"]), entry["MESSAGE"].split()[0]) for entry in entries]
-        gone = [at for at, word in told if word == "Stopping" and at > since * 1e6]
-        back = [at for at, word in told if word == "Started" and at > since * 1e6]
-        assert len(gone) == len(back) == 1, told
+        logged = [(int(entry["__REALTIME_TIMESTAMP"]), entry["MESSAGE"].split()[0]) for entry in entries]
+        gone = [at for at, word in logged if word == "Stopping" and at > since * 1e6]
+        back = [at for at, word in logged if word == "Started" and at > since * 1e6]
+        assert len(gone) == len(back) == 1, logged
         found.append(Outage(gone[0], back[0], node.name))
     return sorted(found)
 
@@ -109,8 +109,8 @@ def test_a_setting_is_changed_one_member_at_a_time(lab3: Lab) -> None:
     leader, (restarts, text) = drive.in_one_term(lab3, plans)
     assert sorted(restarts) == ["n1", "n2", "n3"]
     assert restarts[-1] == leader
-    told = [text.index(f"Restart {host}") for host in restarts]
-    assert told == sorted(told)
+    positions = [text.index(f"Restart {host}") for host in restarts]
+    assert positions == sorted(positions)
 
     before, starts, since = drive.pids(lab3), drive.started(lab3), time.time()
     with traffic(lab3, lab3.nodes[0]) as seen:

@@ -248,8 +248,8 @@ def test_a_person_on_the_node_just_types_it(largest: Cluster) -> None:
     assert "is healthy" in execute(
         node, "runuser -u ops -- sudo /usr/local/bin/etcdctl.sh endpoint health 2>&1"
     )
-    told = execute(node, "runuser -u ops -- /usr/local/bin/etcdctl.sh endpoint health 2>&1 || true")
-    assert "sudo" in told
+    output = execute(node, "runuser -u ops -- /usr/local/bin/etcdctl.sh endpoint health 2>&1 || true")
+    assert "sudo" in output
 
 
 def test_what_goes_on_around_a_member_is_seen(cluster: Cluster) -> None:

@@ -94,10 +94,13 @@ def test_an_archive_that_holds_no_etcd_is_told_and_mended(
     good = release(NEWEST)
     wrong = tmp_path / good.name
     drive.edit(lab3, release=f'{{archive: "{tmp_path}/etcd-v{{version}}-linux-{{arch}}.tar.gz"}}')
-    for content, told in ((b"no gzip at all", "gzip"), (_archive_of(b"\x7fELF for another machine"), "run")):
+    for content, expected in (
+        (b"no gzip at all", "gzip"),
+        (_archive_of(b"\x7fELF for another machine"), "run"),
+    ):
         wrong.write_bytes(content)
         (tmp_path / "SHA256SUMS").write_text(f"{hashlib.sha256(content).hexdigest()}  {good.name}\n")
-        done = drive.fails(lab3, 1, "unpack", good.name, told)
+        done = drive.fails(lab3, 1, "unpack", good.name, expected)
         for node in lab3.nodes:
             drive.assert_line(done, f"{node.name}:")
             assert execute(node, "find /opt/etcd -mindepth 1 -type d") == ""

@@ -67,9 +67,9 @@ def are(lab: Lab, nodes: Mapping[str, str]) -> int:
         }
     invariants.assert_consistent(lab.nodes)
     drive.assert_converged(lab)
-    told = invariants.ask_member(lab.nodes[-1], "get", "--prefix", "kept/")
-    assert told["count"] == 9
-    return int(told["header"]["revision"])
+    reply = invariants.ask_member(lab.nodes[-1], "get", "--prefix", "kept/")
+    assert reply["count"] == 9
+    return int(reply["header"]["revision"])
 
 
 def test_all_members_go_to_the_addresses_of_the_inventory(moving: Lab) -> None:

@@ -122,12 +122,12 @@ def test_the_second_operator_is_told_who_holds_the_lock(lab3: Lab) -> None:
         second = drive.run(lab3, "deploy", "-y", "-o", "json")
         assert second.code == 4, second
         assert second.json().keys() == drive.ERROR
-        told = re.search(
+        match = re.search(
             r"locked: (\S+) has been running (\w+) since ([0-9T:+-]+)", json.dumps(second.json())
         )
-        assert told, second
-        assert (told[1], told[2]) == (operator(), "deploy")
-        assert began <= datetime.fromisoformat(told[3]) <= asked
+        assert match, second
+        assert (match[1], match[2]) == (operator(), "deploy")
+        assert began <= datetime.fromisoformat(match[3]) <= asked
         assert drive.run(lab3, "stop", "--confirm", lab3.name).code == 4
         assert drive.run(lab3, "plan").code == 5, "who only looks needs no lock"
     finally:

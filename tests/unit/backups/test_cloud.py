@@ -84,7 +84,7 @@ ACCOUNT = "AZURE_STORAGE_ACCOUNT_NAME=account"
 
 
 @pytest.mark.parametrize(
-    ("kind", "variables", "file", "told"),
+    ("kind", "variables", "file", "expected"),
     [
         ("s3", "", SERVICES % "s3", "names its server in a `services` section"),
         ("s3", "", f"[default]\n{KEYS}services = own", "lacks the `services` section"),
@@ -112,7 +112,7 @@ ACCOUNT = "AZURE_STORAGE_ACCOUNT_NAME=account"
         ("az", "AZURE_STORAGE_CONNECTION_STRING=x", "", "AZURE_STORAGE_CONNECTION_STRING is not supported"),
     ],
 )
-def test_unusable_credentials_are_refused_by_name(kind, variables, file, told, tmp_path) -> None:
+def test_unusable_credentials_are_refused_by_name(kind, variables, file, expected, tmp_path) -> None:
     """The library would ask a metadata server instead, or send the keys to Amazon."""
     path = tmp_path / "file"
     path.write_text(file)
@@ -120,7 +120,7 @@ def test_unusable_credentials_are_refused_by_name(kind, variables, file, told, t
         name: str(path) if value == "FILE" else value
         for name, value in (each.split("=") for each in variables.split())
     }
-    with pytest.raises(UsageError, match=told):
+    with pytest.raises(UsageError, match=expected):
         options(parse(f"{kind}://b1/x"), {"HOME": str(tmp_path), "AWS_CONFIG_FILE": str(path), **environ})
 
 

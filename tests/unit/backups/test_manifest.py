@@ -61,9 +61,9 @@ def test_there_and_back(found: Manifest) -> None:
 
 def test_ids_are_written_as_etcdctl_writes_them() -> None:
     """In hex, for whoever compares them by eye, or by a tool that has no whole numbers of 64 bits."""
-    told = json.loads(manifest().encode())
-    assert (told["cluster_id"], told["content"]["hash"]) == ("5a88630fadc6c8b7", "abcdef01")
-    assert told["taken_at"] == "2026-12-20T10:15:00+00:00"
+    document = json.loads(manifest().encode())
+    assert (document["cluster_id"], document["content"]["hash"]) == ("5a88630fadc6c8b7", "abcdef01")
+    assert document["taken_at"] == "2026-12-20T10:15:00+00:00"
 
 
 def test_a_later_format_is_not_guessed_at() -> None:
@@ -123,8 +123,8 @@ KEYS = tuple(json.loads(manifest().encode()))
 @example({"drills": [{"at": "2026-12-20T10:15:00Z", "where": "n1", "ok": 1, "seconds": 1, "said": ""}]}, True)
 def test_whatever_a_store_says(lies: dict[str, object], drilled: bool) -> None:
     """It is a sound manifest, or none: what is read fits into a line, a path, a command."""
-    told = {**json.loads(manifest(drilled=drilled).encode()), **lies}
-    found = read(json.dumps(told).encode())
+    document = {**json.loads(manifest(drilled=drilled).encode()), **lies}
+    found = read(json.dumps(document).encode())
     if isinstance(found, Failed):
         assert len(found.message) < 300
         assert found.message.isprintable()

@@ -50,13 +50,13 @@ def answer(*manifests: str, script: str = "", **sections: str) -> str:
     return "".join(f"\n@@{name}\n{text}\n" for name, text in (sound | sections).items()) + "\n@@end\n"
 
 
-def told(text: str) -> OnNode:
+def parsed(text: str) -> OnNode:
     return parse(cluster_spec(), "n1", text, NOW)
 
 
 def test_what_a_node_tells() -> None:
     """Times in UTC, the newest backup last, and that its script is the one we would install."""
-    found = told(answer(manifest(), manifest(NOW - timedelta(hours=6))))
+    found = parsed(answer(manifest(), manifest(NOW - timedelta(hours=6))))
     assert found.schedule == HAS
     assert (found.waits, found.current, found.failed, found.strange) == (True, True, False, 0)
     assert found.next == found.said_at == datetime(2026, 11, 21, 0, 0, tzinfo=UTC)
@@ -79,7 +79,7 @@ def test_what_a_node_tells() -> None:
 )
 def test_a_manifest_that_cannot_be_right_is_counted_and_left_out(odd: str) -> None:
     """One from the future would be the newest for ever, and nobody would hear that there are no more backups."""
-    found = told(answer(odd, manifest()))
+    found = parsed(answer(odd, manifest()))
     assert ([each.taken_at for each in found.backups], found.strange) == ([NOW], 1)
     assert found.passed[0].startswith((f"{FILE} is not a backup manifest: ", f"{FILE}: it is dated "))
 
@@ -94,15 +94,15 @@ SECTIONS = st.sampled_from(["schedule", "timer", "next", "result", "said", "back
 @given(st.dictionaries(SECTIONS, VALUE | st.text(max_size=50)))
 def test_nonsense_is_unknown(sections: dict[str, str]) -> None:
     """Whatever stands in the answer, there is one, and it can be shown."""
-    found = told(answer(manifest(), **sections))
+    found = parsed(answer(manifest(), **sections))
     assert not re.search("[\x00-\x1f\x7f-\x9f]", found.said + found.result)
-    assert newest({"n1": found, "n2": told(answer(manifest()))}) == NOW
+    assert newest({"n1": found, "n2": parsed(answer(manifest()))}) == NOW
 
 
 def test_a_script_of_another_release_is_told() -> None:
     """It is read all the same: what takes backups goes on until somebody runs the task."""
     mine = schedule.files(cluster_spec(), HAS, "n1")[0].data.decode()
-    found = told(answer(script=mine.replace("set -eu", "set -u")))
+    found = parsed(answer(script=mine.replace("set -eu", "set -u")))
     assert (found.schedule, found.current) == (HAS, False)
 
 

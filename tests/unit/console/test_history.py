@@ -190,11 +190,11 @@ def test_the_newest_take_no_more_than_their_own_lines(tmp_path: Path) -> None:
 
 def test_damage_among_the_newest_is_named(journal: Path) -> None:
     """Though no more is read than the list takes."""
-    told: list[str] = []
+    messages: list[str] = []
     with journal.open("a") as file:
         file.write("\n[1, 2]\n")
-    history.newest(backwards(journal), 1, told.append)
-    assert told == ["skipped a damaged line of the journal: '[1, 2]'"]
+    history.newest(backwards(journal), 1, messages.append)
+    assert messages == ["skipped a damaged line of the journal: '[1, 2]'"]
 
 
 def test_fewer_than_asked_for_are_all(journal: Path) -> None:

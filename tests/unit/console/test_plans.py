@@ -144,10 +144,10 @@ def test_counting_leaves_the_headers_out() -> None:
 def test_a_script_reads_what_a_plan_may_cost_and_what_agreeing_takes() -> None:
     """As a person does: the risk in words, and whether it takes the cluster's name."""
 
-    def told(*taken: Risk) -> tuple[object, object]:
+    def answer_for(*taken: Risk) -> tuple[object, object]:
         gate = Permit((Intent(Act.RESTART, "n1"),), frozenset(taken))
         found = plans.document(Plan("p", (Stage("Restart n1", (Do("n1", "restart etcd"),), gate=gate),)))
         return found["risks"], found["confirm"]
 
-    assert told(Risk.SPARE) == ([Risk.SPARE.value], False)
-    assert told(Risk.SPARE, Risk.OUTAGE) == ([Risk.SPARE.value, Risk.OUTAGE.value], True)
+    assert answer_for(Risk.SPARE) == ([Risk.SPARE.value], False)
+    assert answer_for(Risk.SPARE, Risk.OUTAGE) == ([Risk.SPARE.value, Risk.OUTAGE.value], True)

@@ -22,7 +22,7 @@ BLANK_HOST = HostState("n4", data=Data.ABSENT)
 NAMES = ("n1", "n2", "n3")
 IDS = {"n1": 0xA1, "n2": 0xA2, "n3": 0xA3, "n4": 0xA4}
 RUNNING = UnitState("active", "running", pid=7)
-TOLD = UnitConfig("/data", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://127.0.0.1:2379", "t0")
+UNIT_CONFIG = UnitConfig("/data", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://127.0.0.1:2379", "t0")
 
 
 def cluster_spec(*names: str) -> ClusterSpec:
@@ -65,7 +65,7 @@ def status_of(hosts: dict[str, HostState], *, want: ClusterSpec | None = None, *
 def stopped_host(name: str, **changes: object) -> HostState:
     """Return a stopped member of ours with its data; `changes` go to the host."""
     marker = Marker("demo", 0xC1, IDS[name], name)
-    stopped = HostState(name, installed=TOLD, marker=marker, data=Data.MEMBER)
+    stopped = HostState(name, installed=UNIT_CONFIG, marker=marker, data=Data.MEMBER)
     return replace(stopped, **changes)  # type: ignore[arg-type]
 
 

@@ -96,8 +96,8 @@ def test_a_denied_list_is_named_too() -> None:
     error = "etcdserver: user name is empty"
     host = replace(seen("denied"), members=None, listed_by=None, members_error=error, endpoint_error=error)
     assert not host.serving
-    told = auth.denial("n1", host)
-    assert "denies `endpoint status` and `member list` to the certificate etcdctl-n1" in told
+    message = auth.denial("n1", host)
+    assert "denies `endpoint status` and `member list` to the certificate etcdctl-n1" in message
     assert ClusterState({"n1": host}).tolerates is None
 
 

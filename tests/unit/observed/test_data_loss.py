@@ -16,12 +16,12 @@ PUT_BACK = "/usr/local/bin/etcd, /usr/local/bin/etcdctl and 1 more are missing"
 def test_without_its_programs_a_member_must_not_be_restarted() -> None:
     """It serves on, only we cannot ask it; `deploy` puts them back."""
     now = ClusterState({**healthy_hosts(), "n3": replace(HANGING_HOST, missing=GONE)})
-    told = silence(cluster_spec(), now, "n3")
-    assert told == (
+    message = silence(cluster_spec(), now, "n3")
+    assert message == (
         f"is running but would not start again: {PUT_BACK}. Do not restart it; "
         "run `deploy` to put back what is missing"
     )
-    assert f"n3 {told}" in status(cluster_spec(), now, {}).advice
+    assert f"n3 {message}" in status(cluster_spec(), now, {}).advice
     alone = ClusterState(
         {**{name: stopped_host(name) for name in ("n1", "n2")}, "n3": replace(HANGING_HOST, missing=GONE)}
     )
@@ -39,14 +39,14 @@ def test_a_member_that_is_down_without_its_programs_is_deploys() -> None:
 def test_a_member_that_still_starts_is_not_begun_anew() -> None:
     """Loading a large database takes minutes; a restart would begin again."""
     loading = replace(HANGING_HOST, unit=UnitState("activating", "start", pid=7), endpoint_error="")
-    told = silence(cluster_spec(), ClusterState({**healthy_hosts(), "n3": loading}), "n3")
-    assert "was started but is not ready" in told
-    assert "Do not restart it" in told
-    assert "systemctl restart" not in told
+    message = silence(cluster_spec(), ClusterState({**healthy_hosts(), "n3": loading}), "n3")
+    assert "was started but is not ready" in message
+    assert "Do not restart it" in message
+    assert "systemctl restart" not in message
 
 
 def test_a_member_that_falls_as_it_starts_is_not_said_to_load() -> None:
     """systemd counts how often it had to start it again."""
     falls = replace(HANGING_HOST, unit=UnitState("activating", "start", pid=7, crashes=9), endpoint_error="")
-    told = silence(cluster_spec(), ClusterState({**healthy_hosts(), "n3": falls}), "n3")
-    assert told == "keeps exiting and restarting (9 times so far): `logs --node n3` shows why"
+    message = silence(cluster_spec(), ClusterState({**healthy_hosts(), "n3": falls}), "n3")
+    assert message == "keeps exiting and restarting (9 times so far): `logs --node n3` shows why"

@@ -310,12 +310,12 @@ OLD = "authentication handshake failed: x509: certificate signed by unknown auth
 def test_the_cause_is_told(version: str, title: str) -> None:
     """Not that time ran out, but what was tried meanwhile; 3.4 tells the cause to `endpoint status` only."""
     wrong, _, asked = title.partition(": ")
-    told = CAUSES[wrong]
+    expected = CAUSES[wrong]
     if version == "3.4.23" and wrong in ("closed port", "wrong ca"):
-        told = "no connection to etcd could be made"
+        expected = "no connection to etcd could be made"
         if asked == "status":
-            told = CAUSES[wrong] if wrong == "closed port" else OLD
-    assert etcdctl.error_line(FAILED[version, title]) == told
+            expected = CAUSES[wrong] if wrong == "closed port" else OLD
+    assert etcdctl.error_line(FAILED[version, title]) == expected
 
 
 def test_every_line_of_releases_is_among_them() -> None:
@@ -324,7 +324,7 @@ def test_every_line_of_releases_is_among_them() -> None:
 
 
 @pytest.mark.parametrize(
-    ("stderr", "told"),
+    ("stderr", "expected"),
     [
         (
             f"{REFUSED}\nError: context deadline exceeded\n",
@@ -346,9 +346,9 @@ def test_every_line_of_releases_is_among_them() -> None:
         ("/usr/local/bin/etcdctl: not found", "/usr/local/bin/etcdctl: not found"),
     ],
 )
-def test_error_line(stderr: str, told: str) -> None:
+def test_error_line(stderr: str, expected: str) -> None:
     """The last word of etcdctl: plain text first, unless it is vague; else the last error it logged."""
-    assert etcdctl.error_line(stderr) == told
+    assert etcdctl.error_line(stderr) == expected
 
 
 @given(st.text(alphabet='{}[]":,\nernol 1', max_size=60))

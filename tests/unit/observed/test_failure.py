@@ -25,7 +25,7 @@ def explain_node(node, journal):
     return (found.seen, found.fix) if found else ("", "")
 
 
-def told(*lines: str) -> tuple[str, str]:
+def explain_lines(*lines: str) -> tuple[str, str]:
     """Explain a start of which these are the last lines, after the usual noise."""
     started = entry("Starting etcd.service - etcd member n1 of cluster demo...", systemd=True)
     return explain_node("n1", [started, entry(json.dumps(NOISE)), *lines])
@@ -34,7 +34,7 @@ def told(*lines: str) -> tuple[str, str]:
 @pytest.mark.parametrize(("lines", "means", "fix"), [pytest.param(*case[1:], id=case[0]) for case in ETCD])
 def test_what_etcd_says_is_explained(lines: Sequence[str], means: str, fix: str) -> None:
     """The cause in words, the decisive line below it, and the fix with its values filled in."""
-    why, helps = told(*lines)
+    why, helps = explain_lines(*lines)
     assert means in why.splitlines()[0]
     assert len(why.splitlines()) > 1
     assert fix in helps
@@ -44,7 +44,7 @@ def test_what_etcd_says_is_explained(lines: Sequence[str], means: str, fix: str)
 @pytest.mark.parametrize(("lines", "means", "fix"), [pytest.param(*case[1:], id=case[0]) for case in SYSTEMD])
 def test_what_systemd_says_is_explained(lines: Sequence[str], means: str, fix: str) -> None:
     """A start that never came to etcd is told from systemd's own lines."""
-    why, helps = told(*(entry(line, systemd=True) for line in lines))
+    why, helps = explain_lines(*(entry(line, systemd=True) for line in lines))
     assert means in why.splitlines()[0]
     assert fix in helps
 
@@ -52,7 +52,7 @@ def test_what_systemd_says_is_explained(lines: Sequence[str], means: str, fix: s
 def test_a_kill_by_the_units_own_limit() -> None:
     """systemd writes the same line for the host's memory and for MemoryMax: both ways out are told."""
     line = "etcd.service: A process of this unit has been killed by the OOM killer."
-    why, helps = told(entry(line, systemd=True))
+    why, helps = explain_lines(entry(line, systemd=True))
     assert "its own MemoryMax" in why
     assert "if `MemoryMax` is set, raise it under `service` in the inventory" in helps
     assert "give n1 more memory" in helps
@@ -91,7 +91,7 @@ def test_a_start_that_has_just_begun_is_told_by_the_one_before() -> None:
 
 def test_what_died_too_fast_for_journald_is_told_too() -> None:
     """Its lines lack the id of the start they belong to; systemd's around them have it."""
-    told, fix = explain_node(
+    message, fix = explain_node(
         "n1",
         [
             json.dumps({"MESSAGE": "odd.conf:2: Special user nobody configured, this is not safe!"}),
@@ -100,7 +100,7 @@ def test_what_died_too_fast_for_journald_is_told_too() -> None:
             entry("etcd.service: Failed with result 'exit-code'.", "a", systemd=True),
         ],
     )
-    assert "--enable-v2" in told
+    assert "--enable-v2" in message
     assert "remove `enable-v2` from `settings`" in fix
 
 
@@ -121,7 +121,7 @@ def test_a_start_that_was_stopped_in_order_explains_nothing() -> None:
 
 def test_an_unknown_failure_shows_the_gravest_lines() -> None:
     """No cause known: etcd's own errors, without those of an ordinary end."""
-    why, fix = told(
+    why, fix = explain_lines(
         zap("info", "everything fine"),
         zap("fatal", "discovery failed", "the moon is in the wrong house"),
         zap(

@@ -39,8 +39,8 @@ STARTED = "UserspaceTimestampMonotonic={usec}"
 )
 def test_since_when_a_host_is_up(up: str, ticks: str, usec: str, booted: float | None) -> None:
     """A machine, a container, a soft reboot, a container's own uptime; without PID 1's start it is unknown."""
-    told = read_activity([f"uptime={up}", STAT.format(ticks=ticks or "x"), STARTED.format(usec=usec)])
-    assert told.booted == (None if booted is None else pytest.approx(booted))
+    activity = read_activity([f"uptime={up}", STAT.format(ticks=ticks or "x"), STARTED.format(usec=usec)])
+    assert activity.booted == (None if booted is None else pytest.approx(booted))
 
 
 def test_nothing_told_is_unknown() -> None:

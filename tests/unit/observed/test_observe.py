@@ -133,8 +133,8 @@ def test_what_the_installed_unit_says() -> None:
         "token=ab",
         "members=n1=https://[::1]:2380,n2=https://10.0.0.2:2380",
     )
-    told = parse("n1", "\n@@told\n" + "\n".join(lines)).installed
-    assert told == UnitConfig(
+    config = parse("n1", "\n@@told\n" + "\n".join(lines)).installed
+    assert config == UnitConfig(
         "/d",
         "",
         "/etc/etcd",

@@ -20,7 +20,7 @@ from tests.unit.observed.host_states import (
     HANGING_HOST,
     LIST,
     NAMES,
-    TOLD,
+    UNIT_CONFIG,
     cluster_spec,
     healthy_hosts,
     member,
@@ -168,7 +168,7 @@ def test_without_a_quorum_start_is_the_way() -> None:
     [
         ({"data": Data.ABSENT}, "/data does not exist"),
         ({"data": Data.OTHER}, "/data holds files but no etcd write-ahead log"),
-        ({"installed": replace(TOLD, wal="/wal"), "wal": Data.EMPTY}, "/wal is empty"),
+        ({"installed": replace(UNIT_CONFIG, wal="/wal"), "wal": Data.EMPTY}, "/wal is empty"),
         ({"installed": None, "marker": None, "data": Data.EMPTY}, "/var/lib/etcd is empty"),
     ],
 )
@@ -219,7 +219,7 @@ def test_a_running_member_whose_data_was_removed(data: Data) -> None:
     """It serves from what it holds open, until it restarts: the gravest line, before all others."""
     hosts = {
         **healthy_hosts(),
-        "n1": replace(serving_host("n1"), installed=TOLD, data=data),
+        "n1": replace(serving_host("n1"), installed=UNIT_CONFIG, data=data),
         "n2": stopped_host("n2", data=data),
     }
     report = status_of(hosts)
@@ -231,7 +231,7 @@ def test_a_running_member_whose_data_was_removed(data: Data) -> None:
 
 def test_a_host_that_does_not_tell_has_not_lost_its_data() -> None:
     """Unknown is no proof, running or not."""
-    hosts = {**healthy_hosts(), "n1": replace(serving_host("n1"), installed=TOLD, data=Data.UNKNOWN)}
+    hosts = {**healthy_hosts(), "n1": replace(serving_host("n1"), installed=UNIT_CONFIG, data=Data.UNKNOWN)}
     assert status_of(hosts).advice == ()
     hosts["n2"] = stopped_host("n2", data=Data.UNKNOWN)
     assert status_of(hosts).advice[0].startswith("n2 is down")
@@ -248,9 +248,9 @@ def test_a_host_without_etcd_beside_members() -> None:
 def test_a_listed_member_that_never_started() -> None:
     """A founding one is deploy's; one added later is not; where no token tells, both are said."""
     url = "https://10.0.0.13:2380"
-    for id, told, way in (
-        (member_id([url], "t0"), TOLD, "run `deploy`"),
-        (0xA3, TOLD, "run `add-node --name n3` to finish adding it"),
+    for id, expected, way in (
+        (member_id([url], "t0"), UNIT_CONFIG, "run `deploy`"),
+        (0xA3, UNIT_CONFIG, "run `add-node --name n3` to finish adding it"),
         (
             0xA3,
             None,
@@ -258,10 +258,10 @@ def test_a_listed_member_that_never_started() -> None:
         ),
     ):
         found = (*LIST[:2], Member(id, "", (url,), ()))
-        hosts = {name: replace(serving_host(name, found), installed=told) for name in ("n1", "n2")}
+        hosts = {name: replace(serving_host(name, found), installed=expected) for name in ("n1", "n2")}
         (line,) = status_of({**hosts, "n3": HostState("n3")}).advice
         assert line.startswith(f"n3 is in the member list but never started: {way}")
-        begun = status_of({**hosts, "n3": HostState("n3", installed=told, data=Data.MEMBER)}).advice
+        begun = status_of({**hosts, "n3": HostState("n3", installed=expected, data=Data.MEMBER)}).advice
         assert begun == ("n3 is in the member list but never started: run `deploy`",)
 
 

@@ -84,11 +84,11 @@ def test_words_of_state() -> None:
 COMMITTED, LATE, LIE = 9000, 100, 1 << 62
 
 
-def telling(*told: int | None) -> ClusterState:
+def telling(*indexes: int | None) -> ClusterState:
     """Observe voters that know of so many committed entries; None does not answer."""
-    now = observed([Voter() for _ in told])
+    now = observed([Voter() for _ in indexes])
     hosts = {}
-    for (name, host), index in zip(now.hosts.items(), told, strict=True):
+    for (name, host), index in zip(now.hosts.items(), indexes, strict=True):
         assert host.endpoint
         end = None if index is None else replace(host.endpoint, raft_index=index, raft_applied=index)
         hosts[name] = replace(host, endpoint=end)
@@ -98,21 +98,21 @@ def telling(*told: int | None) -> ClusterState:
 @pytest.mark.parametrize("size", range(1, 7))
 def test_what_is_committed_is_known(size: int) -> None:
     """A quorum has it: whoever of all is silent, it is found if one of those tells; and one lie does not hide it."""
-    for told in itertools.product((COMMITTED, LATE, None), repeat=size):
-        missing = size - quorum(size) - told.count(LATE)
-        if missing < 0 or COMMITTED not in told:
+    for indexes in itertools.product((COMMITTED, LATE, None), repeat=size):
+        missing = size - quorum(size) - indexes.count(LATE)
+        if missing < 0 or COMMITTED not in indexes:
             continue  # fewer than a quorum can know it, or nobody tells
-        assert telling(*told).furthest == COMMITTED, told
-        if size - told.count(None) > quorum(size):
-            for liar in (number for number, index in enumerate(told) if index is not None):
-                lying = (LIE if number == liar else index for number, index in enumerate(told))
-                assert telling(*lying).furthest == COMMITTED, (told, liar)
+        assert telling(*indexes).furthest == COMMITTED, indexes
+        if size - indexes.count(None) > quorum(size):
+            for liar in (number for number, index in enumerate(indexes) if index is not None):
+                lying = (LIE if number == liar else index for number, index in enumerate(indexes))
+                assert telling(*lying).furthest == COMMITTED, (indexes, liar)
 
 
 def test_the_word_of_one_counts_where_no_second_one_has_to_know() -> None:
     """In clusters of one or two, and where just a quorum answers: who may be late is taken for late."""
-    for told in ((9000,), (9000, 100), (9000, 100, None), (100, None, 9000, None, 100)):
-        assert telling(*told).furthest == 9000
+    for indexes in ((9000,), (9000, 100), (9000, 100, None), (100, None, 9000, None, 100)):
+        assert telling(*indexes).furthest == 9000
     assert telling(9000, 100, 100).furthest == 100
     for index in (100, LIE):
         now = telling(9000, index)

@@ -108,13 +108,13 @@ def test_answers_of_the_gateway(status: str, members: str) -> None:
 
 def test_a_name_that_is_no_name() -> None:
     """It goes by its id; so does who calls itself by another's. An address that is none is left out, and that is noted."""
-    told = [
+    output = [
         (1, "x\nExecStartPre=+/bin/true", ["https://10.0.0.1:2380", 'https://a,b="c$d:2380']),
         (2, "1", ["https://10.0.0.2:2380"]),
         (3, "etcd-0.etcd", ["https://etcd-0.etcd:2380"]),
         (171, "$(id)", ["https://[::1]:99999"]),
     ]
-    members = [{"ID": id, "name": name, "peerURLs": urls} for id, name, urls in told]
+    members = [{"ID": id, "name": name, "peerURLs": urls} for id, name, urls in output]
     found = etcdctl.members(json.dumps({"members": members}))
     assert [(each.name, each.peer_urls, each.odd) for each in found] == [
         ("1", ("https://10.0.0.1:2380",), True),
@@ -176,21 +176,22 @@ def test_a_section_that_is_nonsense(text: str) -> None:
 @pytest.mark.parametrize("path", ["/etc" * 1000, "/a/../b", "/a b", "/proc/1", "relative", "/a;b", "/$(id)"])
 def test_a_unit_with_a_path_that_no_inventory_has(path: str) -> None:
     """It is none of ours: nothing is moved, removed or run by what it says."""
-    told = "data=/d\nwal=\nconfig=/c\netcdctl=/b/etcdctl\nendpoint=https://10.0.0.1:2379\n"
-    assert parse("n1", f"@@told\n{told}").installed
+    output = "data=/d\nwal=\nconfig=/c\netcdctl=/b/etcdctl\nendpoint=https://10.0.0.1:2379\n"
+    assert parse("n1", f"@@told\n{output}").installed
     for key in ("data=/d", "wal=", "config=/c", "etcdctl=/b/etcdctl"):
         assert (
-            parse("n1", f"@@told\n{told.replace(key, key.partition('=')[0] + '=' + path)}").installed is None
+            parse("n1", f"@@told\n{output.replace(key, key.partition('=')[0] + '=' + path)}").installed
+            is None
         )
 
 
 def test_what_came_first_counts() -> None:
     """A later section of the same name was said by somebody else."""
-    told = HOSTS["old-release"]
-    forged = f"{told}\n@@told\ndata=/etc\n@@data\nabsent\n"
-    assert parse("n1", forged) == parse("n1", told)
-    assert parse("n1", told).installed
-    assert parse("n1", told).data is Data.MEMBER
+    output = HOSTS["old-release"]
+    forged = f"{output}\n@@told\ndata=/etc\n@@data\nabsent\n"
+    assert parse("n1", forged) == parse("n1", output)
+    assert parse("n1", output).installed
+    assert parse("n1", output).data is Data.MEMBER
 
 
 @untrusted_input.few_examples

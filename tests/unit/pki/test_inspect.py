@@ -24,7 +24,7 @@ def _leaf(profile: Profile = PROFILE, ca: Authority = CA) -> Leaf:
     return read_leaf(credential.certificate_pem, credential.key_pem)
 
 
-def _told(*asked) -> list[str]:
+def _reasons(*asked) -> list[str]:
     return [reason.text for reason in why_renew(*asked)]
 
 
@@ -51,8 +51,8 @@ def test_days_left_turn_negative_after_the_end() -> None:
 
 def test_a_good_leaf_has_no_reason() -> None:
     """Nothing changed, nothing is renewed; common name and lifetime alone are no reason."""
-    assert _told(_leaf(), PROFILE, CA, NOW) == []
-    assert _told(_leaf(), replace(PROFILE, common_name="x", days=10), CA, NOW) == []
+    assert _reasons(_leaf(), PROFILE, CA, NOW) == []
+    assert _reasons(_leaf(), replace(PROFILE, common_name="x", days=10), CA, NOW) == []
 
 
 @pytest.mark.parametrize(
@@ -66,33 +66,33 @@ def test_a_good_leaf_has_no_reason() -> None:
 )
 def test_a_changed_wish_is_a_reason(profile: Profile, reason: str) -> None:
     """The reason says what differs."""
-    assert _told(_leaf(), profile, CA, NOW) == [reason]
+    assert _reasons(_leaf(), profile, CA, NOW) == [reason]
 
 
 def test_another_ca_is_a_reason() -> None:
     """Even one of the same subject; both names are said."""
     new = Authority.create("demo etcd CA", "ecdsa-p256", 3650, NOW)
-    assert _told(_leaf(), PROFILE, new, NOW) == [f"issuer changed: {CA.common_name} → {new.common_name}"]
+    assert _reasons(_leaf(), PROFILE, new, NOW) == [f"issuer changed: {CA.common_name} → {new.common_name}"]
 
 
 def test_an_expired_leaf_is_due_and_an_ending_one_within_the_window() -> None:
     """Without a window only the end itself counts."""
     leaf, later = _leaf(), NOW + timedelta(days=80)
-    assert _told(leaf, PROFILE, CA, later) == []
-    assert _told(leaf, PROFILE, CA, later, timedelta(days=30)) == ["expires in 10 days, on 2030-08-15"]
-    assert _told(leaf, PROFILE, CA, NOW + timedelta(days=90)) == ["expired on 2030-08-15"]
+    assert _reasons(leaf, PROFILE, CA, later) == []
+    assert _reasons(leaf, PROFILE, CA, later, timedelta(days=30)) == ["expires in 10 days, on 2030-08-15"]
+    assert _reasons(leaf, PROFILE, CA, NOW + timedelta(days=90)) == ["expired on 2030-08-15"]
 
 
 def test_a_leaf_that_ends_with_its_ca_is_not_renewed_in_vain() -> None:
     """The next one would end on the same day: every run would issue one more."""
     ca = Authority.create("short", "ecdsa-p256", 20, NOW)
-    assert _told(_leaf(ca=ca), PROFILE, ca, NOW, timedelta(days=30)) == []
+    assert _reasons(_leaf(ca=ca), PROFILE, ca, NOW, timedelta(days=30)) == []
 
 
 def test_a_foreign_key_is_a_reason() -> None:
     """A certificate beside another one's key cannot serve."""
     leaf = read_leaf(CA.issue(PROFILE, NOW).certificate_pem, key_pem(new_key("ecdsa-p256")))
-    assert _told(leaf, PROFILE, CA, NOW) == ["its key belongs to another certificate"]
+    assert _reasons(leaf, PROFILE, CA, NOW) == ["its key belongs to another certificate"]
 
 
 def test_all_reasons_are_said_at_once() -> None:

@@ -65,7 +65,7 @@ class ExecutorHarness:
     """An executor, what it observes, and what it told."""
 
     time: FakeClock = field(default_factory=FakeClock)
-    told: list[Event] = field(default_factory=list)
+    events: list[Event] = field(default_factory=list)
     explained: list[str] = field(default_factory=list)
     observations: int = 0
     dialled: list[tuple[str, ...]] = field(default_factory=list)
@@ -100,7 +100,7 @@ class ExecutorHarness:
         executor = Executor(
             fleet,
             self.observe,
-            self.told.append,
+            self.events.append,
             self.explain,
             disturbs=disturbs,
             clock=self.time,
@@ -113,7 +113,7 @@ class ExecutorHarness:
         kinds = {StepStarted: "start", StepDone: "done", StepFailed: "failed"}
         return [
             f"{kinds[type(event)]} {event.step}"
-            for event in self.told
+            for event in self.events
             if isinstance(event, StepStarted | StepDone | StepFailed) and event.host == host
         ]
 

@@ -64,18 +64,18 @@ def counts_links(gate: Gate) -> None:
     for one, other in (("n1", "n2"), ("n2", "n1")):
         cuts = {one: frozenset({other})}
         members = tuple(gate.MemberView(name, cut=cuts.get(name, frozenset())) for name in ("n0", "n1", "n2"))
-        told = gate.judge(gate.Act.RESTART, ["n0"], gate.QuorumView(members, ("n0", "n1", "n2")))
-        assert actual_verdict(told) == "no", "one side that says so is enough"
+        verdict = gate.judge(gate.Act.RESTART, ["n0"], gate.QuorumView(members, ("n0", "n1", "n2")))
+        assert actual_verdict(verdict) == "no", "one side that says so is enough"
 
 
 def bad_data(gate: Gate) -> None:
     """Corrupt data closes everything but the removal of who has it, and leadership goes first."""
     first, *rest = (gate.MemberView(f"n{n}", corrupt=n == 0) for n in range(5))
     on = gate.QuorumView((first, *rest), tuple(f"n{n}" for n in range(5)))
-    told = "n0 raised the alarm CORRUPT: see `status` first"
+    expected = "n0 raised the alarm CORRUPT: see `status` first"
     for act in ACTS:
         mine, others = (gate.judge(gate.Act(act), [name], on) for name in ("n0", "n1"))
-        assert told in others.refusals
+        assert expected in others.refusals
         replaced = "n0 raised the alarm CORRUPT: run `replace-node --name n0`, and do nothing else to it"
         assert (replaced in mine.refusals) == (act not in ("remove", "move-leader")), act
     assert gate.judge(gate.Act.REMOVE, ["n0"], on).refusals == ()
@@ -98,7 +98,7 @@ def who_is_meant(gate: Gate) -> None:
     assert two.refusals == ("without n0, n1, only 1 of 3 voters would be available, but a quorum needs 2",)
 
 
-def untold(gate: Gate) -> None:
+def undecidable(gate: Gate) -> None:
     """Where nobody may judge nothing is allowed but an outage that somebody takes."""
     on = gate.QuorumView((gate.MemberView("n0"),), ("n0", "n1"), untold="denied")
     assert gate.judge(gate.Act.RESTART, ["n0"], on).refusals == ("denied",)
@@ -147,7 +147,7 @@ def edges(gate: Gate) -> None:
 # -- what it sees ------------------------------------------------------------------------------
 
 
-def _told(gate: Gate, now: ClusterState) -> dict[str, Any]:
+def _members_by_name(gate: Gate, now: ClusterState) -> dict[str, Any]:
     return {member.name: member for member in gate.quorum_view(now).members}
 
 
@@ -160,7 +160,7 @@ def sees_members(gate: Gate) -> None:
     dead, learner = Voter(alive=False), Voter(learner=True)
     strange = [Voter(started=False, alive=False, host=False), Voter(alive=False, host=False)]
     now = observed([*[Voter()] * 4, dead, *strange, learner])
-    seen = _told(gate, lost(now, "n3"))
+    seen = _members_by_name(gate, lost(now, "n3"))
     assert {name for name, member in seen.items() if member.steady} == {"n1", "n2", "n4", "n8"}
     assert {name for name, member in seen.items() if not member.voter} == {"n8"}
     assert {name for name, member in seen.items() if not member.known} == {"6", "n7"}
@@ -173,23 +173,23 @@ def sees_learners(gate: Gate) -> None:
     """They refuse linearizable reads; one that has a leader is with the others."""
     now = observed([Voter(), Voter(learner=True)])
     quiet = _with(now, "n2", members=None)
-    assert _told(gate, quiet)["n2"].live
+    assert _members_by_name(gate, quiet)["n2"].live
     for leader, live in ((0, False), (1, True)):
-        told = quiet.hosts["n2"].endpoint
-        assert told is not None
-        found = _with(quiet, "n2", endpoint=replace(told, leader=leader))
-        assert _told(gate, found)["n2"].live is live
-    assert not _told(gate, _with(quiet, "n2", endpoint=None, marker=Marker("demo", CLUSTER, 2, "n2")))[
-        "n2"
-    ].live
-    assert not _told(gate, lost(quiet, "n2"))["n2"].voter
+        endpoint = quiet.hosts["n2"].endpoint
+        assert endpoint is not None
+        found = _with(quiet, "n2", endpoint=replace(endpoint, leader=leader))
+        assert _members_by_name(gate, found)["n2"].live is live
+    assert not _members_by_name(
+        gate, _with(quiet, "n2", endpoint=None, marker=Marker("demo", CLUSTER, 2, "n2"))
+    )["n2"].live
+    assert not _members_by_name(gate, lost(quiet, "n2"))["n2"].voter
 
 
 def sees_lag(gate: Gate) -> None:
     """Measured against the furthest."""
-    seen = _told(gate, observed([Voter(applied=9000), Voter(applied=3000), Voter(applied=9000)]))
+    seen = _members_by_name(gate, observed([Voter(applied=9000), Voter(applied=3000), Voter(applied=9000)]))
     assert {name: member.lag for name, member in seen.items()} == {"n1": 0, "n2": 6000, "n3": 0}
-    silent = _told(gate, _with(observed([Voter(applied=9000)] * 3), "n2", endpoint=None))
+    silent = _members_by_name(gate, _with(observed([Voter(applied=9000)] * 3), "n2", endpoint=None))
     assert silent["n2"].lag == 0
 
 
@@ -203,17 +203,21 @@ def believes_nobody_alone(gate: Gate) -> None:
             assert end is not None
             odd = _with(honest, "n1", endpoint=replace(end, raft_applied=1 << 62, raft_index=1 << 62))
             assert gate.may(ask, odd) == gate.may(ask, honest), (size, act, name)
-        assert _told(gate, late)[f"n{size}"].lag == 8900
+        assert _members_by_name(gate, late)[f"n{size}"].lag == 8900
 
 
 def sees_links(gate: Gate) -> None:
     """By a member's own metrics, to members that serve; who does not tell has none missing."""
     now = observed([Voter(), Voter(), Voter(), Voter(alive=False)])
-    assert _told(gate, now)["n1"].cut == frozenset()
-    assert _told(gate, _with(now, "n1", wire=Wire(Served(), Served(), None)))["n1"].cut == frozenset()
-    assert _told(gate, _with(now, "n1", wire=Wire(Served(), Served(), frozenset({3}))))["n1"].cut == {"n2"}
+    assert _members_by_name(gate, now)["n1"].cut == frozenset()
     assert (
-        _told(gate, _with(now, "n1", wire=Wire(Served(), Served(), frozenset({2, 3}))))["n1"].cut
+        _members_by_name(gate, _with(now, "n1", wire=Wire(Served(), Served(), None)))["n1"].cut == frozenset()
+    )
+    assert _members_by_name(gate, _with(now, "n1", wire=Wire(Served(), Served(), frozenset({3}))))[
+        "n1"
+    ].cut == {"n2"}
+    assert (
+        _members_by_name(gate, _with(now, "n1", wire=Wire(Served(), Served(), frozenset({2, 3}))))["n1"].cut
         == frozenset()
     )
 
@@ -229,7 +233,7 @@ def sees_hosts(gate: Gate) -> None:
         ({"booted": None}, "", False),
         ({"unit": UnitState("active", "running", pid=7, job=3)}, "etcd is about to restart on n1", False),
     ):
-        member = _told(gate, _with(now, "n1", **what))["n1"]
+        member = _members_by_name(gate, _with(now, "n1", **what))["n1"]
         assert (member.unsteady, bool(member.leaving)) == (why, leaving), what
         assert member.steady is not bool(why)
         assert member.why == why
@@ -238,12 +242,12 @@ def sees_hosts(gate: Gate) -> None:
 def sees_alarms(gate: Gate) -> None:
     """Every member tells of every alarm; one that lacks space is no reason."""
     now = observed([Voter()] * 3)
-    told = now.hosts["n2"].endpoint
-    assert told is not None
+    endpoint = now.hosts["n2"].endpoint
+    assert endpoint is not None
     for kind, who in (("CORRUPT", ["n3"]), ("NOSPACE", [])):
-        found = _with(now, "n2", endpoint=replace(told, errors=(f"memberID:3  alarm:{kind} ",)))
-        assert [name for name, member in _told(gate, found).items() if member.corrupt] == who
-        assert [n for n, m in _told(gate, lost(found, "n3")).items() if m.corrupt] == who
+        found = _with(now, "n2", endpoint=replace(endpoint, errors=(f"memberID:3  alarm:{kind} ",)))
+        assert [name for name, member in _members_by_name(gate, found).items() if member.corrupt] == who
+        assert [n for n, m in _members_by_name(gate, lost(found, "n3")).items() if m.corrupt] == who
 
 
 def _listing(now: ClusterState, *members: Member) -> ClusterState:
@@ -262,20 +266,24 @@ def sees_namesakes(gate: Gate) -> None:
     """Names outlive hosts: nobody is taken for another of that name."""
     now = observed([Voter(), Voter(), Voter()])
     ghost = Member(0xD1, "n3", ("https://10.0.9.1:2380",), ("https://10.0.9.1:2379",))
-    both = _told(gate, _listing(now, ghost, *now.members))
+    both = _members_by_name(gate, _listing(now, ghost, *now.members))
     assert set(both) == {"n1", "n2", "n3", "d1"}
     assert both["n3"].live
     assert not both["d1"].known
-    away = _told(gate, _listing(lost(now, "n3"), ghost, *now.members))
+    away = _members_by_name(gate, _listing(lost(now, "n3"), ghost, *now.members))
     assert set(away) == {"n1", "n2", "3", "d1"}, "which of them is n3 nobody knows"
     twins = replace(ghost, name="old"), replace(ghost, id=0xD2, name="old")
-    assert set(_told(gate, _listing(now, *now.members, *twins))) == {"n1", "n2", "n3", "d1", "d2"}
-    assert set(_told(gate, _listing(now, *now.members, twins[0]))) == {"n1", "n2", "n3", "old"}
+    assert set(_members_by_name(gate, _listing(now, *now.members, *twins))) == {"n1", "n2", "n3", "d1", "d2"}
+    assert set(_members_by_name(gate, _listing(now, *now.members, twins[0]))) == {"n1", "n2", "n3", "old"}
     marked = Marker("demo", CLUSTER, 2, "n2")
     readded = _listing(now, now.members[0], now.members[2], replace(now.members[1], id=0xD3))
-    assert set(_told(gate, readded)) == {"n1", "n3", "d3"}, "n2 answers as another member, so it is nobody's"
+    assert set(_members_by_name(gate, readded)) == {"n1", "n3", "d3"}, (
+        "n2 answers as another member, so it is nobody's"
+    )
     renamed = _listing(lost(now, "n3"), replace(now.members[0], name="n3"), now.members[1])
-    assert set(_told(gate, renamed)) == {"n1", "n2"}, "who answers is who it is, whatever it calls itself"
+    assert set(_members_by_name(gate, renamed)) == {"n1", "n2"}, (
+        "who answers is who it is, whatever it calls itself"
+    )
     clone = _with(observed([Voter(), Voter(), Voter(alive=False)]), "n3", marker=marked)
     assert gate.owners(clone)[2] == "n2", "who answers is who it is"
     dead = observed([Voter(), Voter(), Voter(), Voter(alive=False), Voter(alive=False)])
@@ -287,22 +295,29 @@ def sees_namesakes(gate: Gate) -> None:
 def sees_who_may_vote(gate: Gate) -> None:
     """A process that runs and does not answer, and whom others have links with: it may make the quorum."""
     now = observed([Voter(), Voter(), Voter(), Voter(alive=False)])
-    assert [name for name, member in _told(gate, now).items() if member.votes] == ["n1", "n2", "n3"]
-    told = now.hosts["n3"].endpoint
-    assert told is not None
+    assert [name for name, member in _members_by_name(gate, now).items() if member.votes] == [
+        "n1",
+        "n2",
+        "n3",
+    ]
+    endpoint = now.hosts["n3"].endpoint
+    assert endpoint is not None
     silent = _with(now, "n3", endpoint=None, members=None, marker=Marker("demo", CLUSTER, 3, "n3"))
-    assert (_told(gate, silent)["n3"].live, _told(gate, silent)["n3"].votes) == (False, True)
-    alone = _with(now, "n3", endpoint=replace(told, leader=0), members=None)
-    assert not _told(gate, alone)["n3"].votes
+    assert (_members_by_name(gate, silent)["n3"].live, _members_by_name(gate, silent)["n3"].votes) == (
+        False,
+        True,
+    )
+    alone = _with(now, "n3", endpoint=replace(endpoint, leader=0), members=None)
+    assert not _members_by_name(gate, alone)["n3"].votes
     gone = lost(now, "n3")
-    assert not _told(gate, gone)["n3"].votes
+    assert not _members_by_name(gate, gone)["n3"].votes
     for links, votes in ((None, False), (frozenset({2}), False), (frozenset({3}), True)):
         seen = _with(gone, "n1", wire=Wire(Served(), Served(), links))
-        assert _told(gate, seen)["n3"].votes is votes
+        assert _members_by_name(gate, seen)["n3"].votes is votes
     by_hand = _with(now, "n1", wire=Wire(Served(), Served(), frozenset({4})))
-    assert _told(gate, by_hand)["n4"].votes, "an etcd that systemd did not start"
+    assert _members_by_name(gate, by_hand)["n4"].votes, "an etcd that systemd did not start"
     unheard = _with(gone, "n1", wire=Wire(Served(), Served(), frozenset({3})), members=None)
-    assert not _told(gate, unheard)["n3"].votes, "who does not serve has no say"
+    assert not _members_by_name(gate, unheard)["n3"].votes, "who does not serve has no say"
 
 
 def sees_whose(gate: Gate) -> None:
@@ -334,8 +349,8 @@ def sees_who_may_judge(gate: Gate) -> None:
     denied = _with(one, "n1", endpoint=None, endpoint_error="etcdserver: permission denied")
     assert "n1" in gate.quorum_view(denied).untold
     assert gate.quorum_view(_with(one, "n1", members=None)).uncertain == ("n1",)
-    told = one.hosts["n2"].endpoint
-    assert told is not None
+    endpoint = one.hosts["n2"].endpoint
+    assert endpoint is not None
     for alarms, nobodys in (
         (("alarm:CORRUPT ",), True),
         (("alarm:NOSPACE ",), False),
@@ -344,7 +359,7 @@ def sees_who_may_judge(gate: Gate) -> None:
         (("alarm:CORRUPT ", "memberID:2 alarm:NOSPACE "), True),
         (("alarm:CORRUPT ", "memberID:99 alarm:CORRUPT "), False),
     ):
-        seen = _with(one, "n2", endpoint=replace(told, errors=alarms))
+        seen = _with(one, "n2", endpoint=replace(endpoint, errors=alarms))
         assert ("does not name the faulty one" in gate.quorum_view(seen).untold) is nobodys, (
             "one that answers is enough"
         )
@@ -379,7 +394,7 @@ def doubts(gate: Gate) -> None:
 
 
 CHECKS: tuple[Callable[[Gate], None], ...] = (
-    edges, says_why, spare_or_thin, counts_links, bad_data, who_is_meant, untold, half_a_cluster,
+    edges, says_why, spare_or_thin, counts_links, bad_data, who_is_meant, undecidable, half_a_cluster,
     sees_members, sees_learners, sees_lag, sees_links, sees_hosts, sees_alarms, sees_whose, sees_namesakes,
     sees_who_may_vote, sees_who_may_judge, waits, doubts, believes_nobody_alone,
 )  # fmt: skip

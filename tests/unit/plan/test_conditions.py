@@ -40,12 +40,12 @@ def test_restarting_all_at_once_needs_every_answer() -> None:
 def test_a_learner_serves_as_it_can() -> None:
     """etcd answers it no linearizable read: once it follows a leader, nobody waits for more."""
     now = observed([Voter()] * 3)
-    told = now.hosts["n3"].endpoint
-    assert told
-    for leader, why in ((told.leader, None), (0, "n3: etcdserver: rpc not supported for learner")):
+    endpoint = now.hosts["n3"].endpoint
+    assert endpoint
+    for leader, why in ((endpoint.leader, None), (0, "n3: etcdserver: rpc not supported for learner")):
         learner = replace(
             now.hosts["n3"],
-            endpoint=replace(told, learner=True, leader=leader),
+            endpoint=replace(endpoint, learner=True, leader=leader),
             members=None,
             members_error="etcdserver: rpc not supported for learner",
         )

@@ -110,9 +110,9 @@ def _disturbers(path: Path) -> Iterator[str]:
     """Name the definitions with such a command, or with a constant or a script that holds one."""
     source = path.read_text("utf-8")
     lines = [_with_scripts(line) for line in source.splitlines()]
-    told = [(node, "\n".join(lines[node.lineno - 1 : node.end_lineno])) for node in ast.parse(source).body]
-    held = [name for node, text in told for name in _constants(node) if DISTURBS.search(text)]
-    for node, text in told:
+    entries = [(node, "\n".join(lines[node.lineno - 1 : node.end_lineno])) for node in ast.parse(source).body]
+    held = [name for node, text in entries for name in _constants(node) if DISTURBS.search(text)]
+    for node, text in entries:
         uses = DISTURBS.search(text) or any(re.search(rf"\b{name}\b", text) for name in held)
         if uses and not _constants(node):
             name = getattr(node, "name", text)

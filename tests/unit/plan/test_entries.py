@@ -67,26 +67,26 @@ def test_whoever_reads_back_gets_through_any_damage(tmp_path: Path) -> None:
 @pytest.mark.parametrize("line", ["[1, 2]", '"x"', '{"run": "a", "event": 5}', "no json", '{"run": 1}'])
 def test_damage_is_named_once_a_run(tmp_path: Path, line: str) -> None:
     """Not what a dead laptop has cut off, which is nobody's mistake."""
-    told: list[str] = []
+    messages: list[str] = []
     path = tmp_path / "inventory.yaml"
     opened = replace(
-        fake_session(spec=replace(cluster_spec(), source=path)), ui=UserInterface(tell=told.append)
+        fake_session(spec=replace(cluster_spec(), source=path)), ui=UserInterface(tell=messages.append)
     )
     beside(path).write_text(f"{json.dumps(SOUND[0])}\n{line}\n\n{line}\n" + '{"run": "a", "at": "20')
     assert list(opened.past()) == [SOUND[0]]
-    assert told == [f"skipped a damaged line of the journal: {line!r}, and 1 more"]
+    assert messages == [f"skipped a damaged line of the journal: {line!r}, and 1 more"]
 
 
 def test_a_journal_that_cannot_be_read_ends_no_task(tmp_path: Path) -> None:
     """Root's since a run with sudo, say: who only looks is told."""
-    told: list[str] = []
+    messages: list[str] = []
     path = tmp_path / "inventory.yaml"
     beside(path).mkdir()
     opened = replace(
-        fake_session(spec=replace(cluster_spec(), source=path)), ui=UserInterface(tell=told.append)
+        fake_session(spec=replace(cluster_spec(), source=path)), ui=UserInterface(tell=messages.append)
     )
     assert list(opened.past()) == []
-    assert "cannot be read: Is a directory" in told[0]
+    assert "cannot be read: Is a directory" in messages[0]
 
 
 def test_lines_come_from_the_end(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -48,10 +48,10 @@ def test_events_in_order_per_host() -> None:
         "start last", "done last",
     ]  # fmt: skip
     assert scene.of("n2") == scene.of("n1")[:6]
-    stages = [event for event in scene.told if isinstance(event, StageStarted)]
+    stages = [event for event in scene.events if isinstance(event, StageStarted)]
     assert stages == [StageStarted(1, 2, "first", ("n1", "n2")), StageStarted(2, 2, "second", ("n1",))]
-    assert scene.told[0] == stages[0]
-    assert scene.told.index(stages[1]) == len(scene.told) - 3, "a stage begins when the former has ended"
+    assert scene.events[0] == stages[0]
+    assert scene.events.index(stages[1]) == len(scene.events) - 3, "a stage begins when the former has ended"
 
 
 def test_hosts_work_side_by_side() -> None:
@@ -73,14 +73,14 @@ def test_progress_is_told() -> None:
     """Bytes done and bytes in all, for the host that sends them."""
     scene = ExecutorHarness()
     scene.run(Stage("send", (FunctionStep("n2", "send", lambda host, progress: progress(3, 9)),)))
-    assert Transferred("n2", 3, 9) in scene.told
+    assert Transferred("n2", 3, 9) in scene.events
 
 
 def test_durations_are_told() -> None:
     """By the clock that was passed in."""
     scene = ExecutorHarness()
     scene.run(Stage("wait", (FunctionStep("n1", "wait", lambda host, progress: scene.time.sleep(7)),)))
-    assert StepDone("n1", "wait", 7.0) in scene.told
+    assert StepDone("n1", "wait", 7.0) in scene.events
 
 
 def test_what_a_step_says_is_told() -> None:
@@ -88,14 +88,14 @@ def test_what_a_step_says_is_told() -> None:
     scene = ExecutorHarness()
     scene.run(Stage("both", (FunctionStep("n1", "first", said="not quite"), FunctionStep("n1", "second"))))
     assert scene.of("n1") == ["start first", "done first", "start second", "done second"]
-    assert [event for event in scene.told if isinstance(event, Said)] == [Said("n1", "not quite")]
+    assert [event for event in scene.events if isinstance(event, Said)] == [Said("n1", "not quite")]
 
 
 def test_an_empty_plan_observes_nothing() -> None:
     """Nothing to do is nothing done."""
     scene = ExecutorHarness()
     scene.run()
-    assert (scene.told, scene.observations) == ([], 0)
+    assert (scene.events, scene.observations) == ([], 0)
 
 
 def test_broadcast_tells_everybody() -> None:
@@ -123,11 +123,11 @@ def test_a_failure_stops_the_next_stage_not_the_other_hosts() -> None:
     with pytest.raises(CommandFailed, match="n1: write: exit 28: disk full"):
         scene.run(Stage("install", first), Stage("start", (FunctionStep("n2", "start"),)))
     assert scene.of("n1") == ["start write", "failed write"]
-    (failed,) = (event for event in scene.told if isinstance(event, StepFailed))
+    (failed,) = (event for event in scene.events if isinstance(event, StepFailed))
     assert (failed.host, failed.error) == ("n1", "write: exit 28: disk full"), "a host is named once"
     assert scene.of("n2") == ["start write", "done write", "start enable", "done enable"]
     assert scene.of("n3") == ["start write", "done write"]
-    assert [event.title for event in scene.told if isinstance(event, StageStarted)] == ["install"]
+    assert [event.title for event in scene.events if isinstance(event, StageStarted)] == ["install"]
 
 
 def test_every_failure_is_kept() -> None:

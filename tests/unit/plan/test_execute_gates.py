@@ -183,14 +183,14 @@ def test_who_was_just_seen_to_follow_is_not_asked_for_leadership(
 
 def slow_to_write(scene: ExecutorHarness) -> None:
     """Have the journal keep us waiting when it is told that a step starts: once."""
-    tell = scene.told.append
+    tell = scene.events.append
 
-    def told(event: Event) -> None:
+    def listen(event: Event) -> None:
         tell(event)
         if isinstance(event, StepStarted) and scene.time() < 1005:
             scene.time.sleep(5)
 
-    scene.told = Slow(told)
+    scene.events = Slow(listen)
 
 
 class Slow(list[Event]):
@@ -324,7 +324,7 @@ def test_waits_until_the_gate_holds() -> None:
         Stage("start", (FunctionStep("n1", "start"),), until=after(3)),
         Stage("next", (FunctionStep("n1", "next"),)),
     )
-    assert [event for event in scene.told if isinstance(event, Waiting)] == [Waiting("not yet")] * 3
+    assert [event for event in scene.events if isinstance(event, Waiting)] == [Waiting("not yet")] * 3
     assert scene.observations == 4
     assert scene.of("n1")[-1] == "done next"
 

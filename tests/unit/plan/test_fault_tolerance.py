@@ -29,7 +29,7 @@ def test_who_reads_has_a_quorum():
 
 
 @pytest.mark.parametrize(
-    ("now", "bears", "told"),
+    ("now", "bears", "expected"),
     [
         (seen(3), 1, ""),
         (seen(3, (2, 3)), 0, "n2 and n3"),
@@ -47,10 +47,10 @@ def test_who_reads_has_a_quorum():
         (observed([Voter(), Voter(alive=False), Voter(alive=False)]), -1, ""),
     ],
 )
-def test_what_is_borne(now, bears, told):
+def test_what_is_borne(now, bears, expected):
     """The worst loss counts: of the one that holds the others together."""
     assert fault_tolerance.tolerates(now) == bears
     line = fault_tolerance.describe(now)
     assert bool(line) == bool(fault_tolerance.broken_links(now))
-    assert told in line
+    assert expected in line
     assert (f"failure tolerance is {bears} instead of {now.tolerates}" in line) == (bears != now.tolerates)

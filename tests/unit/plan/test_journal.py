@@ -248,8 +248,8 @@ def test_a_run_that_stopped_in_mid_line_is_waited_for_once(
 ) -> None:
     """A new run says what holds the journal and ends; one that goes on already warns, and goes on."""
     monkeypatch.setattr(module, "PATIENCE", 0.1)
-    path, told = tmp_path / "j.jsonl", list[str]()
-    journal = Journal(path, warn=told.append)
+    path, messages = tmp_path / "j.jsonl", list[str]()
+    journal = Journal(path, warn=messages.append)
     journal.start("deploy", "demo", {})
     with path.open("a") as other:
         fcntl.flock(other, fcntl.LOCK_EX)
@@ -257,8 +257,8 @@ def test_a_run_that_stopped_in_mid_line_is_waited_for_once(
             Journal(path).start("deploy", "demo", {})
         for _ in range(2):
             journal(StepDone("n1", "step", 1.0))
-    assert len(told) == 1
-    assert "another run has locked it" in told[0]
+    assert len(messages) == 1
+    assert "another run has locked it" in messages[0]
     journal.end(0)
     assert [entry["event"] for entry in entries(path)] == ["start", "end"]
 

@@ -124,13 +124,13 @@ def place(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_a_run_that_fails(place: Path, drawn: bytes) -> None:
     """The command line, the events, the journal and the error: key material is on standard input only."""
     secret = random_looking(drawn)
-    host, told = Refusing(), list[Event]()
+    host, events = Refusing(), list[Event]()
     journal = Journal(place / "journal.jsonl")
     plan = Plan("deploy", (Stage("write", tuple(files(spec(secret), HostState("n1")))),))
 
     def tell(event: Event) -> None:
         journal(event)
-        told.append(event)
+        events.append(event)
 
     journal.start("deploy", "demo", {})
     journal.plan(plan)
@@ -140,7 +140,7 @@ def test_a_run_that_fails(place: Path, drawn: bytes) -> None:
     assert any(secret in data for data in host.inputs if isinstance(data, bytes))
     both = gather({"n1": caught.value, "n2": caught.value}, "write")
     shown = [str(caught.value), repr(caught.value), str(both), repr(both)]
-    shown += [repr(event) for event in told] + [repr(command) for command in host.commands]
+    shown += [repr(event) for event in events] + [repr(command) for command in host.commands]
     text = (place / "journal.jsonl").read_text("utf-8")
     assert_hidden(
         secret,

@@ -64,18 +64,18 @@ def test_every_failure_is_in_the_refusal() -> None:
 
 def test_how_far_it_has_come_is_shown() -> None:
     """Each host counts once it has answered, or failed: a check of many takes long."""
-    told: dict[str, list[int]] = {}
+    progress: dict[str, list[int]] = {}
 
     @contextmanager
     def part(what: str, size: int) -> Iterator[checks.Sent]:
-        told[what] = [size]
-        yield told[what].append
+        progress[what] = [size]
+        yield progress[what].append
 
     hosts: Any = {name: Printing(member(), name) for name in ("n1", "n2", "n3")}
     hosts["n3"] = None
     scope = checks.Scope(network=False, units=("n1", "n2", "n3"), part=part)
     checks.run(cluster(3), certificates(), Fleet(hosts), scope)
-    assert told == {"inspect the hosts": [3, 1, 1, 1], "verify the systemd unit": [2, 1, 1]}
+    assert progress == {"inspect the hosts": [3, 1, 1, 1], "verify the systemd unit": [2, 1, 1]}
 
 
 def test_all_hosts_are_asked_at_once() -> None:

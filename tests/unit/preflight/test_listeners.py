@@ -90,5 +90,5 @@ def test_a_member_that_goes_to_another_address_leaves_that_free() -> None:
         PORTS, "plain"
     )
     assert opened(host, moving)[0] == dict.fromkeys(PORTS, "former")
-    told = open_listeners(host, "10.226.82.99", PORTS, deployed_facts(), Contexts({}, {})).why
-    assert "`readdress` moves it to the address in the inventory" in told["peer"]
+    findings = open_listeners(host, "10.226.82.99", PORTS, deployed_facts(), Contexts({}, {})).why
+    assert "`readdress` moves it to the address in the inventory" in findings["peer"]

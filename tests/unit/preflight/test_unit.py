@@ -54,14 +54,14 @@ class Linting:
     status: int = 0
     name: str = "n1"
     given: list[bytes] = field(default_factory=list)
-    told: str = ""
+    output: str = ""
 
     def run(self, command: host.Command, stdin: bytes = b"") -> host.Result:
         self.given.append(stdin)
         assert command.writes
         if self.status:
             raise CommandFailed(self.name, command.about, self.status, self.said)
-        return host.Result(0, self.told.encode(), b"")
+        return host.Result(0, self.output.encode(), b"")
 
 
 def linted(there: Linting, facts: Facts | None = None) -> list[Finding]:
@@ -80,14 +80,14 @@ def test_the_whole_unit_is_given_and_passes() -> None:
 def test_what_systemd_ignores_in_a_drop_in_is_a_warning() -> None:
     """The file is the operator's: it is told, and left alone."""
     line = "/etc/systemd/system/etcd.service.d/z.conf:2: Unknown key 'Foo', ignoring."
-    (found,) = linted(Linting(told=f"{line}\n"))
+    (found,) = linted(Linting(output=f"{line}\n"))
     assert (found.result, found.message) == (Result.WARN, f"systemd ignores lines of a drop-in: {line}")
 
 
 def test_what_an_old_systemd_does_not_know_of_our_unit_is_a_note() -> None:
     """RHEL 8 and Debian 10: etcd runs without it, and a deploy goes on."""
     old = replace(fresh_facts(), systemd=239)
-    (found,) = linted(Linting(told="without ProtectClock=true\nwithout ProtectHostname=true\n"), old)
+    (found,) = linted(Linting(output="without ProtectClock=true\nwithout ProtectHostname=true\n"), old)
     assert found.result is Result.PASS
     assert (
         found.message == "systemd 239 does not support ProtectClock, ProtectHostname: etcd runs without them"

@@ -15,7 +15,7 @@ def server(proxy: str | None = None) -> Server:
 @pytest.mark.parametrize("error", [EOFError(), ConnectionResetError(104, "Connection reset by peer")])
 def test_a_proxy_command_that_ends_is_no_sshd(error: Exception) -> None:
     """What to try by hand does not repeat its line, which may have a password; without one it is sshd that closed."""
-    told = not_connected(error, server("nc -x gate %h %p"), "n1")
-    assert "ProxyCommand did not connect" in told.message
-    assert told.hint == "run `ssh -p 22 ops@10.0.0.1` to see why"
+    message = not_connected(error, server("nc -x gate %h %p"), "n1")
+    assert "ProxyCommand did not connect" in message.message
+    assert message.hint == "run `ssh -p 22 ops@10.0.0.1` to see why"
     assert "closed before sshd sent its banner" in not_connected(error, server(), "n1").message

@@ -76,9 +76,9 @@ def test_every_mistake_at_once(
     with pytest.raises(Exit) as caught:
         certificates.certs_list(Context(), within="x", fail_within="3", metrics=str(tmp_path))
     assert caught.value.code == 2
-    told = capsys.readouterr().err
+    stderr = capsys.readouterr().err
     for mistake in ("--within 'x'", "--fail-within '3'", f"--metrics {tmp_path}: it is a directory"):
-        assert mistake in told
+        assert mistake in stderr
 
 
 @pytest.mark.parametrize(("flag", "value"), [("--within", ""), ("--fail-within", ""), ("--within", "-5d")])

@@ -144,9 +144,9 @@ def test_a_lab_wants_a_folder_to_write_to(
     with pytest.raises(Exit) as caught:
         lab_up(Context())
     assert caught.value.code == 2
-    told = capsys.readouterr().err
-    assert f"cannot store the lab's files in {state}:" in told
-    assert "Traceback" not in told
+    stderr = capsys.readouterr().err
+    assert f"cannot store the lab's files in {state}:" in stderr
+    assert "Traceback" not in stderr
 
 
 def test_destroy_wants_the_name() -> None:

@@ -32,18 +32,18 @@ def test_problems_become_exit_codes(error: Problem, code: int, capsys: pytest.Ca
     with pytest.raises(Exit) as caught:
         raising(error)(Context())
     assert caught.value.code == code
-    told = capsys.readouterr()
-    assert told.out == ""
-    assert told.err.startswith("error: x")
-    assert "→ mend it" in told.err
+    printed = capsys.readouterr()
+    assert printed.out == ""
+    assert printed.err.startswith("error: x")
+    assert "→ mend it" in printed.err
 
 
 def test_problems_in_json(capsys: pytest.CaptureFixture[str]) -> None:
     """One document with every host."""
     with pytest.raises(Exit):
         raising(Unreachable("no", "try", {"n1": "gone"}))(Context(), output="json")
-    told = capsys.readouterr()
-    assert json.loads(told.out) == {
+    printed = capsys.readouterr()
+    assert json.loads(printed.out) == {
         "error": "no",
         "hint": "try",
         "hosts": {"n1": "gone"},
@@ -75,10 +75,10 @@ def test_a_bug_is_not_hidden(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(Exit) as caught:
         raising(ZeroDivisionError("by zero"))(Context(), output="json")
     assert caught.value.code == 1
-    told = capsys.readouterr()
-    assert "Traceback" in told.err
-    assert "error: this is a bug in etcdctl-remote: ZeroDivisionError: by zero" in told.err
-    assert json.loads(told.out)["error"] == "this is a bug in etcdctl-remote: ZeroDivisionError: by zero"
+    printed = capsys.readouterr()
+    assert "Traceback" in printed.err
+    assert "error: this is a bug in etcdctl-remote: ZeroDivisionError: by zero" in printed.err
+    assert json.loads(printed.out)["error"] == "this is a bug in etcdctl-remote: ZeroDivisionError: by zero"
 
 
 @pytest.mark.parametrize("output", ["xml", "", "JSON", "text "])

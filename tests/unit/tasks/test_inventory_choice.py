@@ -45,9 +45,9 @@ def test_an_example_is_nobodys_cluster(old: str, new: str, here: Path) -> None:
     text = (ROOT / "inventory.yaml").read_text("utf-8")
     assert old in text
     Path("inventory.yaml").write_text(text.replace(old, new) if old else text, "utf-8")
-    told = refused()
-    assert "inventory.yaml is an example, not a real inventory: bastion" in told
-    assert ".lab" not in told
+    message = refused()
+    assert "inventory.yaml is an example, not a real inventory: bastion" in message
+    assert ".lab" not in message
     (here / ".lab/demo").mkdir(parents=True)
     (here / ".lab/demo/inventory.yaml").write_text(OWN)
     assert "-i .lab/demo/inventory.yaml" in refused()

@@ -14,7 +14,7 @@ from tests.unit.tasks.all_tasks import TASKS
 TEXT = 'cluster: demo\nversion: "3.6.14"\nnodes:\n  n1: 10.0.0.1\n  n2: 10.0.0.2\n  n3: 10.0.0.3\n'
 ALONE = 'cluster: demo\nversion: "3.6.14"\nnodes:\n  n1: 10.0.0.1\n'
 
-Told = pytest.CaptureFixture[str]
+Capture = pytest.CaptureFixture[str]
 
 
 class Dialled(Exception):
@@ -65,17 +65,17 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     ],
 )
 def test_mistakes_are_told_before_anybody_is_dialled(
-    task: str, words: dict[str, object], code: int, said: list[str], folder: Path, capsys: Told
+    task: str, words: dict[str, object], code: int, said: list[str], folder: Path, capsys: Capture
 ) -> None:
     """All of them at once; nothing was changed."""
     with pytest.raises(Exit) as caught:
         TASKS[task](Context(), inventory=str(folder / "i.yaml"), **words)
     assert caught.value.code == code
-    told = capsys.readouterr().err
-    assert [each for each in said if each not in told] == [], told
+    stderr = capsys.readouterr().err
+    assert [each for each in said if each not in stderr] == [], stderr
 
 
-def test_the_only_node_is_not_removed(folder: Path, capsys: Told) -> None:
+def test_the_only_node_is_not_removed(folder: Path, capsys: Capture) -> None:
     """A cluster cannot be without a member."""
     (folder / "i.yaml").write_text(ALONE)
     with pytest.raises(Exit) as caught:
@@ -100,7 +100,7 @@ def test_the_only_node_is_not_removed(folder: Path, capsys: Told) -> None:
     ],
 )
 def test_who_may_be_a_member_all_the_same_is_looked_for(
-    task: str, words: dict[str, object], folder: Path, capsys: Told
+    task: str, words: dict[str, object], folder: Path, capsys: Capture
 ) -> None:
     """A ghost has a name, too; and a member may be at its new address already."""
     with pytest.raises(Exit) as caught:

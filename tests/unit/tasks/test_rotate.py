@@ -22,7 +22,7 @@ from etcdctl_remote.plan.steps.node import StartEtcd
 from etcdctl_remote.tasks.rotate import rotate_certs
 from tests.simulation.fake_hosts import fake_session
 
-Told = pytest.CaptureFixture[str]
+Capture = pytest.CaptureFixture[str]
 
 
 class Call:
@@ -162,24 +162,24 @@ def test_going_back_and_agreement_are_handed_on(call: Call, ask: Ask) -> None:
     ],
 )
 def test_wrong_flags_are_wrong_usage(
-    call: Call, ask: Ask, capsys: Told, flags: dict[str, object], said: list[str]
+    call: Call, ask: Ask, capsys: Capture, flags: dict[str, object], said: list[str]
 ) -> None:
     """Exit code 2 and every mistake, before anything is opened."""
     with pytest.raises(Exit) as caught:
         ask(**flags)
     assert caught.value.code == 2
-    told = " ".join(capsys.readouterr().err.split())
+    stderr = " ".join(capsys.readouterr().err.split())
     for words in said:
-        assert words in told
+        assert words in stderr
     assert call.opened == 0
 
 
-def test_every_mistake_of_every_kind_at_once(call: Call, ask: Ask, capsys: Told) -> None:
+def test_every_mistake_of_every_kind_at_once(call: Call, ask: Ask, capsys: Capture) -> None:
     """Flags that do not go together, and values that are none, in one run."""
     with pytest.raises(Exit) as caught:
         ask(within="x", only="leaf", back=True, ca=True, ca_only="server")
     assert caught.value.code == 2
-    told = " ".join(capsys.readouterr().err.split())
+    stderr = " ".join(capsys.readouterr().err.split())
     for words in (
         "--within 'x'",
         "--only leaf",
@@ -187,11 +187,11 @@ def test_every_mistake_of_every_kind_at_once(call: Call, ask: Ask, capsys: Told)
         "cannot be used with --ca",
         "--back cannot be used with --only",
     ):
-        assert words in told
+        assert words in stderr
     assert call.opened == 0
 
 
-def test_cron_hears_nothing_where_nothing_is_due(call: Call, ask: Ask, capsys: Told) -> None:
+def test_cron_hears_nothing_where_nothing_is_due(call: Call, ask: Ask, capsys: Capture) -> None:
     """Without the flag it is said."""
     ask(if_needed=True)
     assert capsys.readouterr() == ("", "")
@@ -199,7 +199,7 @@ def test_cron_hears_nothing_where_nothing_is_due(call: Call, ask: Ask, capsys: T
     assert "nothing to do" in capsys.readouterr().out
 
 
-def test_cron_hears_of_a_node_that_was_left_out(call: Call, ask: Ask, capsys: Told) -> None:
+def test_cron_hears_of_a_node_that_was_left_out(call: Call, ask: Ask, capsys: Capture) -> None:
     """Nothing due on those that were reached, and one was not: exit 1."""
     call.plan = Plan(
         "rotate the certificates of demo", notes=("n2 is left out",), left_out=("n2",), incomplete=True
@@ -210,14 +210,14 @@ def test_cron_hears_of_a_node_that_was_left_out(call: Call, ask: Ask, capsys: To
     assert "n2 is left out" in capsys.readouterr().err
 
 
-def test_cron_hears_what_was_done(call: Call, ask: Ask, capsys: Told) -> None:
+def test_cron_hears_what_was_done(call: Call, ask: Ask, capsys: Capture) -> None:
     """A renewal is worth a mail."""
     call.plan = Plan("rotate the certificates of demo", (Stage("x", (StartEtcd("n1"),)),))
     ask(if_needed=True, yes=True)
     assert "rotate the certificates of demo: done" in capsys.readouterr().out
 
 
-def test_a_document_is_a_document_even_where_nothing_is_due(call: Call, ask: Ask, capsys: Told) -> None:
+def test_a_document_is_a_document_even_where_nothing_is_due(call: Call, ask: Ask, capsys: Capture) -> None:
     """Whoever reads JSON reads one."""
     ask(if_needed=True, output="json")
     assert capsys.readouterr().out.startswith("{")
@@ -225,7 +225,7 @@ def test_a_document_is_a_document_even_where_nothing_is_due(call: Call, ask: Ask
 
 @pytest.mark.parametrize("flags", [{}, {"ca": True}])
 def test_no_inventory_is_wrong_usage(
-    call: Call, tmp_path: Path, flags: dict[str, object], capsys: Told
+    call: Call, tmp_path: Path, flags: dict[str, object], capsys: Capture
 ) -> None:
     """Named, and nothing opened."""
     with pytest.raises(Exit) as caught:

@@ -27,14 +27,14 @@ def test_a_member_that_was_left_out_is_a_failure(capsys: pytest.CaptureFixture[s
 def test_a_plan_ends_as_its_deploy_would(capsys: pytest.CaptureFixture[str]) -> None:
     """Nothing to do, and a member that does not serve: neither says that all is well."""
     silent = Plan("deploy demo", (), ("n3 runs and does not serve",), incomplete=True)
-    for form, told in (
+    for form, expected in (
         ("text", "nothing to do, but not every member is healthy"),
         ("json", '"incomplete": true'),
     ):
         with pytest.raises(Exit) as caught:
             show_plan(Output(form), silent)  # type: ignore[arg-type]
         assert caught.value.code == 1
-        assert told in capsys.readouterr().out
+        assert expected in capsys.readouterr().out
     show_plan(Output("text"), Plan("deploy demo"))
     assert "every host matches the inventory" in capsys.readouterr().out
 

@@ -19,7 +19,7 @@ def mistakes(text: str) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "told"),
+    ("old", "new", "expected"),
     [
         ("n1: ", "n1:\u00a0", "i:4:6: found a no-break space"),
         ("10.0.0.11", "10.0.0.11\u00a0", "i:4:16: found a no-break space"),
@@ -31,11 +31,11 @@ def mistakes(text: str) -> list[str]:
         ('"3.6.14"', '"3.6.14', "i:2:10: invalid YAML: while scanning a quoted scalar"),
     ],
 )
-def test_the_cause_is_named_and_not_what_follows_from_it(old: str, new: str, told: str) -> None:
+def test_the_cause_is_named_and_not_what_follows_from_it(old: str, new: str, expected: str) -> None:
     """One line, where the character is; the parser complains of the next."""
     found = mistakes(GOOD.replace(old, new))
     assert len(found) == 1
-    assert found[0].startswith(told)
+    assert found[0].startswith(expected)
 
 
 def test_marks_of_pages_and_merges() -> None:

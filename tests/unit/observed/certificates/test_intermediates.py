@@ -107,8 +107,8 @@ def test_its_end_is_told_and_fails(outside: bool, do: str) -> None:
     sight = seen(held(outside=outside), 990 * DAY)
     found = between(sight)
     assert {(row.verdict, row.faults[0].do) for row in found} == {(Validity.EXPIRING, do)}
-    told = report(seen(held(outside=outside), 600 * DAY))
-    assert {row.role for row in told.failing(500 * DAY)} >= {CLIENT_INTERMEDIATE}
+    result = report(seen(held(outside=outside), 600 * DAY))
+    assert {row.role for row in result.failing(500 * DAY)} >= {CLIENT_INTERMEDIATE}
     late = between(seen(held(outside=outside), 1001 * DAY))
     assert {row.verdict for row in late} == {Validity.EXPIRED}
     assert all(row.failing(timedelta()) for row in late)
@@ -116,25 +116,25 @@ def test_its_end_is_told_and_fails(outside: bool, do: str) -> None:
 
 def test_it_ends_before_what_it_has_signed() -> None:
     """It is named as the first to expire, by its name."""
-    told = report(seen(held(days=200)))
-    assert told.first
-    assert told.first.role == CLIENT_INTERMEDIATE
-    text = CertificatesView(told).text(plain)
+    result = report(seen(held(days=200)))
+    assert result.first
+    assert result.first.role == CLIENT_INTERMEDIATE
+    text = CertificatesView(result).text(plain)
     assert "first to expire: the client intermediate CA inner" in text
     assert "client intermediate  laptop, all nodes" in text
 
 
 def test_metrics_and_document_have_it() -> None:
     """As a CA: its end by place, and whether it is as it should be."""
-    told = report(seen(held()))
-    text = metrics.exposition(told)
+    result = report(seen(held()))
+    text = metrics.exposition(result)
     end = int((BORN + 1000 * DAY).timestamp())
     lines = [line for line in text.splitlines() if 'role="client intermediate CA"' in line]
     ends = [line for line in lines if line.startswith("etcdctl_remote_ca_not_after_timestamp_seconds{")]
     assert len(ends) == 1 + 3 * 2
     assert all(line.endswith(f" {end}") for line in ends)
     assert len([line for line in lines if line.startswith("etcdctl_remote_ca_ok{")]) == len(ends)
-    authorities = document(told)["authorities"]
+    authorities = document(result)["authorities"]
     assert isinstance(authorities, list)
     assert sum(one["role"] == CLIENT_INTERMEDIATE for one in authorities) == len(ends)
 

@@ -47,8 +47,8 @@ def test_nothing_older_is_to_be_put_beside_something_newer() -> None:
         healthy_certificates(now=BORN + 60 * DAY), Kind.SERVER, issue_leaf(Kind.SERVER, at=BORN + 30 * DAY)
     )
     found = judge(with_files(sight, "n2", {"peer.crt": None}))
-    told = {fault.do for row in found for fault in row.faults if fault.verdict is not Validity.NOT_SEEN}
-    assert told == {
+    fixes = {fault.do for row in found for fault in row.faults if fault.verdict is not Validity.NOT_SEEN}
+    assert fixes == {
         "another copy of certs/demo may be newer: get that copy; if there is none, "
         "`deploy` installs the files from the certificate store"
     }

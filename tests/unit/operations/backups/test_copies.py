@@ -179,9 +179,9 @@ def test_any_number_of_forged_ones(
     forged = [
         put_backup(stores[0], manifest(NOW + hours * HOUR, drilled=False)) for hours in range(1, SHOWN + 4)
     ]
-    more, *told = take(cluster, *stores).passed
+    more, *messages = take(cluster, *stores).passed
     assert more == "3 more: `backup.list` shows them all"
-    assert [line.partition(" ")[0] for line in told] == [each.name for each in forged[3:]]
+    assert [line.partition(" ")[0] for line in messages] == [each.name for each in forged[3:]]
 
 
 def test_the_certificates_are_covered(

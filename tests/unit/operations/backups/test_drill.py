@@ -111,7 +111,7 @@ def test_the_cluster_compacts_all_the_time(compare: Compare) -> None:
 
 
 @pytest.mark.parametrize(
-    ("why", "told"),
+    ("why", "expected"),
     [
         (
             CommandFailed("n1", "ask", 1, "mvcc: required revision has been compacted"),
@@ -121,8 +121,8 @@ def test_the_cluster_compacts_all_the_time(compare: Compare) -> None:
         (ConnectionLost("n1: the link broke"), "the link broke"),
     ],
 )
-def test_a_member_that_does_not_tell(compare: Compare, why: Problem, told: str) -> None:
+def test_a_member_that_does_not_tell(compare: Compare, why: Problem, expected: str) -> None:
     """It may be dying, and this its last snapshot: that was restored, and is kept; what could not be compared is said."""
     _, drill = compare(why)
     assert drill.ok
-    assert told in drill.said
+    assert expected in drill.said

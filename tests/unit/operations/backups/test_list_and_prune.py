@@ -38,8 +38,8 @@ def look_at(*stores: Store, keep: KeepSpec = KEEP_ONE, at: datetime = NOW) -> Li
 
 
 def pruned(*stores: Store, keep: KeepSpec = KEEP_ONE, events: list[Event] | None = None) -> Pruned:
-    told = [] if events is None else events
-    return prune(look_at(*stores, keep=keep, at=LATER), stores, lambda: True, told.append)
+    messages = [] if events is None else events
+    return prune(look_at(*stores, keep=keep, at=LATER), stores, lambda: True, messages.append)
 
 
 @pytest.fixture
@@ -246,15 +246,15 @@ def test_what_nobody_speaks_for_is_shown_and_does_not_count(tmp_path: Path) -> N
         store(folder, manifest(NOW - hours * HOUR))
     report = listed(spec, [folder], NOW)
     names = ", ".join(manifest(NOW - hours * HOUR).name for hours in range(3))
-    told = f"cannot verify the origin of {names} and 2 more"
+    expected = f"cannot verify the origin of {names} and 2 more"
     assert report.well
-    assert f"\n{told}\n" in BackupsView(report).text(plain)
+    assert f"\n{expected}\n" in BackupsView(report).text(plain)
 
     signer = with_signing_key(tmp_path / "certs" / "demo")
     report = listed(spec, [folder], NOW)
     text = BackupsView(report).text(plain)
     assert not report.well
-    assert f"does not count: {told}" in text
+    assert f"does not count: {expected}" in text
     assert "there is no drilled backup signed with this cluster's key" in text
     assert json.dumps(document(report)).count('"doubt": "it is not signed"') == 5
 

@@ -54,8 +54,10 @@ def applied(now: ClusterState, **entries: int) -> ClusterState:
 def running(now: ClusterState, version: str) -> ClusterState:
     """Have all members say that they run this."""
     ends = {name: host.endpoint for name, host in now.hosts.items()}
-    told = {name: end and replace(end, version=version) for name, end in ends.items()}
-    return replace(now, hosts={name: replace(host, endpoint=told[name]) for name, host in now.hosts.items()})
+    endpoints = {name: end and replace(end, version=version) for name, end in ends.items()}
+    return replace(
+        now, hosts={name: replace(host, endpoint=endpoints[name]) for name, host in now.hosts.items()}
+    )
 
 
 def test_a_follower_that_has_kept_up(tmp_path: Path) -> None:
@@ -99,8 +101,8 @@ def test_auth_that_denies_us_a_snapshot(tmp_path: Path) -> None:
     """Some releases deny the status already, others only the snapshot: either way the role that is missing is named."""
     now = deployed_world(desired_cluster(tmp_path)).observe()
     denial = "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
-    told = command_result(stderr=f'{{"level":"warn","error":"{denial}"}}\nError: {denial}\n', exit=1)
-    host = CannedHost("n2", {"save a snapshot": told})
+    result = command_result(stderr=f'{{"level":"warn","error":"{denial}"}}\nError: {denial}\n', exit=1)
+    host = CannedHost("n2", {"save a snapshot": result})
     opened = replace(fake_session(host), ui=UserInterface())
     with pytest.raises(
         Refused, match="only users with the role root may take a snapshot; nothing was saved"
@@ -133,7 +135,7 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
     """Back up a cluster whose snapshot comes at once, into these stores."""
     now = deployed_world(desired_cluster(tmp_path)).observe()
 
-    def fetch(host: object, etcdctl: object, into: Path, sent: object, told: int) -> snapshot.Sums:
+    def fetch(host: object, etcdctl: object, into: Path, sent: object, messages: int) -> snapshot.Sums:
         into.write_bytes(BODY)
         return snapshot.Sums(len(BODY), "0" * 64)
 
@@ -143,7 +145,7 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
     def run(
         *stores: Store,
         ok: bool = True,
-        told: list[str] | None = None,
+        messages: list[str] | None = None,
         pki: bytes = b"",
         version: str = "3.6.14",
         clocks: timedelta | None = None,
@@ -157,7 +159,7 @@ def save(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Back:
         folder = tmp_path / "run"
         folder.mkdir(exist_ok=True)
         opened = fake_session(*(LocalHost(name) for name in now.hosts))
-        ui = UserInterface(tell=(told if told is not None else []).append)
+        ui = UserInterface(tell=(messages if messages is not None else []).append)
         journal = Journal(beside(opened.cluster.source))
         return backup(replace(opened, ui=ui, journal=journal), stores, folder, pki=pki)
 
@@ -176,11 +178,11 @@ def test_the_release_of_a_distributor(save: Back, tmp_path: Path, runs: str, kep
 @pytest.mark.parametrize(("hours", "dated"), [(-2, -2), (0, 0), (2, 0)])
 def test_a_clock_that_differs_is_told(save: Back, tmp_path: Path, hours: int, dated: int) -> None:
     """Ahead of the hosts, this computer takes their time: none is dated in the future. Behind them, it keeps its own."""
-    told = list[str]()
-    found = save(Folder(tmp_path / "folder"), told=told, clocks=timedelta(hours=hours)).manifest
+    messages = list[str]()
+    found = save(Folder(tmp_path / "folder"), messages=messages, clocks=timedelta(hours=hours)).manifest
     wished = datetime.now(UTC) + timedelta(hours=dated)
     assert abs(found.taken_at - wished) < timedelta(minutes=10)
-    assert any("the clock of this computer is 2 h" in line for line in told) is (hours != 0)
+    assert any("the clock of this computer is 2 h" in line for line in messages) is (hours != 0)
 
 
 def test_a_store_that_fails_keeps_no_other_from_it(save: Back, tmp_path: Path) -> None:
@@ -225,12 +227,12 @@ def test_who_made_it_can_be_told(save: Back, tmp_path: Path) -> None:
 
 def test_what_cannot_be_signed_is_stored_all_the_same(save: Back, tmp_path: Path) -> None:
     """Where there are no certificates, say: it is told, and on this computer the journal speaks for it."""
-    folder, told = Folder(tmp_path / "folder"), list[str]()
-    found = save(folder, told=told)
+    folder, messages = Folder(tmp_path / "folder"), list[str]()
+    found = save(folder, messages=messages)
     assert found.problems == ()
     assert (
         "is not signed, so other computers cannot verify its origin: certs/demo contains no certificates"
-        in told[0]
+        in messages[0]
     )
     assert json.loads((folder.path / f"{found.manifest.name}.json").read_bytes())["format"] == 1
     assert look(folder, "demo", read_provenance(cluster_spec())).doubts == {}

@@ -57,10 +57,10 @@ def seen(want: DesiredState, world: ClusterWorld, at: datetime = AT) -> Schedule
     kept = {}
     for name, machine in world.machines.items():
         script = machine.paths.get(cluster.paths.backup_script)
-        told = schedule.read((script.text or "") if script else "")
+        installed = schedule.read((script.text or "") if script else "")
         waits = schedule.UNITS[-1] in machine.paths
         kept[name] = OnNode(
-            name, told, waits, backups=(manifest(AT),) if taken and name == max(world.machines) else ()
+            name, installed, waits, backups=(manifest(AT),) if taken and name == max(world.machines) else ()
         )
     now = world.observe(dict.fromkeys(world.machines, paths))
     return ScheduleState(now, kept, at, want.generation.token)

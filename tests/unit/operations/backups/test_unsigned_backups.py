@@ -40,13 +40,13 @@ def laptop(tmp_path: Path) -> Path:
     (tmp_path / "backups").mkdir()
     beside(tmp_path / "inventory.yaml").write_bytes((DATA / "unsigned.journal").read_bytes())
     for file in ("unsigned.json", "unsigned.age.json"):
-        told = json.loads((DATA / file).read_bytes())
-        place = tmp_path / "backups" / told["name"]
+        document = json.loads((DATA / file).read_bytes())
+        place = tmp_path / "backups" / document["name"]
         place.write_bytes(SNAPSHOT)
         if ".age" in file:  # no encryption gives the same bytes twice
             place.write_bytes(sealed := pyrage.encrypt(SNAPSHOT, [identity.to_public()]))
-            told |= {"stored_size": len(sealed), "stored_sha256": hashlib.sha256(sealed).hexdigest()}
-        place.with_name(f"{place.name}.json").write_text(json.dumps(told, indent=1))
+            document |= {"stored_size": len(sealed), "stored_sha256": hashlib.sha256(sealed).hexdigest()}
+        place.with_name(f"{place.name}.json").write_text(json.dumps(document, indent=1))
     return tmp_path
 
 

@@ -135,7 +135,7 @@ def test_nothing_to_verify(folder: Folder, tmp_path: Path) -> None:
             verify(fake_session(), [folder], tmp_path, name)
 
 
-def told(folder: Folder) -> tuple[bool, str]:
+def recorded_drill(folder: Folder) -> tuple[bool, str]:
     """Say whether the last drill of the one backup went well, and its signature."""
     (found,) = look(folder, "demo").manifests
     return found.drilled, found.signature
@@ -152,7 +152,7 @@ def test_a_drill_makes_no_backup_ours(
     signer = with_signing_key(laptop / "certs" / "demo")
     for sound in (False, True):
         found = drill(known.content if sound else Unrestorable("etcd does not take it"))
-        assert (found.doubt, told(folder)) == ("it is not signed", (sound, ""))
+        assert (found.doubt, recorded_drill(folder)) == ("it is not signed", (sound, ""))
 
     theirs = signed(known, with_signing_key(laptop / "theirs"))
     note(folder, theirs)
@@ -174,8 +174,8 @@ class TwoFaced(Folder):
     def get(self, name: str, into: Path, sent: Sent) -> None:
         super().get(name, into, sent)
         if name.endswith(".json"):
-            told = Manifest.decode((self.path / name).read_bytes(), name)
-            (self.path / name).write_bytes(replace(told, seconds=told.seconds + 1).encode())
+            document = Manifest.decode((self.path / name).read_bytes(), name)
+            (self.path / name).write_bytes(replace(document, seconds=document.seconds + 1).encode())
 
 
 def test_what_changes_meanwhile_is_not_noted(folder: Folder, drill: Drill, tmp_path: Path) -> None:

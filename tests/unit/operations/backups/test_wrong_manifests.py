@@ -43,11 +43,11 @@ def damaged(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Folder, Man
         store(folder, found)
     paper = folder.path / f"{newest.name}.json"
     text = paper.read_text()
-    told = json.loads(text)
+    document = json.loads(text)
     if request.param in DAMAGED:
-        text = json.dumps(told | {request.param: DAMAGED[request.param]})
+        text = json.dumps(document | {request.param: DAMAGED[request.param]})
     paper.write_text(
-        {"missing": "{}", "a list": json.dumps([told]), "half": text[:200]}.get(request.param, text)
+        {"missing": "{}", "a list": json.dumps([document]), "half": text[:200]}.get(request.param, text)
     )
     return folder, newest
 

@@ -79,10 +79,10 @@ def test_the_last_words_before_a_pause_name_what_is_next(
     deployment, out = make_deployment(), tmp_path / "sql"
     issuing(deployment, out, kind="patroni", days=30)
     deployment.replace_ca(pause="before-leaves")
-    assert f"`certs.export --name patroni --out {out}`" in deployment.told[-1]
+    assert f"`certs.export --name patroni --out {out}`" in deployment.messages[-1]
     obey(deployment, f"certs.export --name patroni --out {out}")
     deployment.replace_ca(pause="before-drop")
-    assert f"`certs.issue --name patroni --kind patroni --days 30 --out {out}`" in deployment.told[-1]
+    assert f"`certs.issue --name patroni --kind patroni --days 30 --out {out}`" in deployment.messages[-1]
 
 
 def test_the_plan_says_that_it_waits(make_deployment: DeploymentFactory, tmp_path: Path) -> None:

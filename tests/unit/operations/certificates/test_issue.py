@@ -158,30 +158,30 @@ def test_one_from_before_is_told_to_be_issued_anew(spec: ClusterSpec, tmp_path: 
     meta = root(spec) / "issued" / "0001" / "issued.json"
     meta.write_text(meta.read_text().replace('"kind": ""', '"kind": "patroni"'))
 
-    def told() -> bool:
+    def warns() -> bool:
         notes = export(spec, IssueOptions(out=str(tmp_path / "out"), name="patroni"), NOW).notes
         line = f"`certs.issue --name patroni --kind patroni --out {tmp_path / 'out'}` issues one without a common name"
         return any(line in note for note in notes)
 
-    assert told()
+    assert warns()
     issue(spec, IssueOptions(kind="patroni"), NOW)
-    assert not told()
+    assert not warns()
 
 
 def test_that_its_ca_is_on_its_way_out_is_told(spec: ClusterSpec) -> None:
     """As long as both are trusted and the old one signs; not where only the CA for peers is replaced."""
     store = Store.beside(spec)
 
-    def told() -> list[str]:
+    def notes_now() -> list[str]:
         return [note.rpartition(", so ")[2] for note in issue(spec, IssueOptions("app"), NOW).notes]
 
     held = store.prepare(spec, NOW)
     store.save(rotation.trust_both(held, spec, NOW, {"peer"}))
-    assert told() == []
+    assert notes_now() == []
     store.save(rotation.trust_both(replace(held, seen=store.prepare(spec, NOW).seen), spec, NOW))
-    assert told() == ["issue it again after state 2"]
+    assert notes_now() == ["issue it again after state 2"]
     store.save(rotation.advanced(store.prepare(spec, NOW)))
-    assert told() == []
+    assert notes_now() == []
 
 
 def test_root_is_told_and_a_long_life_is_cut(spec: ClusterSpec) -> None:

@@ -170,14 +170,14 @@ def test_status_tells_of_a_replacement_that_waits(
         "a CA is being replaced (state 1 of 3, trust both CAs): run `rotate-certs --ca` to continue"
     )
     deployment.replace_ca(pause="before-drop")
-    told = []
-    looking = replace(looking, ui=replace(looking.ui, tell=told.append))
+    messages = []
+    looking = replace(looking, ui=replace(looking.ui, tell=messages.append))
     assert not [line for line in status(looking).advice if "CA" in line]
-    (note,) = told
+    (note,) = messages
     assert "(state 2 of 3, use new certificates), and the old CA is still trusted" in note
     deployment.replace_ca()
     status(looking)
-    assert told == [note]
+    assert messages == [note]
 
 
 def test_every_host_is_needed(make_deployment: DeploymentFactory) -> None:
@@ -281,10 +281,10 @@ def test_signing_elsewhere_is_told_before_anything_is_begun(
     away = ExternalSpec(ca.certificate, None, tmp_path / "requests", (), ())
     deployment.cluster = replace(deployment.cluster, pki=replace(deployment.cluster.pki, external=away))
     todo = deployment.replace_ca(dry_run=True)
-    told = [note for note in todo.notes if "to be signed externally, from requests" in note]
-    assert len(told) == 1
+    remarks = [note for note in todo.notes if "to be signed externally, from requests" in note]
+    assert len(remarks) == 1
     assert all(
-        f"{node}-{kind}" in told[0] for node in ("n1", "n2", "n3") for kind in ("server", "peer", "client")
+        f"{node}-{kind}" in remarks[0] for node in ("n1", "n2", "n3") for kind in ("server", "peer", "client")
     )
     assert "the task then stops with exit code 4; when they are signed, run the task again" in todo.notes
     assert not [note for note in todo.notes if "stand-in" in note]

@@ -23,7 +23,7 @@ def test_a_pause_is_kept_and_a_later_run_finishes(
     before = deployment.starts()
     deployment.replace_ca(pause=pause)
     assert ca_state(deployment) is stopped
-    assert deployment.told[-1].startswith("paused after ")
+    assert deployment.messages[-1].startswith("paused after ")
     assert "no longer trusted" not in "".join(deployment.shown[-1].notes), "the plan ends where the run does"
     assert not deployment.deploy()
     assert not deployment.rotate()

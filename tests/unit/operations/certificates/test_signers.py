@@ -240,8 +240,8 @@ def test_a_command_signs(plain: ClusterSpec, ca: openssl.Made, tmp_path: Path) -
     """It is told what for; the chain stands behind the leaf, and an export takes it again."""
     spec = stored(elsewhere(plain, ca, command=openssl.command(ca, tmp_path)))
     handed = issue(spec, IssueOptions("app", days=20, out=str(tmp_path / "app")), datetime.now(UTC))
-    told = (tmp_path / "log").read_text().splitlines()[-1]
-    assert told == "app application clientAuth urn:etcdctl-remote:demo:application:app"
+    output = (tmp_path / "log").read_text().splitlines()[-1]
+    assert output == "app application clientAuth urn:etcdctl-remote:demo:application:app"
     assert accepted(spec, tmp_path / "app", "app", tmp_path) == ("etcd-server-n1", "app")
     assert handed.certificate.authority == "0001"
     assert handed.certificate.leaf.days_left(datetime.now(UTC)) == 19

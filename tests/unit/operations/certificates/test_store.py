@@ -68,10 +68,12 @@ def test_certificates_of_other_nodes_say_nothing_about_these(
 def test_hosts_that_carry_our_token_are_ours_wherever_they_are(spec: ClusterSpec) -> None:
     """Their addresses changed under them: they can still be stopped, and destroyed."""
     other = elsewhere(spec)
-    told = UnitConfig("/var/lib/etcd", "", "/etc/etcd", "etcdctl", "https://10.0.0.1:2379", held(spec).token)
+    config = UnitConfig(
+        "/var/lib/etcd", "", "/etc/etcd", "etcdctl", "https://10.0.0.1:2379", held(spec).token
+    )
     with pytest.raises(Refused):
         refuse_other_store(other, held(spec), ClusterState({"n1": HostState("n1")}))
-    refuse_other_store(other, held(spec), ClusterState({"n1": HostState("n1", installed=told)}))
+    refuse_other_store(other, held(spec), ClusterState({"n1": HostState("n1", installed=config)}))
     refuse_other_store(other, None, ClusterState({"n1": HostState("n1")}))
 
 

@@ -17,7 +17,7 @@ from tests.unit.observed.host_states import BLANK_HOST, hosts_without, inventory
 GONE = Unreachable("n3: no route to host", "see that the host is up")
 
 
-def told(spec: ClusterSpec, hosts: dict[str, HostState], problem: Problem = GONE) -> str:
+def hint_for(spec: ClusterSpec, hosts: dict[str, HostState], problem: Problem = GONE) -> str:
     opened: Any = fake_session(*map(CannedHost, hosts), unreachable={"n3": problem}, spec=spec)
 
     class Seeing(type(opened)):  # type: ignore[misc]
@@ -33,15 +33,15 @@ def test_the_way_without_it(monkeypatch: pytest.MonkeyPatch) -> None:
     four, three = inventory_of("n1", "n2", "n3", "n4"), inventory_of("n1", "n2", "n3")
     instead = "see that the host is up; if n3 is lost permanently, run `replace-node --name n3 --with n4`"
     off = "see that the host is up; if n3 is lost permanently, run `remove-node --name n3`"
-    assert told(four, hosts_without("n3", n4=BLANK_HOST)) == instead
-    assert told(three, hosts_without("n3")).startswith(off)
+    assert hint_for(four, hosts_without("n3", n4=BLANK_HOST)) == instead
+    assert hint_for(three, hosts_without("n3")).startswith(off)
     monkeypatch.setattr(lost_certificates, "keyless", lambda session: True)
-    assert told(four, hosts_without("n3", n4=BLANK_HOST)).startswith(off)
+    assert hint_for(four, hosts_without("n3", n4=BLANK_HOST)).startswith(off)
 
 
 def test_who_is_not_lost() -> None:
     """A host that answers, or a cluster that is none yet."""
     fresh = {name: HostState(name) for name in ("n1", "n2")}
-    assert told(inventory_of("n1", "n2", "n3"), fresh) == "see that the host is up"
+    assert hint_for(inventory_of("n1", "n2", "n3"), fresh) == "see that the host is up"
     key = HostKeyRefused("n3: unknown key", "`ssh-keyscan`")
-    assert told(inventory_of("n1", "n2", "n3"), hosts_without("n3"), key) == "`ssh-keyscan`"
+    assert hint_for(inventory_of("n1", "n2", "n3"), hosts_without("n3"), key) == "`ssh-keyscan`"

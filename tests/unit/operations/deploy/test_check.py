@@ -18,7 +18,7 @@ def test_what_is_unwise_in_the_inventory_is_told(tmp_path: Path) -> None:
     cluster = reader.parse(text, tmp_path / "i.yaml")
     lost = {"n1": Unreachable("n1: no route to host")}
     found = check(Session(cluster, Fleet({}), None, UserInterface(lambda line: None), lost))
-    told = [each for each in found if each.check == "inventory"]
-    assert "data can become inconsistent in a crash" in told[0].message
-    assert {(each.node, each.result) for each in told} == {("laptop", Result.WARN)}
+    findings = [each for each in found if each.check == "inventory"]
+    assert "data can become inconsistent in a crash" in findings[0].message
+    assert {(each.node, each.result) for each in findings} == {("laptop", Result.WARN)}
     assert [each.check for each in found if each.result is Result.FAIL] == ["ssh"]

@@ -191,9 +191,9 @@ def test_catching_up_is_told(tmp_path: Path) -> None:
         near = now.hosts["n4"].endpoint
         assert near
         ends = {name: host.endpoint for name, host in now.hosts.items()}
-        told = {name: end and replace(end, raft_index=90000) for name, end in ends.items()}
-        told["n4"] = replace(near, raft_applied=entries)
-        hosts = {name: replace(host, endpoint=told[name]) for name, host in now.hosts.items()}
+        endpoints = {name: end and replace(end, raft_index=90000) for name, end in ends.items()}
+        endpoints["n4"] = replace(near, raft_applied=entries)
+        hosts = {name: replace(host, endpoint=endpoints[name]) for name, host in now.hosts.items()}
         return catching(replace(now, hosts=hosts, taken_at=at))
 
     catching = CatchUp("n4")

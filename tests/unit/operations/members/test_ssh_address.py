@@ -24,7 +24,7 @@ def reached(tmp_path: Path, node: str) -> ClusterSpec:
 
 
 @pytest.mark.parametrize(
-    ("node", "follows", "told"),
+    ("node", "follows", "expected"),
     [
         (OLD, True, f"SSH will use {NEW} after the move"),
         (f"{{address: {OLD}}}", True, f"SSH will use {NEW} after the move"),
@@ -36,12 +36,12 @@ def reached(tmp_path: Path, node: str) -> ClusterSpec:
         ),
     ],
 )
-def test_a_host_that_is_written_stays(tmp_path: Path, node: str, follows: bool, told: str) -> None:
+def test_a_host_that_is_written_stays(tmp_path: Path, node: str, follows: bool, expected: str) -> None:
     """Also one that is the same as the old address."""
     cluster = reached(tmp_path, node)
     assert ssh_address.follows(cluster, cluster.node("n2"), OLD, NEW) == follows
     (note,) = ssh_address.notes(cluster, cluster.node("n2"), OLD, NEW)
-    assert told in note
+    assert expected in note
     assert ("must not be removed" in note) == (not follows and cluster.node("n2").host == OLD)
 
 

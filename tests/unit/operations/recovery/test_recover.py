@@ -217,13 +217,13 @@ def test_a_quorum_that_came_back(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("end", [Failed, KeyboardInterrupt])
-@pytest.mark.parametrize(("ended", "told"), [(0, False), (1, True)])
+@pytest.mark.parametrize(("ended", "expected"), [(0, False), (1, True)])
 def test_a_way_back_is_told_once_there_is_one(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
     ended: int,
-    told: bool,
+    expected: bool,
     end: type[BaseException],
 ) -> None:
     """Also at Ctrl-C. Before it is noted what is kept, an undo would be that of an older restore."""
@@ -245,7 +245,7 @@ def test_a_way_back_is_told_once_there_is_one(
         module.recover(cluster.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert (
         "`restore --undo --confirm demo` to get the previous data back" in capsys.readouterr().err
-    ) == told
+    ) == expected
 
 
 def test_a_survivor_that_fills_the_quota(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -412,12 +412,12 @@ def test_logs_are_read_where_they_are(tmp_path: Path, apart: bool) -> None:
     before = Log().entry(2, 1).entry(2, 2)
     (place / "0.wal").write_bytes(before.file)
     (place / "1.wal").write_bytes(Log(before.crc).state(2, 0, 1).file)
-    told = UnitConfig(str(tmp_path / "data"), str(tmp_path / "log") if apart else "", "", "", "")
-    holding = HostState("n1", installed=told, data=Data.MEMBER)
+    config = UnitConfig(str(tmp_path / "data"), str(tmp_path / "log") if apart else "", "", "", "")
+    holding = HostState("n1", installed=config, data=Data.MEMBER)
     now = ClusterState(
         {
             "n1": holding,
-            "n2": replace(holding, node="n2", installed=replace(told, data=f"{tmp_path}/none", wal="")),
+            "n2": replace(holding, node="n2", installed=replace(config, data=f"{tmp_path}/none", wal="")),
             "n3": HostState("n3"),
         }
     )
@@ -442,11 +442,11 @@ def test_a_host_whose_log_has_no_end(tmp_path: Path, answers: str) -> None:
                 (out if answers == "out" else err)(b"x" * (1 << 20))
             return 1
 
-    told = UnitConfig(str(tmp_path), "", "", "", "")
+    config = UnitConfig(str(tmp_path), "", "", "", "")
     said: list[str] = []
     opened = replace(fake_session(Endless("n1")), ui=UserInterface(tell=said.append))
     tracemalloc.start()
-    assert not read_logs(opened, ClusterState({"n1": HostState("n1", installed=told, data=Data.MEMBER)}))
+    assert not read_logs(opened, ClusterState({"n1": HostState("n1", installed=config, data=Data.MEMBER)}))
     most = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
     assert len(said) == 1
@@ -473,8 +473,8 @@ def test_a_log_that_cannot_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPat
 
 def test_what_a_run_has_made_is_used_since(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It was cut off, and its members elected a leader all the same: by their log, which a snapshot begins at term 1."""
-    told = UnitConfig(str(tmp_path), "", "", "", "")
-    now = ClusterState({"n1": HostState("n1", installed=told, data=Data.MEMBER), "n2": HostState("n2")})
+    config = UnitConfig(str(tmp_path), "", "", "", "")
+    now = ClusterState({"n1": HostState("n1", installed=config, data=Data.MEMBER), "n2": HostState("n2")})
     note = RestoreNote("20261121T050000", ("n1", "n2"), done=False, task="recover")
     monkeypatch.setattr(resume, "interrupted_run", lambda *given: note)
     monkeypatch.setattr(resume, "moved_aside", lambda *given: {"n1": MovedAside(member=True, cluster_id=1)})

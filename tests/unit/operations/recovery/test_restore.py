@@ -212,7 +212,7 @@ def test_an_undo_that_serves_already(tmp_path: Path) -> None:
 
 def test_half_an_undo_is_told(tmp_path: Path) -> None:
     """As what it is, and the way on is to run it again."""
-    want, told = desired_cluster(tmp_path), 0
+    want, count = desired_cluster(tmp_path), 0
     for world in cut(lambda world: plan_undo(want, world, LATER), lambda: restored(want)):
         now = observe_for_restore(want, world)
         past = unfinished(want.cluster, now)
@@ -220,8 +220,8 @@ def test_half_an_undo_is_told(tmp_path: Path) -> None:
             assert str(past).startswith("the undo of the restore that started on")
             assert "run `restore --undo --confirm demo` to finish it" in advice(want.cluster, past)
             assert "`restore` again" not in advice(want.cluster, past)
-            told += 1
-    assert told
+            count += 1
+    assert count
 
 
 def test_an_undo_onto_a_host_that_came_since(tmp_path: Path) -> None:
@@ -439,9 +439,9 @@ def test_the_plan_says_whose_backup_it_is(tmp_path: Path) -> None:
     def notes(source: FetchedBackup) -> str:
         return "\n".join(plan_restore(want, now, source).notes)
 
-    told = notes(replace(BACKUP, manifest=manifest(cluster="other")))
-    assert "demo.db is a backup of another cluster, other: demo gets its data" in told
-    assert "was saved before a restore" not in told
+    lines = notes(replace(BACKUP, manifest=manifest(cluster="other")))
+    assert "demo.db is a backup of another cluster, other: demo gets its data" in lines
+    assert "was saved before a restore" not in lines
     assert "another cluster" not in notes(replace(BACKUP, manifest=manifest()))
     strangers = {"a": "https://10.9.0.1:2380"}
     assert "this is a backup of another cluster, and demo gets its data" in notes(

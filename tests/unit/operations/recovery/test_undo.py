@@ -73,7 +73,7 @@ def test_data_that_is_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
     found, world = restored(tmp_path, monkeypatch, "n3")
     module.undo(found.session(), unattended_consent([], confirm="demo"), tmp_path)
     assert world.holds() == [["first"]] * 3
-    assert any("n3: its data is damaged; using the data of n2 instead" in line for line in found.told)
+    assert any("n3: its data is damaged; using the data of n2 instead" in line for line in found.messages)
 
 
 def test_too_much_is_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -192,4 +192,4 @@ def test_what_cannot_be_made_anew(
     assert "restart every client that watches keys" not in first
     assert "restart every client that watches keys" in second
     assert problem.message.partition(": ")[2] in second
-    assert "restart every client that watches keys" in found.told[-1]
+    assert "restart every client that watches keys" in found.messages[-1]

@@ -236,7 +236,7 @@ def test_a_host_that_goes_down_in_its_restart(deploy_release: DeploymentFactory,
     there._do = refused
     with pytest.raises(Failed, match="the transaction is destructive"):
         upgrade(deployment, NEW)
-    assert any("rolling it back" in line for line in deployment.told) != bool(halting)
+    assert any("rolling it back" in line for line in deployment.messages) != bool(halting)
     there._do, there.observe = do, observe
     there.start("n2")
     upgrade(deployment, NEW)

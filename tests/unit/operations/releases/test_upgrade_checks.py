@@ -175,11 +175,11 @@ def _seen(host: HostState, **what: Any) -> HostState:
 def test_what_was_edited_and_never_deployed_is_told(deploy_release: DeploymentFactory) -> None:
     """It comes with the restarts; where nothing was edited, nothing is said."""
     deployment = deploy_release("3.6.18")
-    told = "also apply the inventory changes made since the last `deploy` (n1, n2, n3)"
-    assert not [note for note in upgrade(deployment, dry_run=True).notes if told in note]
+    expected = "also apply the inventory changes made since the last `deploy` (n1, n2, n3)"
+    assert not [note for note in upgrade(deployment, dry_run=True).notes if expected in note]
     source = deployment.cluster.source
     source.write_text(source.read_text() + "service: {Nice: -5}\n")
-    assert [note for note in upgrade(deployment, dry_run=True).notes if told in note]
+    assert [note for note in upgrade(deployment, dry_run=True).notes if expected in note]
 
 
 def seen_as(deployment: Deployment, change: Callable[[HostState], HostState]) -> None:

@@ -18,9 +18,9 @@ NEW = Version(3, 6, 99)
 NOW = ClusterState({"n1": HostState("n1", arch="amd64")})
 
 
-def session(release: ReleaseSpec, told: list[str]) -> Session:
+def session(release: ReleaseSpec, messages: list[str]) -> Session:
     cluster = ClusterSpec("demo", NEW, (NodeSpec("n1", "h1"),), Path("i.yaml"), release=release)
-    return Session(cluster, Fleet({}), None, UserInterface(told.append))
+    return Session(cluster, Fleet({}), None, UserInterface(messages.append))
 
 
 def test_a_release_that_is_not_there_is_refused_in_a_dry_run(tmp_path: Path) -> None:
@@ -55,6 +55,6 @@ def test_a_mirror_that_does_not_answer_is_told_in_a_dry_run(
 ) -> None:
     """What would be done is still worth knowing."""
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    told: list[str] = []
-    assert archives(session(ReleaseSpec("https://127.0.0.1:1"), told), NEW, NOW, dry_run=True)
-    assert told[0].startswith("could not check whether etcd 3.6.99 is available: https://127.0.0.1:1/")
+    messages: list[str] = []
+    assert archives(session(ReleaseSpec("https://127.0.0.1:1"), messages), NEW, NOW, dry_run=True)
+    assert messages[0].startswith("could not check whether etcd 3.6.99 is available: https://127.0.0.1:1/")

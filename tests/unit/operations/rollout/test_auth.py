@@ -63,11 +63,11 @@ def test_a_restart_is_refused(tmp_path: Path, nodes: tuple[str, ...]) -> None:
     want = desired_cluster(tmp_path, settings="snapshot-count: 5000")
     with pytest.raises(Refused) as caught:
         plan(want, denied(world.observe(), nodes))
-    told = caught.value
-    assert "nothing was changed" in told.message
-    assert told.hosts == {node: f"{DENIAL}{node} (user name not found)" for node in nodes}
-    assert f"user add etcdctl-{nodes[0]} --no-password" in told.hint
-    assert f"user grant-role etcdctl-{nodes[0]} root" in told.hint
+    problem = caught.value
+    assert "nothing was changed" in problem.message
+    assert problem.hosts == {node: f"{DENIAL}{node} (user name not found)" for node in nodes}
+    assert f"user add etcdctl-{nodes[0]} --no-password" in problem.hint
+    assert f"user grant-role etcdctl-{nodes[0]} root" in problem.hint
     assert plan(want, world.observe())
 
 
@@ -101,7 +101,7 @@ def test_a_lost_quorum_that_nobody_can_tell(tmp_path: Path) -> None:
     world.stop("n3")
     with pytest.raises(Refused) as caught:
         plan(want, denied(world.observe()))
-    told = caught.value
-    assert "cannot determine whether there is a quorum" in told.message
-    assert told.hosts["n1"] == f"{DENIAL}n1 (user name not found)"
-    assert told.hint.startswith("run `start` to start the members that are down. ")
+    problem = caught.value
+    assert "cannot determine whether there is a quorum" in problem.message
+    assert problem.hosts["n1"] == f"{DENIAL}n1 (user name not found)"
+    assert problem.hint.startswith("run `start` to start the members that are down. ")

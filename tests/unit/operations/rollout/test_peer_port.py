@@ -90,9 +90,9 @@ def test_the_last_is_told_of_by_one_that_has_moved(tmp_path: Path) -> None:
     """With another client port besides, that one listens there by then; before, by the leader, as it is."""
     want, world = begun(tmp_path, 3, peer=12380, client=12379)
     todo = plan(want, world.observe())
-    told = [step for stage in todo.stages for step in stage.steps if isinstance(step, MoveMember)]
-    assert [step.host for step in told] == [told[2].target, told[2].target, told[0].target]
-    assert [":12379" in " ".join(step.etcdctl) for step in told] == [False, False, True]
+    moves = [step for stage in todo.stages for step in stage.steps if isinstance(step, MoveMember)]
+    assert [step.host for step in moves] == [moves[2].target, moves[2].target, moves[0].target]
+    assert [":12379" in " ".join(step.etcdctl) for step in moves] == [False, False, True]
 
 
 def test_a_learner_is_no_voter_by_that(tmp_path: Path) -> None:

@@ -410,7 +410,7 @@ def test_refuses_foreign_data(tmp_path: Path) -> None:
 
 def test_refuses_what_is_left_of_another_etcd(tmp_path: Path) -> None:
     """A database without a log is an unfinished first start only under a unit of ours."""
-    data, told = (
+    data, expected = (
         Data.NO_LOG,
         "no write-ahead log with records, and no etcd installed by etcdctl-remote wrote these files",
     )
@@ -419,7 +419,7 @@ def test_refuses_what_is_left_of_another_etcd(tmp_path: Path) -> None:
     left = {**now.hosts, "n2": replace(now.hosts["n2"], data=data)}
     with pytest.raises(Refused) as caught:
         plan(want, replace(now, hosts=left))
-    assert told in caught.value.hosts["n2"]
+    assert expected in caught.value.hosts["n2"]
     assert caught.value.hosts.keys() == {"n2"}
 
 

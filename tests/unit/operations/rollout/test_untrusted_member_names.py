@@ -48,7 +48,7 @@ OURS = [
     for name, id in IDS.items()
 ]
 URLS = st.lists(st.just("https://10.9.9.9:2380") | untrusted_input.TEXT, max_size=3)
-TOLD = UnitConfig(
+UNIT_CONFIG = UnitConfig(
     "/var/lib/etcd", "", "/etc/etcd", "/usr/local/bin/etcdctl", "https://10.0.0.1:2379", "token"
 )
 
@@ -64,7 +64,7 @@ def state(members: tuple[Member, ...], spec: ClusterSpec = CLUSTER) -> ClusterSt
     def host(name: str) -> HostState:
         endpoint = Endpoint(1, IDS[name], "3.6.14", IDS["n1"], 2, 9, 9, 1, 1, False, 5)
         return HostState(
-            name, unit=UnitState("active", "running", pid=1), installed=TOLD, data=Data.MEMBER, endpoint=endpoint,
+            name, unit=UnitState("active", "running", pid=1), installed=UNIT_CONFIG, data=Data.MEMBER, endpoint=endpoint,
             members=members, marker=Marker(spec.name, 1, IDS[name], name),
             paths={Layout.UNIT: PathState("file", text=UNIT)},
         )  # fmt: skip
@@ -144,7 +144,7 @@ def test_hashes(text: str) -> None:
     host = cast(
         Host, CannedHost("n1", {"compute the hash": command_result(text.encode("utf-8", "replace").decode())})
     )
-    found, why = untrusted_input.result_or_refusal(lambda: data_checks.hashed(host, TOLD, 0), Failed)
+    found, why = untrusted_input.result_or_refusal(lambda: data_checks.hashed(host, UNIT_CONFIG, 0), Failed)
     if found is None:
         assert "returned no hash" in why
         return
@@ -162,8 +162,8 @@ def test_the_hash_of_a_member_that_was_never_compacted(before: str) -> None:
         '1904773793635818400,"revision":3,"raft_term":2},"hash":3628877040,"compact_revision":-1,"hash_revision":2}}]\n'
     )
     host = cast(Host, CannedHost("n1", {"compute the hash": command_result(before + text)}))
-    assert data_checks.hashed(host, TOLD, 2) == data_checks.Hash(2, 0, 3628877040)
-    assert data_checks.hashed(host, TOLD, data_checks.AT_NOW) == data_checks.Hash(3, 0, 3628877040)
+    assert data_checks.hashed(host, UNIT_CONFIG, 2) == data_checks.Hash(2, 0, 3628877040)
+    assert data_checks.hashed(host, UNIT_CONFIG, data_checks.AT_NOW) == data_checks.Hash(3, 0, 3628877040)
 
 
 @untrusted_input.few_examples
@@ -177,12 +177,14 @@ def test_a_key_that_every_client_may_write(text: str) -> None:
     opened = fake_session(
         *(CannedHost(node.name, {"read compact_rev_key": answer}) for node in CLUSTER.nodes)
     )
-    told, why = untrusted_input.result_or_refusal(lambda: compact.apiserver(opened, state(listed())), Failed)
-    if told is None:
+    result, why = untrusted_input.result_or_refusal(
+        lambda: compact.apiserver(opened, state(listed())), Failed
+    )
+    if result is None:
         assert "unexpected output from `etcdctl get`" in why
         return
-    assert not told or re.fullmatch(
-        r"a kube-apiserver uses this cluster \(compact_rev_key exists\) [a-z ,]+", told
+    assert not result or re.fullmatch(
+        r"a kube-apiserver uses this cluster \(compact_rev_key exists\) [a-z ,]+", result
     )
 
 

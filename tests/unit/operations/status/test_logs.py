@@ -60,8 +60,8 @@ def test_a_log_that_is_no_journal() -> None:
         replace(two, settings={"log-outputs": f"stderr,{file}"}),
     )
     opened = fake_session(CannedHost("n1"), spec=replace(cluster_spec(), nodes=(*nodes, three)))
-    (told,) = elsewhere(opened, ["n1", "n2", "n3"])
-    assert told.startswith(f"n1: etcd logs to {file} on that host")
+    (message,) = elsewhere(opened, ["n1", "n2", "n3"])
+    assert message.startswith(f"n1: etcd logs to {file} on that host")
 
 
 def test_the_node_of_logs() -> None:

@@ -120,8 +120,10 @@ def test_health_only_reads() -> None:
 
 def answering(cluster_id: int, *errors: str) -> CannedHost:
     """A member that answers a read, and tells its status."""
-    told = [{"Status": {"header": {"cluster_id": cluster_id, "member_id": 1}, "errors": list(errors)}}]
-    return CannedHost("n1", {"health": command_result(f"{HEALTHY.text}\n\n@@status\n{json.dumps(told)}\n")})
+    statuses = [{"Status": {"header": {"cluster_id": cluster_id, "member_id": 1}, "errors": list(errors)}}]
+    return CannedHost(
+        "n1", {"health": command_result(f"{HEALTHY.text}\n\n@@status\n{json.dumps(statuses)}\n")}
+    )
 
 
 def test_an_alarm_is_no_health() -> None:

@@ -49,7 +49,7 @@ def test_everybody_shrinks_the_leader_last(make_deployment: DeploymentFactory, s
     assert set(files(world).values()) == {100}
     assert world.lowest_alive == size - 1
     assert world.leading == (["n1"] if size == 1 else [])
-    assert "n1: 400 MiB → 100 MiB; unavailable for 1.0 s" in deployment.told
+    assert "n1: 400 MiB → 100 MiB; unavailable for 1.0 s" in deployment.messages
     assert not run(deployment)
 
 

@@ -116,7 +116,7 @@ def test_members_that_hold_the_same_are_let_write_again(make_deployment: Deploym
         world.alarms = [(accused, "CORRUPT")]
         todo = run(deployment)
         assert (kinds(todo), world.alarms) == (["DisarmAlarms", "ProveWrites"], [])
-    assert "n1, n2, n3 hold the same data: same HashKV at the same revision" in deployment.told
+    assert "n1, n2, n3 hold the same data: same HashKV at the same revision" in deployment.messages
 
 
 def test_whose_data_differs_is_named_and_nothing_disarmed(make_deployment: DeploymentFactory) -> None:
@@ -245,4 +245,4 @@ def test_they_are_listed_with_what_to_do(make_deployment: DeploymentFactory) -> 
     ]
     assert all("`alarms.resolve`" in each.fix for each in seen.standing)
     world.stop_all()
-    assert not replace(alarms(database_session(deployment))).told
+    assert not replace(alarms(database_session(deployment))).messages

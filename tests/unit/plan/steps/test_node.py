@@ -85,22 +85,25 @@ def archive(
 def test_installs_a_release(tmp_path: Path) -> None:
     """Complete or not there at all; readable by all; the archive is gone, its progress was told."""
     step = archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
-    told: list[tuple[int, int]] = []
-    step.run(host(tmp_path), lambda done, total: told.append((done, total)))
+    progress: list[tuple[int, int]] = []
+    step.run(host(tmp_path), lambda done, total: progress.append((done, total)))
     release = tmp_path / "opt/etcd/v3.6.14"
     assert (release / ".complete").exists()
     assert (release / "etcd").stat().st_mode & 0o777 == 0o755
     assert (release / "Documentation/README.md").read_text() == "read me"
     assert sorted(path.name for path in release.parent.iterdir()) == ["v3.6.14"]
-    assert told == [(step.size, step.size)]
+    assert progress == [(step.size, step.size)]
     assert str(step) == "install etcd 3.6.14 into /opt/etcd/v3.6.14"
 
 
 def test_what_root_alone_could_still_write_is_not_taken(tmp_path: Path) -> None:
     """tar would fill what is kept for root, and etcd would find no room for its log: nothing is unpacked."""
     step = archive(tmp_path / "etcd-v3.6.14-linux-amd64.tar.gz")
-    told = "Filesystem 1024-blocks Used Available Capacity Mounted on", "/dev/sda1 900000 830000 65000 93% /"
-    full = host(tmp_path, df="printf '%s\\n' '" + "' '".join(told) + "'")
+    output = (
+        "Filesystem 1024-blocks Used Available Capacity Mounted on",
+        "/dev/sda1 900000 830000 65000 93% /",
+    )
+    full = host(tmp_path, df="printf '%s\\n' '" + "' '".join(output) + "'")
     with pytest.raises(CommandFailed, match=r"/ has 65000 KiB free, 655\d+ KiB are needed") as caught:
         step.run(full, quiet)
     assert caught.value.exit_status == 28
@@ -271,8 +274,8 @@ def test_leadership_that_went_elsewhere_by_itself_is_as_good(tmp_path: Path) -> 
 @pytest.mark.parametrize("said", ["etcdserver: permission denied", "etcdserver: user name not found"])
 def test_a_hand_over_that_we_may_not_ask_for_is_told(tmp_path: Path, said: str) -> None:
     """etcd's own auth denies it to us, not to the member: that hands over as it stops."""
-    told = refused(tmp_path, said) or ""
-    assert f"etcd's auth denies `move-leader` (Error: {said})" in told
+    message = refused(tmp_path, said) or ""
+    assert f"etcd's auth denies `move-leader` (Error: {said})" in message
 
 
 def test_where_nothing_stops_a_hand_over_we_may_not_ask_for_fails(tmp_path: Path) -> None:

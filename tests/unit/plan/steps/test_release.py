@@ -114,11 +114,11 @@ def test_a_snapshot_without_an_end(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     assert host.sent == 25 << 20
     assert not list(tmp_path.glob("a.db*"))
     monkeypatch.setattr(shutil, "disk_usage", lambda place: SimpleNamespace(free=20 << 20))
-    for told in (None, 1 << 40):
+    for db_size in (None, 1 << 40):
         host = Endless([])
         with pytest.raises(Failed, match="the download exceeded its limit of 19 MiB") as caught:
             snapshot.received(
-                host, Command("", about="take"), tmp_path / f"{told}.db", lambda size: None, told
+                host, Command("", about="take"), tmp_path / f"{db_size}.db", lambda size: None, db_size
             )
         assert f"free some space in {tmp_path}" in caught.value.hint
         assert host.sent == 19 << 20
@@ -169,16 +169,16 @@ def test_one_that_cannot_be_opened_is_not_sent(tmp_path: Path, tool: str) -> Non
 
 
 @pytest.mark.parametrize(
-    ("end", "told"), [(KeyboardInterrupt(), KeyboardInterrupt), (OSError(28, "No space left"), Failed)]
+    ("end", "expected"), [(KeyboardInterrupt(), KeyboardInterrupt), (OSError(28, "No space left"), Failed)]
 )
 def test_what_breaks_off_leaves_no_copy(
-    tmp_path: Path, end: BaseException, told: type[BaseException]
+    tmp_path: Path, end: BaseException, expected: type[BaseException]
 ) -> None:
     """It holds what the database holds; and that of a run that was killed goes before the next one begins."""
     killed, mine = tmp_path / "a-etcd-3.5.33.db.part", tmp_path / "mine.part"
     killed.write_bytes(BODY)
     mine.write_bytes(BODY)
-    with pytest.raises(told):
+    with pytest.raises(expected):
         save(Breaking([BODY], end=end), tmp_path / "b-etcd-3.5.33.db")
     assert {path.name for path in tmp_path.iterdir()} == {".gitignore", "mine.part"}
 

@@ -28,8 +28,8 @@ esac
 def test_nobody_waits_for_it_after_us() -> None:
     """It may take hours, and is the node's own: what keeps the next run out is over at once."""
     host = CannedHost("n1", {"take a backup": command_result("it is the turn of n2\n")})
-    told: Any = TakeBackup("n1").run(host, lambda done, total: None)  # type: ignore[arg-type]
-    assert told == "it is the turn of n2"
+    result: Any = TakeBackup("n1").run(host, lambda done, total: None)  # type: ignore[arg-type]
+    assert result == "it is the turn of n2"
     assert all(command.timeout < 120 for command in host.asked if command.writes)
     assert host.asked[-1].timeout == LONGEST
 

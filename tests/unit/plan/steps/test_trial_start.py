@@ -13,7 +13,7 @@ REFUSED = '{"level":"warn","msg":"rejected connection","error":"tls: no cipher s
 
 
 @pytest.mark.parametrize(
-    ("code", "text", "told", "hint"),
+    ("code", "text", "expected", "hint"),
     [
         (
             1,
@@ -47,12 +47,12 @@ REFUSED = '{"level":"warn","msg":"rejected connection","error":"tls: no cipher s
         ),
     ],
 )
-def test_a_release_that_does_not_take_its_settings(code: int, text: str, told: str, hint: str) -> None:
+def test_a_release_that_does_not_take_its_settings(code: int, text: str, expected: str, hint: str) -> None:
     """With what it said, and what helps."""
     with pytest.raises(Refused) as caught:
         STEP.run(
             CannedHost("n1", {"check that etcd": command_result("", text, code)}), lambda done, total: None
         )  # type: ignore[arg-type]
-    assert told in caught.value.message
+    assert expected in caught.value.message
     assert caught.value.message.endswith("; nothing was stopped")
     assert hint in (caught.value.hint or "")

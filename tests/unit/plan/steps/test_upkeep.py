@@ -178,9 +178,9 @@ def test_alarms_are_disarmed(
 @runs("etcdctl/disarm")
 def test_an_alarm_that_came_meanwhile_stays(tmp_path: Path, etcdctl: Program) -> None:
     """About data that differs, while the space was made: nobody has compared."""
-    told = etcdctl("printf 'memberID:7 alarm:NOSPACE\nmemberID:8  alarm:CORRUPT \n'")
+    result = etcdctl("printf 'memberID:7 alarm:NOSPACE\nmemberID:8  alarm:CORRUPT \n'")
     with pytest.raises(Refused, match="CORRUPT was raised in the meantime; no alarm was disarmed"):
-        run(DisarmAlarms("n1", told))
+        run(DisarmAlarms("n1", result))
     assert calls(tmp_path) == ["alarm list"]
 
 
