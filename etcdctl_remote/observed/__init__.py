@@ -1,0 +1,1 @@
+"""The observed state of hosts and members, and its diagnosis. Only reads."""

@@ -1,0 +1,1 @@
+"""The certificate store on the operator's computer: CAs, certificates, keys and revocations."""

@@ -1,0 +1,1 @@
+"""Reaching hosts: SSH, sudo, file transfer, tunnels, systemd and the lock."""

@@ -1,0 +1,1 @@
+"""The inventory file: reading, checking, creating and editing it."""

@@ -1,0 +1,1 @@
+"""Taking, fetching, listing, verifying, pruning and scheduling backups."""

@@ -1,0 +1,1 @@
+"""Creating, issuing, rotating, revoking and backing up certificates and CAs."""

@@ -1,0 +1,1 @@
+"""Changing the member list: add, promote, remove, replace and readdress; moving the leader."""

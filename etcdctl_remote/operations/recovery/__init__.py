@@ -1,0 +1,1 @@
+"""Rebuilding a cluster from a backup or from a surviving member, and undoing that."""

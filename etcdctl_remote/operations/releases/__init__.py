@@ -1,0 +1,1 @@
+"""Upgrading and downgrading etcd, one member at a time."""

@@ -1,0 +1,1 @@
+"""What all changes of a cluster share: checks, planning, execution and verification."""

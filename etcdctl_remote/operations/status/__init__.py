@@ -1,0 +1,1 @@
+"""Reports on a cluster (status, health, members, alarms, versions, logs), and running etcdctl."""

@@ -1,0 +1,1 @@
+"""Maintaining etcd's database: compaction, defragmentation and alarms."""

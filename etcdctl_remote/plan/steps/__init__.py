@@ -1,0 +1,1 @@
+"""The steps of plans. Each is one action on one host, and is safe to run twice."""
